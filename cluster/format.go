@@ -23,7 +23,10 @@ import (
 // cluster.proto; then run the tests with -update. The first such change after a release raises
 // Format. A changed rule of Apply must likewise depend on FormatOf: two versions that apply a
 // command differently would have different databases.
-const Format = 12
+const Format = 13
+
+// ProtectionFormat is the format from which on all nodes know checkpoints and backups of machines.
+const ProtectionFormat = 13
 
 // OldestFormat is the first format that was released. Every later build supports it.
 const OldestFormat = 8
