@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"quorate/resources/vm/firmware"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -23,11 +25,11 @@ type invocation struct {
 	folder   string
 	paths    paths
 	accel    Accel
-	taps     []*os.File // one for each network
-	layers   [][]layer  // the base images of each disk
-	files    judged     // named in the settings
-	firmware firmware   // of a machine with UEFI
-	tpm      *os.File   // the socket of its TPM; nil: it has none
+	taps     []*os.File           // one for each network
+	layers   [][]layer            // the base images of each disk
+	files    judged               // named in the settings
+	firmware firmware.Description // of a machine with UEFI
+	tpm      *os.File             // the socket of its TPM; nil: it has none
 	incoming bool
 	vhost    string // the kernel's vhost-net; empty: the usual device
 }
@@ -46,8 +48,8 @@ func (v invocation) args() ([]string, *handed) {
 	// The note puts the machine's folder into the command line. By it, an earlier version of noded
 	// recognises the machines that it must end.
 	log, a := files.set(v.paths.consoleLog(), v.paths.consoleLog(), unix.O_WRONLY|unix.O_APPEND|unix.O_CREAT)
-	machine, firmware := v.firmwareArgs(files)
-	a = append(append(a, firmware...),
+	machine, flash := v.firmwareArgs(files)
+	a = append(append(a, flash...),
 		"-name", "guest="+s.Name+",debug-threads=on",
 		"-uuid", s.UUID,
 		"-nodefaults", "-no-user-config", "-S", "-msg", "timestamp=on",

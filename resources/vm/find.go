@@ -60,7 +60,7 @@ func (h *Host) lookup(name string, known *Machine, hold func(paths) (func(), err
 		return nil, err
 	}
 	defer release()
-	if known != nil && known.proc.lives() {
+	if known != nil && known.proc.Lives() {
 		return known, nil
 	}
 	m, err := h.open(name)
@@ -83,10 +83,10 @@ func (h *Host) open(name string) (*Machine, error) {
 	}
 	r, err := loadRecord(p)
 	if err == nil {
-		err = p.seal(proc.pid) // the process that started it may have ended before
+		err = p.seal(proc.PID) // the process that started it may have ended before
 	}
 	if err != nil {
-		return nil, fmt.Errorf("vm: process %d runs %s, but its record is unreadable; end the process by hand: %w", proc.pid, filepath.Base(string(p)), errors.Join(err, proc.close()))
+		return nil, fmt.Errorf("vm: process %d runs %s, but its record is unreadable; end the process by hand: %w", proc.PID, filepath.Base(string(p)), errors.Join(err, proc.Close()))
 	}
 	return &Machine{host: h, paths: p, record: r, proc: proc, user: p.user()}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"quorate/resources"
+	"quorate/resources/vm/firmware"
 )
 
 // Values of the settings that describe a machine's hardware. The first one of each list is the
@@ -228,10 +229,10 @@ func (s Spec) Needs() []string { return s.settings().Emulated() }
 
 // Emulates is which of that hardware this node can emulate.
 func Emulates() (out []string) {
-	if _, err := findFirmware(firmwareDirs, DefaultMachineType, false); err == nil {
+	if _, err := firmware.Find(firmware.Dirs, DefaultMachineType, false); err == nil {
 		out = append(out, resources.HardwareUEFI)
 	}
-	if _, err := findFirmware(firmwareDirs, DefaultMachineType, true); err == nil {
+	if _, err := firmware.Find(firmware.Dirs, DefaultMachineType, true); err == nil {
 		out = append(out, resources.HardwareSecureBoot)
 	}
 	if _, err := exec.LookPath(tpmProgram); err == nil {

@@ -1,15 +1,14 @@
 package vm
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+
+	"quorate/resources/vm/qemuimg"
 
 	"golang.org/x/sys/unix"
 )
@@ -59,52 +58,13 @@ func baseOf(files judged, path string) (layer, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return layer{}, err
 	}
-	base, err := parseBase(head[:n])
+	named, err := qemuimg.ParseBase(head[:n])
 	if err != nil {
 		return layer{}, fmt.Errorf("vm: %s: %w", path, err)
 	}
+	base := layer{named.Path, named.Format}
 	if base.path != "" && !filepath.IsAbs(base.path) {
 		base.path = filepath.Join(filepath.Dir(path), base.path)
-	}
-	return base, nil
-}
-
-// parseBase reads the base image from an image's header (docs/interop/qcow2.txt of QEMU). The
-// format is empty if the header does not contain it.
-func parseBase(head []byte) (layer, error) {
-	const v3 = 104 // minimum size of a header of version 3, in bytes
-	if len(head) < v3 || !bytes.HasPrefix(head, []byte("QFI\xfb")) {
-		return layer{}, errors.New("it is not a qcow2 image")
-	}
-	number := func(at int) int { return int(binary.BigEndian.Uint32(head[at:])) }
-	extension := 72
-	if number(4) >= 3 {
-		extension = number(100)
-		if head[79]&4 != 0 {
-			return layer{}, errors.New("its data is in another file: make the disk independent with `qemu-img convert`")
-		}
-	}
-	at, size := binary.BigEndian.Uint64(head[8:]), uint64(number(16))
-	if at == 0 {
-		return layer{}, nil
-	}
-	if at > uint64(len(head)) || size > uint64(len(head))-at {
-		return layer{}, errors.New("its header is damaged")
-	}
-	base := layer{path: string(head[at : at+size])}
-	if scheme, _, is := strings.Cut(base.path, ":"); is && !strings.Contains(scheme, "/") {
-		return layer{}, fmt.Errorf("its base image %q is not a file", base.path)
-	}
-	const formatOfBase = 0xE2792ACA
-	for extension >= 0 && extension+8 <= len(head) {
-		kind, n := number(extension), number(extension+4)
-		if kind == 0 || n > len(head)-extension-8 {
-			break
-		}
-		if kind == formatOfBase {
-			base.format = string(head[extension+8 : extension+8+n])
-		}
-		extension += 8 + (n+7)/8*8
 	}
 	return base, nil
 }

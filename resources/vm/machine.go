@@ -12,6 +12,7 @@ import (
 
 	"quorate/internal/qmp"
 	"quorate/internal/socket"
+	"quorate/resources/vm/process"
 
 	"go.uber.org/zap"
 )
@@ -26,7 +27,7 @@ type Machine struct {
 	host   *Host
 	paths  paths
 	record record
-	proc   *process
+	proc   *process.Process
 	// user is the user of the process; 0: root, because an earlier version started it.
 	user uint32
 
@@ -54,7 +55,7 @@ func (m *Machine) Folder() string { return m.current().Folder }
 func (m *Machine) Incoming() bool { return m.record.Incoming }
 
 // PID is the process number.
-func (m *Machine) PID() int { return m.proc.pid }
+func (m *Machine) PID() int { return m.proc.PID }
 
 // ConsolePath is the unix socket of the serial console; it serves one client.
 func (m *Machine) ConsolePath() string { return m.paths.console() }
@@ -213,7 +214,7 @@ func (m *Machine) PowerDown(ctx context.Context) error {
 
 // Gone tells whether the process has ended.
 func (m *Machine) Gone() bool {
-	gone, err := m.proc.gone(0)
+	gone, err := m.proc.Gone(0)
 	return err == nil && gone
 }
 
@@ -232,7 +233,7 @@ func (m *Machine) EndedByGuest() bool {
 }
 
 // Wait returns nil once the process has ended, for whatever reason.
-func (m *Machine) Wait(ctx context.Context) error { return m.proc.wait(ctx) }
+func (m *Machine) Wait(ctx context.Context) error { return m.proc.Wait(ctx) }
 
 // Stop presses the power button, waits up to grace for the guest to shut down, and then cuts the
 // power. forced tells whether that was necessary.
@@ -270,7 +271,7 @@ func (m *Machine) Quit(ctx context.Context) error {
 func (m *Machine) Kill(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, killTimeout)
 	defer cancel()
-	if err := m.proc.kill(ctx); err != nil {
+	if err := m.proc.Kill(ctx); err != nil {
 		return fmt.Errorf("vm: kill %s: %w", m.Name(), err)
 	}
 	err := m.Close()
@@ -282,7 +283,7 @@ func (m *Machine) Kill(ctx context.Context) error {
 	// Somebody may have started it again since then.
 	again, findErr := m.paths.find()
 	if again != nil {
-		return errors.Join(err, again.close())
+		return errors.Join(err, again.Close())
 	}
 	return errors.Join(err, findErr, m.host.tidy(m.paths))
 }

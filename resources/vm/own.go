@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"quorate/resources/vm/process"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -44,8 +46,8 @@ func Owned(runDir string) func(pid int) bool {
 	}
 	delete(users, 0)
 	return func(pid int) bool {
-		s, ok := standingOf(pid)
-		return ok && s.memory && users[s.user]
+		s, ok := process.StandingOf(pid)
+		return ok && s.Memory && users[s.User]
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"quorate/internal/qmp"
+	"quorate/resources/vm/firmware"
+	"quorate/resources/vm/process"
 
 	"golang.org/x/sys/unix"
 )
@@ -64,7 +66,7 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 		return nil, fmt.Errorf("vm: start QEMU for %s as user %d: %w", v.settings.Name, user, err)
 	}
 	// It was not waited for yet, so the number cannot have been reused.
-	proc, err := openProcess(cmd.Process.Pid)
+	proc, err := process.Open(cmd.Process.Pid)
 	if err != nil {
 		return nil, fmt.Errorf("vm: process %d of %s: %w", cmd.Process.Pid, v.settings.Name, errors.Join(err, cmd.Process.Kill(), cmd.Wait()))
 	}
@@ -72,11 +74,11 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 	m := &Machine{host: h, paths: v.paths, record: r, proc: proc, user: user}
 	err = m.answers(ctx)
 	if err == nil {
-		err = v.paths.seal(proc.pid)
+		err = v.paths.seal(proc.PID)
 	}
 	if err != nil {
 		err = startError(v.settings.Name, err, log, p.files)
-		return nil, errors.Join(err, m.Close(), proc.kill(context.WithoutCancel(ctx)), proc.close())
+		return nil, errors.Join(err, m.Close(), proc.Kill(context.WithoutCancel(ctx)), proc.Close())
 	}
 	return m, nil
 }
@@ -116,7 +118,7 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 			v.layers = append(v.layers, below)
 		}
 		if v.settings.variables() >= 0 {
-			if v.firmware, err = findFirmware(firmwareDirs, v.settings.MachineType, v.settings.SecureBoot); err != nil {
+			if v.firmware, err = firmware.Find(firmware.Dirs, v.settings.MachineType, v.settings.SecureBoot); err != nil {
 				return p, err
 			}
 		}
@@ -136,7 +138,7 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 // answers waits until QEMU answers.
 func (m *Machine) answers(ctx context.Context) error {
 	for {
-		gone, err := m.proc.gone(spawnCheck)
+		gone, err := m.proc.Gone(spawnCheck)
 		if err != nil {
 			return err
 		}

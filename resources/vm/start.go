@@ -120,7 +120,7 @@ func (h *Host) launch(ctx context.Context, s Settings, folder string, incoming b
 	}
 	defer release()
 	if m, err := h.open(s.Name); err != nil || m != nil {
-		if err == nil && m.Folder() != folder && !m.proc.uses(s, folder) {
+		if err == nil && m.Folder() != folder && !uses(m.proc, s, folder) {
 			return nil, false, errors.Join(errOther(m, folder), m.Close())
 		}
 		return m, false, err

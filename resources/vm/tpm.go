@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/durable"
+	"quorate/resources/vm/process"
 )
 
 // A machine's TPM is a process of its own, swtpm, which serves the machine's QEMU and ends with it.
@@ -137,7 +138,7 @@ func endTPM(machine uint32) error {
 	if machine == 0 {
 		return nil
 	}
-	running, err := processesOf(isTPMUser)
+	running, err := process.ByUser(isTPMUser)
 	if err != nil {
 		return fmt.Errorf("vm: find the TPM: %w", err)
 	}
@@ -145,17 +146,17 @@ func endTPM(machine uint32) error {
 	if pid == 0 {
 		return nil
 	}
-	p, err := openProcess(pid)
+	p, err := process.Open(pid)
 	if errors.Is(err, unix.ESRCH) {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("vm: process %d of a TPM: %w", pid, err)
 	}
 	// With the descriptor open, /proc describes this process or a later one.
-	if s, ok := standingOf(pid); ok && s.user == tpmUser(machine) {
-		err = p.signal(unix.SIGKILL)
+	if s, ok := process.StandingOf(pid); ok && s.User == tpmUser(machine) {
+		err = p.Signal(unix.SIGKILL)
 	}
-	return errors.Join(err, p.close())
+	return errors.Join(err, p.Close())
 }
 
 // TakeTPM makes the state of this machine's TPM the one with which the machine starts next. It must

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"quorate/resources/vm/process"
 )
 
 // TestFailedStartLeavesNoTPM: otherwise its process would keep the TPM's folder from the next start.
@@ -40,7 +42,7 @@ func TestFailedStartLeavesNoTPM(t *testing.T) {
 		t.Fatal(err)
 	}
 	for until := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		left, err := processesOf(isTPMUser)
+		left, err := process.ByUser(isTPMUser)
 		if err != nil {
 			t.Fatal(err)
 		}

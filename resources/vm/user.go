@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"hash/fnv"
 	"strconv"
+
+	"quorate/resources/vm/process"
 )
 
 // Each machine runs as a user of its own, so that an attacker who breaks out of a guest can access
@@ -63,3 +65,6 @@ func kvmGroup(mode, group uint32) (gid uint32, ours bool) {
 	}
 	return probeUser, mode&0o006 != 0o006
 }
+
+// machineUsers returns the users of machines that have processes, each with one of these.
+func machineUsers() (map[uint32]int, error) { return process.ByUser(isUser) }

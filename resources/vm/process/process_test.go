@@ -1,4 +1,4 @@
-package vm
+package process
 
 import (
 	"context"
@@ -14,30 +14,30 @@ func TestProcessIsAwaited(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	p, err := openProcess(cmd.Process.Pid)
+	p, err := Open(cmd.Process.Pid)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.close()
+	defer p.Close()
 	for line := []byte(nil); len(line) == 0; { // it has none for a moment of its exec
-		if line, err = p.commandLine(); err != nil {
+		if line, err = p.CommandLine(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	over := make(chan error)
 	for range 3 {
-		go func() { over <- p.wait(t.Context()) }()
+		go func() { over <- p.Wait(t.Context()) }()
 	}
 	impatient, cancel := context.WithCancelCause(t.Context())
 	enough := errors.New("enough")
 	cancel(enough)
-	if err := p.wait(impatient); !errors.Is(err, enough) {
+	if err := p.Wait(impatient); !errors.Is(err, enough) {
 		t.Errorf("who waits no more is told %v", err)
 	}
-	if gone, err := p.gone(0); gone || err != nil || !p.lives() {
-		t.Errorf("gone: %v, %v; lives: %v", gone, err, p.lives())
+	if gone, err := p.Gone(0); gone || err != nil || !p.Lives() {
+		t.Errorf("gone: %v, %v; lives: %v", gone, err, p.Lives())
 	}
-	if err := p.kill(t.Context()); err != nil {
+	if err := p.Kill(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for range 3 {
@@ -45,10 +45,10 @@ func TestProcessIsAwaited(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if gone, err := p.gone(0); !gone || err != nil || p.lives() {
-		t.Errorf("gone: %v, %v; lives: %v", gone, err, p.lives())
+	if gone, err := p.Gone(0); !gone || err != nil || p.Lives() {
+		t.Errorf("gone: %v, %v; lives: %v", gone, err, p.Lives())
 	}
-	if err := p.kill(t.Context()); err != nil {
+	if err := p.Kill(t.Context()); err != nil {
 		t.Errorf("killed again: %v", err)
 	}
 }

@@ -1,0 +1,65 @@
+package process
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Standing is the kernel's information about a process in /proc/PID/status (proc_pid_status(5)).
+// Unlike its name and command line, the process cannot change it.
+type Standing struct {
+	User   uint32 // the real user ID
+	Memory bool   // it has memory, and so has not begun to end
+	Killed bool   // a SIGKILL is pending
+}
+
+// StandingOf reads it; false if there is no such process.
+func StandingOf(pid int) (Standing, bool) {
+	text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "status"))
+	if err != nil {
+		return Standing{}, false
+	}
+	return parseStanding(string(text))
+}
+
+func parseStanding(status string) (s Standing, ok bool) {
+	for line := range strings.Lines(status) {
+		name, value, _ := strings.Cut(line, ":")
+		fields := strings.Fields(value)
+		if len(fields) == 0 {
+			continue
+		}
+		switch name {
+		case "Uid":
+			id, err := strconv.ParseUint(fields[0], 10, 32)
+			s.User, ok = uint32(id), err == nil
+		case "VmSize":
+			s.Memory = true
+		case "SigPnd", "ShdPnd":
+			mask, err := strconv.ParseUint(fields[0], 16, 64)
+			s.Killed = s.Killed || err == nil && mask&(1<<(unix.SIGKILL-1)) != 0
+		}
+	}
+	return s, ok
+}
+
+// ByUser returns the chosen users that have processes, each with one of these.
+func ByUser(chosen func(user uint32) bool) (map[uint32]int, error) {
+	entries, err := os.ReadDir("/proc")
+	if err != nil {
+		return nil, err
+	}
+	out := map[uint32]int{}
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil {
+			if s, ok := StandingOf(pid); ok && chosen(s.User) {
+				out[s.User] = pid
+			}
+		}
+	}
+	return out, nil
+}
