@@ -548,9 +548,9 @@ func group(s *pb.State, l Local, g *pb.Group, moves *moving) []Action {
 		return nil
 	}
 	if !here {
-		return append(actionsWhenOff(s, l, g), storage(s, l, g, m, here)...)
+		return withCheckpoints(s, l, g, append(actionsWhenOff(s, l, g), storage(s, l, g, m, here)...))
 	}
-	return append(actionsWhenRunning(s, l, g, m, moves), storage(s, l, g, m, here)...)
+	return withCheckpoints(s, l, g, append(actionsWhenRunning(s, l, g, m, moves), storage(s, l, g, m, here)...))
 }
 
 // actionsWhenOff returns the actions for a group that this node owns and that has no process.

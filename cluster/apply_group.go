@@ -42,7 +42,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	}
 	g.Saving, g.Saved, g.NotSaved, g.Resumed = nil, nil, "", 0
 	g.Policy, g.Failovers, g.Away, g.Health, g.Answers = nil, nil, 0, nil, nil
-	g.Next, g.StopTimeoutMs = nil, 0
+	g.Next, g.StopTimeoutMs, g.Checkpoints = nil, 0, nil
 	g.Epoch, g.Desire, g.Migration, g.StorageMove, g.Restarts = 1, pb.Desire_DESIRE_STOPPED, nil, nil, 0
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: 1, AtMs: c.AtMs}
 	d.s.Groups[g.Name] = g
@@ -63,6 +63,8 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it and shut it down first, or discard its saved state with --discard-state", g.Name)
 	case activeStorageMove(g) != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
+	case checkpointsBusy(g), CheckpointsUnsettled(g) && !NobodyReaches(d.s, d.s.Volumes[g.Volume]): // its folder must have them
+		return refuseCheckpointsBusy(g)
 	}
 	d.freeLUNs(g.Resources...)
 	delete(d.s.Groups, k.Name)
@@ -91,6 +93,8 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`", g.Name, g.Volume, shell.Quote(g.Volume))
 	case k.Desire == pb.Desire_DESIRE_STOPPED && g.Migration != nil:
 		return d.refuseMoving(g)
+	case k.Desire == pb.Desire_DESIRE_STARTED && reverting(g):
+		return refuseCheckpointsBusy(g)
 	case k.Desire == pb.Desire_DESIRE_STARTED && drained(d.s.Nodes[g.Owner]):
 		owner := d.nodeName(g.Owner)
 		return refuse(pb.Code_CODE_REFUSED, "%s, the owner of %s, is drained, and no other node can run it: end the drain with `clusterctl node resume %s`", owner, g.Name, shell.Quote(owner))
@@ -138,6 +142,8 @@ func (d *Database) refuseTakeover(g *pb.Group) *pb.Result {
 			return refuse(pb.Code_CODE_REFUSED, "%s owned %s and is not yet fenced", d.nodeName(g.Owner), g.Name)
 		}
 		return nil
+	case g.Checkpoints.GetWork() != 0:
+		return refuseCheckpointsBusy(g)
 	case g.Status.GetNode() == old.Id && g.Status.GetEpoch() == g.Epoch &&
 		(g.Status.State == pb.GroupState_GROUP_STATE_OFFLINE || g.Status.State == pb.GroupState_GROUP_STATE_FAILED):
 		return nil // it reported that the group stopped
@@ -194,6 +200,7 @@ func (d *Database) groupAssign(c *pb.Command, k *pb.GroupAssign) *pb.Result {
 	}
 	d.applyNextSize(g)
 	d.cancelStorageMove(c, g, "the machine was given to another node")
+	d.interruptCheckpoints(c, g, "its node was lost")
 	from := g.Owner
 	if k.To == from {
 		// The same node owns it again, at a new epoch, and starts it again.
@@ -307,6 +314,8 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 	case hasProcess(k.Status.State) && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE && g.Status.Ending != pb.Ending_ENDING_UNKNOWN && FormatOf(d.s) >= MachineFormat:
 		// The node saw the process before it ended. The next one begins with a report that it is starting.
 		return refuse(pb.Code_CODE_STALE, "%s has ended", g.Name)
+	case k.Status.State == pb.GroupState_GROUP_STATE_STARTING && (g.Checkpoints.GetWork() != 0 || reverting(g)) && !mutant.On("start during a merge"):
+		return refuseCheckpointsBusy(g)
 	}
 	if why := StartHeld(d.s, g); why != "" && k.Status.State == pb.GroupState_GROUP_STATE_STARTING {
 		return refuse(pb.Code_CODE_REFUSED, "%s does not start: %s", g.Name, why)

@@ -20,6 +20,8 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 		return refuse(pb.Code_CODE_REFUSED, "%s is saved: continue it with `clusterctl vm start`, or give it to another node first with `clusterctl vm move`", g.Name)
 	case copyingStorage(g):
 		return refuseCopying(g)
+	case g.Checkpoints.GetRequest() != nil:
+		return refuseCheckpointsBusy(g)
 	case migrationOptions(k.Options) != nil:
 		return refuse(pb.Code_CODE_INVALID, "%v", migrationOptions(k.Options))
 	case d.s.Nodes[k.To] == nil:

@@ -22,6 +22,8 @@ func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it and shut it down first", g.Name)
 	case activeStorageMove(g) != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
+	case checkpointsBusy(g):
+		return refuseCheckpointsBusy(g)
 	}
 	if err := CheckNewLabel(d.s, "machine or group", k.NewName, others(d.s.Groups, g.Name)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)

@@ -46,6 +46,8 @@ func (d *Database) refuseSave(g *pb.Group) *pb.Result {
 		return d.refuseMoving(g)
 	case copyingStorage(g):
 		return refuseCopying(g)
+	case g.Checkpoints.GetRequest() != nil:
+		return refuseCheckpointsBusy(g)
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
 	case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch:

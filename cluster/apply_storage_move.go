@@ -60,6 +60,8 @@ func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.R
 		return notFound("volume", k.To)
 	case activeStorageMove(g) != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
+	case g.Checkpoints.GetRequest() != nil:
+		return refuseCheckpointsBusy(g)
 	case g.Migration != nil:
 		return d.refuseMoving(g)
 	case g.Saving != nil, g.Saved != nil:

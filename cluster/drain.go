@@ -137,6 +137,8 @@ func (p *planner) leave(g *pb.Group) Leave {
 		l.How, l.Why = LeaveWaits, "it is being saved"
 	case activeStorageMove(g) != nil:
 		l.How, l.Why = LeaveWaits, "its files move to another volume"
+	case g.Checkpoints.GetRequest() != nil, isStopped(g) && checkpointsBusy(g):
+		l.How, l.Why = LeaveWaits, "its checkpoints are being changed"
 	case isStopped(g):
 		l.How, l.To, l.Why = p.place(g, LeaveOff)
 		if l.How == LeaveNot {

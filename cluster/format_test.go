@@ -29,7 +29,9 @@ func formats(m protoreflect.MessageDescriptor, at uint32, seen map[protoreflect.
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
 		came := max(at, since[f.FullName()])
-		seen[f.FullName()] = came
+		if have, known := seen[f.FullName()]; !known || came < have { // a message may be in several commands
+			seen[f.FullName()] = came
+		}
 		if f.IsMap() {
 			f = f.MapValue()
 		}

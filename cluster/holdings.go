@@ -257,6 +257,13 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return []string{k.StorageMoveFail.Group}, false
 	case *pb.Command_StorageMoveEnd:
 		return []string{k.StorageMoveEnd.Group}, false
+	case *pb.Command_CheckpointRevert: // which stops the machine
+		return []string{k.CheckpointRevert.Group}, false
+	case *pb.Command_CheckpointsStep: // which may start it
+		return []string{k.CheckpointsStep.Group}, false
+	case *pb.Command_CheckpointCreate, *pb.Command_CheckpointDelete, *pb.Command_CheckpointsBegin, *pb.Command_CheckpointsEnd,
+		*pb.Command_CheckpointsAdopt, *pb.Command_CheckpointsWarn:
+		return nil, false
 	case *pb.Command_DrainHold:
 		return []string{k.DrainHold.Group}, false
 	case *pb.Command_NodeUp: // which turns off groups with the priority no-auto-start

@@ -156,7 +156,7 @@ func TestNoClockInPurePackages(t *testing.T) {
 // those rooms that stand before it. noded's is alone.
 var rooms = []string{
 	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/listen",
-	"cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/api", "cluster/node",
+	"cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/api", "cluster/node",
 }
 
 func TestRoomsOfClusterdAreInOrder(t *testing.T) {
@@ -202,6 +202,9 @@ func TestAdaptersKnowNoOtherAdapter(t *testing.T) {
 			}
 			if _, isPure := pure[imp]; isPure && strings.HasPrefix(rel, "cluster/") {
 				continue // cluster joins the pure packages, and so may what lies below it
+			}
+			if parent == "resources/vm" && imp == "resources/vm/qemuimg" {
+				continue // the only way to run qemu-img on what a guest may have written
 			}
 			if top == "csv" && imp == "csv/volume" {
 				continue // the format, which is pure

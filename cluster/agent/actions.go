@@ -87,6 +87,10 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 		return a.Storage.move(ctx, act)
 	case cluster.CleanStorage:
 		return a.Storage.clean(ctx, act)
+	case cluster.TendCheckpoints:
+		return a.Checkpoints.Tend(ctx, act)
+	case cluster.WatchCheckpoints:
+		return a.Checkpoints.Watch(ctx, act)
 	case cluster.AnswerWatch:
 		return a.answerWatch(ctx, act)
 	case cluster.CancelMove:
@@ -385,6 +389,9 @@ func (a *Agent) startProcess(ctx context.Context, folder string, act cluster.Sta
 		return err
 	}
 	a.clearStates(folder, act.Group)
+	if err := a.Checkpoints.Settle(ctx, act.Group, folder); err != nil {
+		return err
+	}
 	var mc Machine
 	var err error
 	if act.Saved == 0 {

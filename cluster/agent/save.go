@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/replica"
 	"quorate/migration"
 	"quorate/resources/vm"
+	"quorate/resources/vm/overlay"
 )
 
 // StateTimeout is how long saving a machine, or loading its state, may take.
@@ -184,6 +185,9 @@ func (a *Agent) restore(ctx context.Context, folder string, act cluster.StartMac
 		return nil, err
 	}
 	path := vm.StatePath(folder, saved.Id)
+	if saved.Revert != 0 {
+		path = overlay.StatePath(folder, saved.Revert)
+	}
 	mc, err := a.World.Machines.Restore(ctx, folder, path, vm.StateInfo{Size: saved.Size, CRC32C: saved.Crc32C})
 	if err != nil {
 		return nil, err

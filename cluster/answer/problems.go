@@ -35,6 +35,7 @@ func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 	}
 	for _, g := range s.Groups {
 		groupProblem(g, add)
+		checkpointProblem(g, add)
 	}
 	for _, n := range s.Networks {
 		if n.State != "up" && n.State != "" {

@@ -189,6 +189,7 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 		out.MigratingTo = cluster.NodeName(s, g.Migration.To)
 	}
 	saving(s, g, out)
+	checkpointsOf(g, out)
 	out.Policy, out.Watch = Policy(s, g), Watch(g)
 	out.Resources = Resources(g, time.Now())
 	if g.StorageMove.GetStep() == pb.StorageStep_STORAGE_STEP_COPYING {

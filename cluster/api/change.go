@@ -2,17 +2,13 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"time"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/member"
 	"quorate/internal/shell"
 	"quorate/resources/vm/changes"
 )
@@ -44,7 +40,7 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 		defer at.done()
 		return at.there.VmChange(ctx, connect.NewRequest(r.Msg))
 	}
-	c, err := changeOf(m, at.volume, r.Msg)
+	c, err := m.ChangeOf(at.volume, r.Msg)
 	if err != nil {
 		return nil, err
 	}
@@ -53,69 +49,6 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 		return nil, err
 	}
 	return connect.NewResponse(&apipb.VmChangeResponse{Running: out.Running, Saved: saved, Waits: differences(out.Waits), Why: out.Why, Device: out.Device}), nil
-}
-
-// changeOf is what a request asks for.
-func changeOf(m *member.Member, volume string, r *apipb.VmChangeRequest) (changes.Change, error) {
-	switch k := r.Change.(type) {
-	case *apipb.VmChangeRequest_Set:
-		return settingsOf(k.Set), nil
-	case *apipb.VmChangeRequest_AddDisk:
-		d := k.AddDisk
-		return changes.AddDisk{Path: d.Path, Format: d.Format, Size: d.Size, Bus: d.Bus}, fitsOn(m, volume, d.Size)
-	case *apipb.VmChangeRequest_SetDisk:
-		return changes.SetDisk{Disk: k.SetDisk.Disk, Bus: k.SetDisk.Bus}, nil
-	case *apipb.VmChangeRequest_GrowDisk:
-		return changes.GrowDisk{Disk: k.GrowDisk.Disk, Size: k.GrowDisk.Size}, fitsOn(m, volume, k.GrowDisk.Size)
-	case *apipb.VmChangeRequest_RemoveDisk:
-		return changes.RemoveDisk{Disk: k.RemoveDisk.Disk, Delete: k.RemoveDisk.Delete}, nil
-	case *apipb.VmChangeRequest_AddCard:
-		n := k.AddCard
-		network, err := m.NetworkFor(n.Network)
-		return changes.AddCard{Network: network, MAC: n.Mac, Model: n.Model, VLAN: int(n.Vlan)}, err
-	case *apipb.VmChangeRequest_SetCard:
-		n := k.SetCard
-		c := changes.SetCard{Card: n.Card, Model: n.Model, VLAN: number(n.Vlan)}
-		if n.Network == nil {
-			return c, nil
-		}
-		network, err := m.NetworkFor(*n.Network)
-		c.Network = &network
-		return c, err
-	case *apipb.VmChangeRequest_RemoveCard:
-		return changes.RemoveCard{Card: k.RemoveCard.Card}, nil
-	}
-	return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("the request names no change that this node's version knows"))
-}
-
-// fitsOn is fits for a volume by its name.
-func fitsOn(m *member.Member, volume string, size int64) (err error) {
-	m.DB.View(func(s *pb.State) { err = fits(s.Volumes[volume], size) })
-	return err
-}
-
-func settingsOf(s *apipb.VmSet) changes.Set {
-	c := changes.Set{MemoryMiB: s.MemoryMib, CPUs: number(s.Cpus), Sockets: number(s.Sockets), Description: s.Description, OnShutdown: s.OnShutdown, Boot: s.Boot}
-	if s.CpuModel != nil {
-		model := agent.ModelNamed(*s.CpuModel)
-		c.CPUModel = &model
-	}
-	if s.Tags != nil {
-		c.Tags = &s.Tags.All
-	}
-	if s.StopTimeoutMs != nil {
-		limit := time.Duration(*s.StopTimeoutMs) * time.Millisecond
-		c.StopTimeout = &limit
-	}
-	return c
-}
-
-func number[T int32 | uint32](n *T) *int {
-	if n == nil {
-		return nil
-	}
-	out := int(*n)
-	return &out
 }
 
 func differences(all []changes.Difference) (out []*apipb.VmDifference) {

@@ -27,7 +27,7 @@ func (h *API) VmClone(ctx context.Context, r *connect.Request[apipb.VmCloneReque
 	if err := vm.CheckName(next); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	from, settings, err := h.offMachine(ctx, m, name)
+	from, settings, err := h.offMachine(ctx, m, name, r.Msg.Checkpoint != "")
 	if err != nil {
 		return nil, err
 	}
@@ -48,6 +48,9 @@ func (h *API) VmClone(ctx context.Context, r *connect.Request[apipb.VmCloneReque
 	if c.Seed, err = seedOfClone(r.Msg, settings, format); err != nil {
 		return nil, err
 	}
+	if err := m.FlattenFor(ctx, &c, name, r.Msg.Checkpoint); err != nil {
+		return nil, err
+	}
 	var over func()
 	c.Copied, over = h.copies.begin(next)
 	defer over()
@@ -62,8 +65,8 @@ func (h *API) VmClone(ctx context.Context, r *connect.Request[apipb.VmCloneReque
 	return connect.NewResponse(&apipb.VmCloneResponse{Folder: c.To, Volume: on}), nil
 }
 
-// offMachine returns the volume and the settings of a machine that is off and not saved.
-func (h *API) offMachine(ctx context.Context, m *member.Member, name string) (volume string, s vm.Settings, err error) {
+// offMachine returns the volume and the settings of a machine that is off and not saved, unless it mayRun.
+func (h *API) offMachine(ctx context.Context, m *member.Member, name string, mayRun bool) (volume string, s vm.Settings, err error) {
 	if err := m.Barrier(ctx); err != nil { // another node may just have started it
 		return "", s, err
 	}
@@ -73,7 +76,7 @@ func (h *API) offMachine(ctx context.Context, m *member.Member, name string) (vo
 			err = fmt.Errorf("%s is saved: start it, and shut it down", name)
 		}
 	})
-	if err != nil {
+	if err != nil && !mayRun {
 		return "", s, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	if volume, err = m.FindOnly(name, ""); err != nil {
@@ -92,7 +95,7 @@ func (h *API) VmTemplate(ctx context.Context, r *connect.Request[apipb.VmTemplat
 	if err != nil {
 		return nil, err
 	}
-	volume, _, err := h.offMachine(ctx, m, r.Msg.Name)
+	volume, _, err := h.offMachine(ctx, m, r.Msg.Name, false)
 	if err != nil {
 		return nil, err
 	}

@@ -69,7 +69,7 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 				return nil, agent.Unfit(err)
 			}
 		}
-		if err := fits(volumeOf(m, on), s.Disks[i].Size); err != nil {
+		if err := member.Fits(volumeOf(m, on), s.Disks[i].Size); err != nil {
 			return nil, err
 		}
 		res.Disks = append(res.Disks, &apipb.ImportedDisk{File: img.Name, Size: s.Disks[i].Size, Bus: s.Disks[i].Bus})

@@ -75,6 +75,6 @@ func (h *API) renamed(ctx context.Context, m *member.Member, name, next string) 
 	if err != nil {
 		return "", false, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	volume, _, err = h.offMachine(ctx, m, name)
+	volume, _, err = h.offMachine(ctx, m, name, false)
 	return volume, false, err
 }

@@ -112,7 +112,7 @@ func (h *API) ResourceSet(ctx context.Context, r *connect.Request[apipb.Resource
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s: %w", r.Msg.Name, err))
 	}
 	if size, err := resources.DiskSize(r.Msg.Settings["size"]); err == nil {
-		m.DB.View(func(s *pb.State) { err = fits(s.Volumes[r.Msg.Settings["volume"]], size) })
+		m.DB.View(func(s *pb.State) { err = member.Fits(s.Volumes[r.Msg.Settings["volume"]], size) })
 		if err != nil {
 			return nil, err
 		}

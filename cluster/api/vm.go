@@ -19,7 +19,6 @@ import (
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
-	"quorate/csv/volume"
 	"quorate/internal/shell"
 	"quorate/internal/socket"
 	"quorate/migration"
@@ -32,15 +31,6 @@ const (
 	maxConsole  = 1 << 20 // bytes of the console log in one answer
 	chunkSize   = 16 << 10
 )
-
-// fits refuses a disk that is larger than a file of its volume can be. A volume that is a
-// directory has the limits of its own file system, which are not known here.
-func fits(v *pb.Volume, size int64) error {
-	if v == nil || v.Directory != "" || size <= volume.MaxFileSize {
-		return nil
-	}
-	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("a disk of %d bytes is too large for %s, whose files can have at most %d bytes (8 TiB): use several disks", size, v.Name, int64(volume.MaxFileSize)))
-}
 
 // VmCreate implements the service.
 func (h *API) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error) {
@@ -60,7 +50,7 @@ func (h *API) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateReq
 	m.DB.View(func(s *pb.State) {
 		format = cluster.FormatOf(s)
 		if on, err = member.VolumeFor(s, r.Msg.Volume); err == nil {
-			err = cmp.Or(agent.NotDirect(on, s.Volumes[on].Status[m.ID.NodeID].GetState()), fits(s.Volumes[on], r.Msg.DiskSize))
+			err = cmp.Or(agent.NotDirect(on, s.Volumes[on].Status[m.ID.NodeID].GetState()), member.Fits(s.Volumes[on], r.Msg.DiskSize))
 		}
 		if err == nil && s.Groups[r.Msg.Name] != nil {
 			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a machine %s", r.Msg.Name))

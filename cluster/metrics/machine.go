@@ -3,6 +3,7 @@ package metrics
 import (
 	"cmp"
 	"context"
+	"strings"
 	"sync"
 	"time"
 
@@ -97,7 +98,8 @@ func (s *sample) devices(ctx context.Context, name string, mc measured, links pr
 		return
 	}
 	for _, b := range all {
-		disk := disks[cmp.Or(b.Device, b.Node)]
+		node, _, _ := strings.Cut(cmp.Or(b.Device, b.Node), "-") // a move to another volume and a checkpoint add to the name
+		disk := disks[node]
 		if disk == "" {
 			continue // a CD drive, or the memory of the firmware
 		}

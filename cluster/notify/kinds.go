@@ -3,7 +3,10 @@ package notify
 // Kinds are all kinds of events, as docs/scripting.md lists them.
 var Kinds = []string{
 	"address-taken", "administrator-added", "administrator-removed", "administrator-renewed", "authority-added", "authority-replaced",
-	"balance-set", "cluster-armed", "cluster-disarmed", "cluster-renamed", "cluster-set", "cluster-upgraded", "csv-enabled", "disk-added",
+	"balance-set",
+	"checkpoint-deleted", "checkpoint-failed", "checkpoint-made", "checkpoint-merged", "checkpoint-old", "checkpoint-reverted",
+	"checkpoints-found", "checkpoints-large",
+	"cluster-armed", "cluster-disarmed", "cluster-renamed", "cluster-set", "cluster-upgraded", "csv-enabled", "disk-added",
 	"disk-taken", "fence-agent", "fence-agent-failed", "fence-moved", "group-added", "group-discarded", "group-moved",
 	"group-not-moved", "group-not-saved", "group-not-started", "group-policy", "group-removed", "group-renamed",
 	"group-resumed", "group-saved", "group-saving", "group-state", "group-state-lost", "group-state-refused",

@@ -5,6 +5,10 @@ type Meaning struct{ Means, Remedy string }
 
 // Meanings are those of warnings and errors. Other events are understood by their text.
 var Meanings = map[string]Meaning{
+	"checkpoint-failed":    {"The machine has lost nothing.", "Solve what the text says. Check the free space of its volume: clusterctl csv list"},
+	"checkpoint-old":       {"All that the machine writes takes space beside what the checkpoint keeps.", "Delete it if you do not need it: clusterctl checkpoint list NAME"},
+	"checkpoint-reverted":  {"The machine's disks are as they were at the checkpoint.", "Nothing is to be done."},
+	"checkpoints-large":    {"The volume may become full, which pauses its machines.", "Delete those that you do not need: clusterctl checkpoint list NAME"},
 	"cluster-disarmed":     {"The cluster starts, moves and fences nothing by itself until this ends.", "When the work is done: clusterctl arm"},
 	"fence-agent-failed":   {"The node could not be switched off.", "Check the address and the password of its power device: clusterctl fence test"},
 	"group-not-moved":      {"It continues where it was.", "See which nodes can run it: clusterctl explain group NAME"},

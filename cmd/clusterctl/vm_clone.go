@@ -24,12 +24,14 @@ func (c *cmdVMClone) command() *cobra.Command {
 		Use: "clone NAME NEW", Short: "Make a machine of another one or of a template", Args: cobra.ExactArgs(2),
 		Long: `Makes a new machine with the settings of another one and with copies of its disks. The new machine has
 its own UUID and MAC addresses. The other one must be off, and cannot start until the copy is
-complete. It can be a template (see vm template).
+complete. It can be a template (see vm template). With --from-checkpoint it may run. The new machine
+has no checkpoints.
 
 What the guest has stored on its disk is copied, such as a static address or SSH host keys. Images
 for clouds configure themselves anew: the clone gets a new medium for cloud-init, with its own host
 name and with the user data and keys of the other machine, unless you give others.`,
 		Example: `  clusterctl vm clone web1 web2
+  clusterctl vm clone web1 web1-test --from-checkpoint before-update
   clusterctl vm clone debian13 db1 --address 192.0.2.11/24 --gateway 192.0.2.1`,
 		ValidArgsFunction: first(c.app.names(machineNames)),
 		PreRunE: func(*cobra.Command, []string) (err error) {
@@ -39,6 +41,8 @@ name and with the user data and keys of the other machine, unless you give other
 		RunE: c.app.long(c.run),
 	}
 	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "shared `volume` for the new machine (default: that of the other one)")
+	cmd.Flags().StringVar(&c.req.Checkpoint, "from-checkpoint", "", "copy the disks as they were at this `checkpoint`")
+	complete(cmd, "from-checkpoint", c.app.checkpointNames())
 	c.cloudInit.add(cmd)
 	complete(cmd, "volume", c.app.names(volumeNames))
 	return cmd

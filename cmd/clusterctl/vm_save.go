@@ -70,13 +70,8 @@ the contents of its memory are lost. The command asks you to type the machine's 
 
 func (c *cmdVMDiscardState) run(ctx context.Context, cl *client.Client, args []string) error {
 	if !c.yes {
-		if c.app.asJSON() {
-			return usage("nothing was typed, so nothing was done: in scripts, use --yes")
-		}
-		c.app.printf("The saved memory of %s will be lost.\nType the machine's name to continue: ", clean(args[0]))
-		line, err := bufio.NewReader(c.app.in).ReadString('\n')
-		if name := strings.TrimSpace(line); !strings.EqualFold(name, args[0]) || err != nil && name == "" {
-			return usage("the name does not match, so nothing was done: in scripts, use --yes")
+		if err := c.app.confirmMachine(args[0], "The saved memory of "+clean(args[0])+" will be lost.\n"); err != nil {
+			return err
 		}
 	}
 	res, err := cl.Cluster.VmDiscardState(ctx, connect.NewRequest(&apipb.VmDiscardStateRequest{Name: args[0]}))
@@ -84,6 +79,19 @@ func (c *cmdVMDiscardState) run(ctx context.Context, cl *client.Client, args []s
 		return err
 	}
 	return c.app.machine(res.Msg.Group, "The saved state of %s was deleted; its owner is %s.")
+}
+
+// confirmMachine prints a warning, and has the user type the name of a machine.
+func (a *app) confirmMachine(machine, warning string) error {
+	if a.asJSON() {
+		return usage("nothing was typed, so nothing was done: in scripts, use --yes")
+	}
+	a.printf("%sType the machine's name to continue: ", warning)
+	line, err := bufio.NewReader(a.in).ReadString('\n')
+	if name := strings.TrimSpace(line); !strings.EqualFold(name, machine) || err != nil && name == "" {
+		return usage("the name does not match, so nothing was done: in scripts, use --yes")
+	}
+	return nil
 }
 
 type cmdVMMove struct {

@@ -39,6 +39,8 @@ type Mirror struct {
 	Job, Device, Target string
 	// Speed is the most that it copies in a second, in bytes; 0: no limit.
 	Speed int64
+	// Top copies only what is not in the device's backing nodes: the target has the same ones.
+	Top bool
 }
 
 // BlockdevMirror begins to copy all of a device. What the guest writes meanwhile goes to
@@ -47,8 +49,12 @@ type Mirror struct {
 // it, and shows the guest nothing. From JobComplete to JobFinalize or JobCancel the
 // guest's reads and writes wait.
 func (m *Monitor) BlockdevMirror(ctx context.Context, b Mirror) error {
+	sync := "full"
+	if b.Top {
+		sync = "top"
+	}
 	return m.Execute(ctx, "blockdev-mirror", map[string]any{
-		"job-id": b.Job, "device": b.Device, "target": b.Target, "speed": b.Speed, "sync": "full", "copy-mode": "write-blocking",
+		"job-id": b.Job, "device": b.Device, "target": b.Target, "speed": b.Speed, "sync": sync, "copy-mode": "write-blocking",
 		"auto-finalize": false, "auto-dismiss": false, "on-source-error": "report", "on-target-error": "report",
 	}, nil)
 }

@@ -119,10 +119,18 @@ func (v invocation) diskArgs(files *handed) []string {
 			below, base = layerArgs(files, id, v.layers[i])
 			a = append(a, below...)
 		}
-		path, set := files.set(id, resolve(v.folder, d.Path), diskFlags)
-		a = append(append(a, set...),
-			"-blockdev", fmt.Sprintf("driver=file,node-name=%s-file,aio=threads,locking=on,cache.direct=on,discard=unmap,filename=%s", id, path),
-			"-blockdev", fmt.Sprintf("driver=%s,node-name=%s,file=%s-file,cache.direct=on,discard=unmap%s", d.Format, id, id, base))
+		for _, l := range v.settings.chain(d) {
+			node := NodeOf(id, l.path)
+			// The file stays writable, for a merge: QEMU cannot open it again with other flags.
+			if l != v.settings.top(d) {
+				base += ",read-only=on"
+			}
+			path, set := files.set(node, resolve(v.folder, l.path), diskFlags)
+			a = append(append(a, set...),
+				"-blockdev", fmt.Sprintf("driver=file,node-name=%s-file,aio=threads,locking=on,cache.direct=on,discard=unmap,filename=%s", node, path),
+				"-blockdev", fmt.Sprintf("driver=%s,node-name=%s,file=%s-file,cache.direct=on,discard=unmap%s", l.format, node, node, base))
+			base = ",backing=" + node
+		}
 		a = append(a, v.settings.diskDevice(i)...)
 	}
 	return a

@@ -1,6 +1,7 @@
 package vm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,10 @@ type Clone struct {
 	Seed func(path, old string, s Settings) error
 	// Copied is called with the progress, in bytes.
 	Copied func(done, total int64)
+	// Flatten writes the disks of a machine with checkpoints to the clone's folder, as single files.
+	Flatten func(ctx context.Context, folder string, copied func(done, total int64)) error
+	// Frozen tells that Flatten writes the disks and the TPM of a checkpoint, so that the other machine may run.
+	Frozen bool
 }
 
 // Seeded tells whether the machine has a medium for its first boot that Create has made.
@@ -49,11 +54,13 @@ func (c Clone) Make(ctx context.Context) (Settings, error) {
 	if _, err := os.Lstat(c.To); err == nil {
 		return Settings{}, fmt.Errorf("%w: %s; choose another name", ErrExists, c.To)
 	}
-	unlock, err := keepOff(c.From, old)
-	if err != nil {
-		return Settings{}, err
+	if !c.Frozen {
+		unlock, err := keepOff(c.From, old)
+		if err != nil {
+			return Settings{}, err
+		}
+		defer unlock()
 	}
-	defer unlock()
 	volumeRoot := filepath.Dir(c.To)
 	sweep(volumeRoot)
 	tmp, end, err := begin(volumeRoot, s.Name)
@@ -112,6 +119,14 @@ func (c Clone) fill(ctx context.Context, home *Home, old, s Settings, text []byt
 	if err != nil {
 		return err
 	}
+	overlays, err := OverlaysIn(c.From)
+	if err != nil || len(overlays) > 0 != (c.Flatten != nil) {
+		return cmp.Or(err, fmt.Errorf("vm: the checkpoints of %s have just changed: try again", old.Name))
+	}
+	for disk := range overlays {
+		skip[filepath.Clean(disk)] = true
+	}
+	skip[CheckpointFolder], skip[tpmFolder] = true, c.Frozen
 	var done, total int64
 	err = home.walk(skip, func(_, _ string, d fs.DirEntry) error {
 		info, err := d.Info()
@@ -130,6 +145,11 @@ func (c Clone) fill(ctx context.Context, home *Home, old, s Settings, text []byt
 	}
 	if err := home.walk(skip, func(path, rel string, d fs.DirEntry) error { return home.take(ctx, path, rel, d, false) }); err != nil {
 		return err
+	}
+	if c.Flatten != nil {
+		if err := c.Flatten(ctx, home.to, c.Copied); err != nil {
+			return err
+		}
 	}
 	if err := os.WriteFile(filepath.Join(home.to, s.Name+".yaml"), text, 0o640); err != nil {
 		return fmt.Errorf("vm: settings of %s: %w", s.Name, err)
@@ -202,9 +222,12 @@ const (
 
 // keepOff keeps a machine from starting on any node, until unlock. The error is ErrLocked if it runs.
 func keepOff(folder string, s Settings) (unlock func(), err error) {
+	if s.Overlays, err = OverlaysIn(folder); err != nil {
+		return nil, err
+	}
 	var open []*os.File
 	for _, d := range s.Disks {
-		f, err := openFile(resolve(folder, d.Path), unix.O_RDONLY)
+		f, err := openFile(resolve(folder, s.top(d).path), unix.O_RDONLY)
 		if err != nil {
 			closeAll(open)
 			return nil, fmt.Errorf("vm: %w", err)

@@ -24,6 +24,9 @@ func (p Place) Foreign() ([]string, error) {
 			own[rel] = true
 		}
 	}
+	if index, _ := ReadCheckpointIndex(p.Folder); index != nil {
+		own[CheckpointFolder] = true
+	}
 	entries, err := os.ReadDir(p.Folder)
 	if err != nil {
 		return nil, fmt.Errorf("vm: %w", err)

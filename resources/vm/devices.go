@@ -61,7 +61,7 @@ func (s Settings) busArgs() (a []string) {
 // diskDevice is the option for a disk's device. The memory of the firmware is part of the machine.
 func (s Settings) diskDevice(i int) []string {
 	d, id := s.Disks[i], fmt.Sprintf("disk%d", s.number(i))
-	rest := fmt.Sprintf(",drive=%s,bootindex=%d,werror=stop,rerror=stop", id, i+1)
+	rest := fmt.Sprintf(",drive=%s,bootindex=%d,werror=stop,rerror=stop", s.topNode(i), i+1)
 	if d.bus() != SATA { // QEMU refuses it there
 		rest += fmt.Sprintf(",discard_granularity=%d", granularity)
 	}

@@ -31,7 +31,7 @@ func (v invocation) firmwareArgs(files *handed) (machine string, a []string) {
 	}
 	code, set := files.set("firmware", v.firmware.Mapping.Executable.Filename, unix.O_RDONLY)
 	a = append(set, "-blockdev", "driver=file,node-name=firmware-file,read-only=on,filename="+code, "-blockdev", "driver=raw,node-name=firmware,read-only=on,file=firmware-file")
-	machine = fmt.Sprintf("%s,pflash0=firmware,pflash1=disk%d", v.settings.MachineType, v.settings.number(i))
+	machine = fmt.Sprintf("%s,pflash0=firmware,pflash1=%s", v.settings.MachineType, v.settings.topNode(i))
 	if v.settings.SecureBoot {
 		machine += ",smm=on"
 		// With S3, a guest could change the firmware's data in memory (OVMF/README, "SMM support").

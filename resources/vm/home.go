@@ -99,10 +99,10 @@ func within(folder, path string) bool {
 	return err == nil && filepath.IsLocal(rel)
 }
 
-// diskAt returns the disk of the machine with a path relative to its folder.
+// diskAt returns the disk whose writes go to a file, by its path relative to the machine's folder.
 func (s Settings) diskAt(rel string) (Disk, bool) {
 	for _, d := range s.Disks {
-		if filepath.Clean(d.Path) == rel {
+		if filepath.Clean(s.top(d).path) == rel {
 			return d, true
 		}
 	}
@@ -192,7 +192,7 @@ func (h *Home) take(ctx context.Context, path, rel string, d fs.DirEntry, blank 
 	case !d.Type().IsRegular():
 		return fmt.Errorf("vm: %s is not a file, directory or link: remove it from the machine's folder", path)
 	case isDisk && blank:
-		err = blankDisk(ctx, to, disk)
+		err = blankDisk(ctx, to, disk.Size, h.settings.chain(disk))
 	default:
 		err = h.copyFile(ctx, path, to)
 	}
@@ -218,16 +218,22 @@ func likeBefore(path string, info fs.FileInfo) error {
 	return os.Chmod(path, info.Mode().Perm())
 }
 
-// blankDisk creates an empty image with the size of a disk.
-func blankDisk(ctx context.Context, path string, d Disk) error {
-	if d.Format == "raw" {
+// blankDisk creates an empty image in the place of the last file of a disk.
+func blankDisk(ctx context.Context, path string, size int64, chain []layer) error {
+	format := chain[len(chain)-1].format
+	if format == "raw" {
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
 		if err != nil {
 			return err
 		}
-		return errors.Join(f.Truncate(DiskSize(d.Size)), f.Close())
+		return errors.Join(f.Truncate(DiskSize(size)), f.Close())
 	}
-	out, err := exec.CommandContext(ctx, "qemu-img", "create", "-q", "-f", d.Format, path, strconv.FormatInt(d.Size, 10)).CombinedOutput()
+	args := []string{"create", "-q", "-f", format}
+	if len(chain) > 1 {
+		below := chain[len(chain)-2]
+		args = append(args, "-u", "-b", BackingName(below.path), "-F", below.format)
+	}
+	out, err := exec.CommandContext(ctx, "qemu-img", append(args, path, strconv.FormatInt(size, 10))...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("qemu-img: %w: %s", err, out)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -279,6 +280,11 @@ func (m *Machine) GrowDisk(ctx context.Context, d Disk) (why string, err error) 
 // openImage has QEMU open the file of a disk as a block node. Of files, those that were checked are
 // opened.
 func (m *Machine) openImage(ctx context.Context, q *qmp.Monitor, node, path, format string, files judged) error {
+	return m.openLayer(ctx, q, node, path, files, map[string]any{"driver": format})
+}
+
+// openLayer is openImage with options for the node of the format.
+func (m *Machine) openLayer(ctx context.Context, q *qmp.Monitor, node, path string, files judged, options map[string]any) error {
 	direct := map[string]any{"direct": true}
 	file, err := m.give(ctx, q, node, path, files, diskFlags)
 	if err == nil {
@@ -287,7 +293,8 @@ func (m *Machine) openImage(ctx context.Context, q *qmp.Monitor, node, path, for
 		})
 	}
 	if err == nil {
-		err = q.BlockdevAdd(ctx, map[string]any{"driver": format, "node-name": node, "file": node + "-file", "cache": direct, "discard": "unmap"})
+		maps.Copy(options, map[string]any{"node-name": node, "file": node + "-file", "cache": direct, "discard": "unmap"})
+		err = q.BlockdevAdd(ctx, options)
 	}
 	return err
 }

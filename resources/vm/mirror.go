@@ -1,6 +1,7 @@
 package vm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +15,12 @@ import (
 	"quorate/internal/qmp"
 )
 
-// mirrorJob is the prefix of the names of the jobs that mirror a machine's disks.
-const mirrorJob = "storage-"
+// mirrorJob is the prefix of the names of the jobs that mirror a machine's disks, and MergeJob of those
+// that merge overlays. Both are ended together.
+const (
+	mirrorJob = "storage-"
+	MergeJob  = mirrorJob + "merge-"
+)
 
 // How often QEMU is asked for the state of the mirrors, and how long a complete mirror may take to
 // report that.
@@ -29,11 +34,8 @@ const (
 var ErrSplit = errors.New("vm: the machine uses disks that are no longer its own")
 
 // diskNode is the name of a disk's block node, from the machine's start or from a later storage
-// move; or of one of its base images.
-var diskNode = regexp.MustCompile(`^disk(\d+)(-m\d+|-b\d+)?$`)
-
-// layerNode is the suffix of the node names of a disk's base images.
-var layerNode = regexp.MustCompile(`-b\d+$`)
+// move; or of one of its base images or overlays.
+var diskNode = regexp.MustCompile(`^disk(\d+)(-[mbc]\d+)*$`)
 
 // movedNode is the name of the node of the disk with that number after a move.
 func movedNode(number int, move uint64) string { return fmt.Sprintf("disk%d-m%d", number, move) }
@@ -81,10 +83,13 @@ func (m *Machine) Mirrorable(ctx context.Context) (Settings, error) {
 
 // diskAt returns the index of a disk's node among block nodes, or -1.
 func diskAt(nodes []qmp.BlockNode, disk int) int {
-	return slices.IndexFunc(nodes, func(n qmp.BlockNode) bool {
-		name := diskNode.FindStringSubmatch(n.Name)
-		return name != nil && name[1] == fmt.Sprint(disk)
-	})
+	return slices.IndexFunc(nodes, func(n qmp.BlockNode) bool { return isNodeOf(n.Name, disk) })
+}
+
+// isNodeOf tells whether a block node belongs to the disk with that number.
+func isNodeOf(node string, disk int) bool {
+	name := diskNode.FindStringSubmatch(node)
+	return name != nil && name[1] == fmt.Sprint(disk)
 }
 
 // Mirror starts to copy the disks of the machine's folder to the images in another one, for the
@@ -113,11 +118,12 @@ func (m *Machine) mirror(ctx context.Context, q *qmp.Monitor, using []qmp.BlockN
 	if at < 0 {
 		return fmt.Errorf("disk %d is missing", i)
 	}
-	target := movedNode(number, move)
-	if err := m.openImage(ctx, q, target, resolve(folder, d.Path), d.Format, judged{}); err != nil {
+	target, err := m.openChain(ctx, q, movedNode(number, move), folder, s.chain(d))
+	if err != nil {
 		return err
 	}
-	return q.BlockdevMirror(ctx, qmp.Mirror{Job: fmt.Sprintf("%s%d-%d", mirrorJob, move, i), Device: using[at].Name, Target: target, Speed: speed})
+	top := len(s.Overlays[d.Path]) > 0 // the files below it do not change, and were copied
+	return q.BlockdevMirror(ctx, qmp.Mirror{Job: fmt.Sprintf("%s%d-%d", mirrorJob, move, i), Device: using[at].Name, Target: target, Speed: speed, Top: top})
 }
 
 // Mirrored returns how much of the disks was copied, in bytes, and whether they are equal and stay
@@ -263,7 +269,9 @@ func (m *Machine) whole(ctx context.Context, q *qmp.Monitor, move uint64) error 
 		return err
 	}
 	for _, i := range m.movable() {
-		if !slices.ContainsFunc(using, func(n qmp.BlockNode) bool { return n.Name == movedNode(m.Settings().number(i), move) }) {
+		s := m.Settings()
+		node := NodeOf(movedNode(s.number(i), move), s.top(s.Disks[i]).path)
+		if !slices.ContainsFunc(using, func(n qmp.BlockNode) bool { return n.Name == node }) {
 			return fmt.Errorf("%w: disk %d", ErrSplit, i)
 		}
 	}
@@ -302,7 +310,7 @@ func (m *Machine) give(ctx context.Context, q *qmp.Monitor, node, path string, f
 // closeUnused closes the images, of disks or media by their names, that the machine does not use,
 // and removes their files from QEMU.
 func closeUnused(ctx context.Context, q *qmp.Monitor, images *regexp.Regexp) error {
-	using, err := q.QueryBlock(ctx)
+	chains, err := q.QueryChains(ctx)
 	if err != nil {
 		return err
 	}
@@ -317,9 +325,12 @@ func closeUnused(ctx context.Context, q *qmp.Monitor, images *regexp.Regexp) err
 	has := func(list []qmp.BlockNode, name string) bool {
 		return slices.ContainsFunc(list, func(n qmp.BlockNode) bool { return n.Name == name })
 	}
-	used := func(name string) bool { return has(using, layerNode.ReplaceAllString(name, "")) }
-	// A disk before its base images.
-	slices.SortFunc(nodes, func(a, b qmp.BlockNode) int { return strings.Compare(a.Name, b.Name) })
+	using := slices.Concat(chains...)
+	used := func(name string) bool { return slices.Contains(using, name) }
+	// An image before those that it is based on.
+	slices.SortFunc(nodes, func(a, b qmp.BlockNode) int {
+		return cmp.Or(layerOf(b.Name)-layerOf(a.Name), strings.Compare(a.Name, b.Name))
+	})
 	var errs []error
 	for _, n := range nodes {
 		name := strings.TrimSuffix(n.Name, "-file")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"quorate/internal/qmp"
 	"quorate/internal/socket"
@@ -40,6 +41,10 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 	if a.accel() != head.Accel {
 		return nil, fmt.Errorf("%w: it was saved with %s, but this node runs machines with %s: start it on a node like the one that saved it", ErrState, head.Accel, a.accel())
 	}
+	if head.Settings, err = head.Settings.withOverlays(ctx, folder); err != nil { // they may have been merged since
+		return nil, err
+	}
+	head.Settings.Name = filepath.Base(folder) // a checkpoint may be older than the machine's name
 	m, started, err := h.launch(ctx, head.Settings, folder, true)
 	if err != nil {
 		return nil, err

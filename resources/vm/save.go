@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/zap"
 	"go.yaml.in/yaml/v4"
+	"golang.org/x/sync/errgroup"
 )
 
 // Limits of saving and restoring.
@@ -35,12 +36,17 @@ const (
 // Save pauses the machine and writes its memory and devices to path, durably. The machine stays
 // paused: the caller resumes or ends it. If Save fails, there is no file.
 func (m *Machine) Save(ctx context.Context, path string) (StateInfo, error) {
+	return m.saveTo(path, func(f io.Writer) (StateInfo, error) { return m.save(ctx, f) })
+}
+
+// saveTo makes the file of a state, durably. After an error there is none.
+func (m *Machine) saveTo(path string, save func(io.Writer) (StateInfo, error)) (StateInfo, error) {
 	began := time.Now()
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return StateInfo{}, fmt.Errorf("vm: save %s: %w", m.Name(), err)
 	}
-	info, err := m.save(ctx, f)
+	info, err := save(f)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -67,19 +73,24 @@ func (m *Machine) save(ctx context.Context, f io.Writer) (StateInfo, error) {
 	if s, err := m.Status(ctx); err != nil || s.Status != qmp.RunStatePaused {
 		return StateInfo{}, errors.Join(fmt.Errorf("it is %q instead of paused", s.Status), err)
 	}
+	return m.send(ctx, mon, f, nil)
+}
+
+// send writes the machine's state. With beside, which runs meanwhile, QEMU waits before its last part.
+func (m *Machine) send(ctx context.Context, mon *qmp.Monitor, f io.Writer, beside func(context.Context) error) (StateInfo, error) {
 	out := &summed{w: bufio.NewWriterSize(f, stateBuffer)}
 	if err := m.writeHeader(ctx, out, mon); err != nil {
 		return StateInfo{}, err
 	}
 	// Settings of an earlier migration must not apply here.
-	err = mon.MigrateSetCapabilities(ctx, map[string]bool{"return-path": false, "multifd": false, "pause-before-switchover": false, "auto-converge": false})
+	err := mon.MigrateSetCapabilities(ctx, map[string]bool{"return-path": false, "multifd": false, "pause-before-switchover": beside != nil, "auto-converge": false})
 	if err == nil {
-		err = mon.MigrateSetParameters(ctx, map[string]any{"tls-creds": "", "tls-hostname": "", "max-bandwidth": stateBandwidth})
+		err = mon.MigrateSetParameters(ctx, map[string]any{"tls-creds": "", "tls-hostname": "", "max-bandwidth": stateBandwidth, "downtime-limit": savePause.Milliseconds()})
 	}
 	if err != nil {
 		return StateInfo{}, err
 	}
-	if err := m.pour(ctx, mon, out); err != nil {
+	if err := m.pour(ctx, mon, out, beside); err != nil {
 		return StateInfo{}, err
 	}
 	if err := out.w.Flush(); err != nil {
@@ -107,7 +118,7 @@ func (m *Machine) writeHeader(ctx context.Context, out io.Writer, mon *qmp.Monit
 }
 
 // pour makes QEMU send its state, and receives all of it.
-func (m *Machine) pour(ctx context.Context, mon *qmp.Monitor, out io.Writer) error {
+func (m *Machine) pour(ctx context.Context, mon *qmp.Monitor, out io.Writer, beside func(context.Context) error) error {
 	l, uri, err := m.ListenRelay()
 	if err != nil {
 		return err
@@ -124,8 +135,16 @@ func (m *Machine) pour(ctx context.Context, mon *qmp.Monitor, out io.Writer) err
 	if err != nil {
 		return fmt.Errorf("QEMU sends no data: %w", err)
 	}
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	copied := carry(out, conn, conn)
+	both, bothCtx := errgroup.WithContext(ctx)
+	defer context.AfterFunc(bothCtx, func() { _ = conn.Close() })()
+	both.Go(func() error { return carry(out, conn, conn) })
+	if beside != nil {
+		both.Go(func() error { return beside(bothCtx) })
+	}
+	copied := both.Wait()
+	if copied != nil && beside != nil {
+		_ = mon.MigrateCancel(ctx) // it would wait before its last part
+	}
 	_ = conn.Close() // if data was missing, QEMU reports an error
 	if err := ended(ctx, mon); err != nil || copied != nil {
 		return errors.Join(copied, err)

@@ -54,6 +54,9 @@ type Settings struct {
 	// supports (vhost), and whose processors have the address bits that its memory needs, on every
 	// node. It is never in a settings file.
 	VHost bool `yaml:"vhost,omitempty" since:"11"`
+	// Overlays are set in the settings of a running machine with checkpoints: for the path of each
+	// disk the files above it, the lowest first. They are never in a settings file.
+	Overlays map[string][]string `yaml:"overlays,omitempty" since:"13"`
 	// Kernel, Initrd and Append boot a kernel without a boot loader.
 	Kernel string `yaml:"kernel,omitempty"`
 	Initrd string `yaml:"initrd,omitempty"`

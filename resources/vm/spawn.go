@@ -101,7 +101,7 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 		defer h.opening.Delete(v.paths)
 		named := []string{v.settings.Kernel, v.settings.Initrd, v.settings.ISO, v.settings.Drivers}
 		for _, d := range v.settings.Disks {
-			named = append(named, d.Path)
+			named = append(append(named, d.Path), v.settings.Overlays[d.Path]...)
 		}
 		if v.files, err = h.judge(v.folder, named...); err != nil {
 			return p, err
@@ -109,7 +109,7 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 		defer v.files.close()
 		for _, d := range v.settings.Disks {
 			below, err := layers(v.files, v.folder, d)
-			if err == nil && d.Format == "raw" && !v.incoming { // otherwise its process on another node knows the size
+			if err == nil && v.settings.top(d).format == "raw" && !v.incoming { // otherwise its process on another node knows the size
 				err = wholeBlocks(v.files.at(resolve(v.folder, d.Path)))
 			}
 			if err != nil {

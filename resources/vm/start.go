@@ -36,6 +36,10 @@ type record struct {
 // this node, that one is returned, and resumed if its start was interrupted; nothing else is
 // changed. ErrLocked means that it runs on another node.
 func (h *Host) Start(ctx context.Context, s Settings, folder string) (*Machine, error) {
+	s, err := s.withOverlays(ctx, folder)
+	if err != nil {
+		return nil, err
+	}
 	if lacksMedium(s, folder) {
 		h.o.Log.Warn("the medium is not on this node: starting the machine without it", zap.String("vm", s.Name), zap.String("medium", s.ISO))
 		s.ISO = ""
@@ -73,6 +77,9 @@ func lacksMedium(s Settings, folder string) bool {
 func (s Settings) Boots(folder string) bool {
 	if len(s.Disks) == 0 {
 		return false
+	}
+	if overlays, _ := OverlaysIn(folder); len(overlays[s.Disks[0].Path]) > 0 {
+		return true // its system may have been installed after a checkpoint
 	}
 	disk, err := os.Open(resolve(folder, s.Disks[0].Path))
 	if err != nil {

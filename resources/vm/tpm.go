@@ -54,6 +54,12 @@ func currentTPM(folder string) (int, error) {
 	return n, nil
 }
 
+// TPMFolder is the folder with the state of the TPM of the machine in folder. It may not exist.
+func TPMFolder(folder string) (string, error) {
+	n, err := currentTPM(folder)
+	return filepath.Join(folder, tpmFolder, strconv.Itoa(n)), err
+}
+
 // openTPM returns the folder for the state of the TPM of a machine that is about to start, and its
 // number. That of an incoming machine is empty.
 func openTPM(folder string, user uint32, incoming bool) (dir *os.File, n int, err error) {

@@ -80,6 +80,9 @@ func (s Settings) validateDisks() (faults []error) {
 	if len(s.Disks) == 0 && s.ISO == "" && s.Kernel == "" {
 		faults = append(faults, errors.New("nothing to boot from: add a disk, an iso or a kernel"))
 	}
+	if err := checkOverlays(s.Overlays); err != nil {
+		faults = append(faults, err)
+	}
 	seen := make(map[string]bool)
 	for i, d := range s.Disks {
 		if d.Path == "" || seen[d.Path] {

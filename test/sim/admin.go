@@ -175,6 +175,8 @@ func (a *admin) do(c *clusterd, client int) {
 	case "move off":
 		to := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
 		a.tried(c, fmt.Sprintf("gives %s to %s", g, to.name), &pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: g, To: to.id}}})
+	case "checkpoint":
+		a.checkpoint(c, g)
 	case "plug":
 		a.plug(g)
 	case "storage":

@@ -37,6 +37,7 @@ type checks struct {
 	balance   balanceCheck
 	reserve   reserveCheck
 	hardware  hardwareCheck
+	layers    layerCheck
 
 	acknowledged acknowledgedCheck
 }
@@ -62,6 +63,7 @@ func (c *checks) init() {
 	c.policy = policyCheck{w: w, now: map[uint64]policies{}, seen: map[inGroup]policySeen{}, cutOff: map[uint64]time.Duration{}, moved: map[inGroup][]int64{}}
 	c.balance = balanceCheck{w: w, moved: map[inGroup]int64{}, ran: map[[4]uint64]bool{}, seen: map[uint64]bool{}}
 	c.reserve = reserveCheck{w: w, last: map[uint64]reserved{}}
+	c.layers = layerCheck{w: w, disks: map[string]*layered{}}
 	c.hardware = hardwareCheck{w: w, written: map[string]int{}, acknowledged: map[string]int{}}
 	c.storage = storageCheck{w: w, folders: map[string]map[string]*folder{}, written: map[string]int{}}
 	c.acknowledged = acknowledgedCheck{w: w, at: map[[2]uint64]uint64{}, acks: map[uint64][]ack{}}

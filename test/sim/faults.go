@@ -105,6 +105,10 @@ var kinds = []kind{
 	{"power fails", 10 * time.Second, whenSaved},
 	{"power fails", 10 * time.Second, whenRestored},
 	{"node is cut off", 15 * time.Second, whenRestored},
+	{"clusterd restarts", 100 * time.Millisecond, whenLayersChange},
+	{"clusterd hangs", 12 * time.Second, whenLayersChange},
+	{"power fails", 10 * time.Second, whenLayersChange},
+	{"node is cut off", 15 * time.Second, whenLayersChange},
 }
 
 // Storms and calms alternate.

@@ -27,6 +27,7 @@ type machine struct {
 	carrier           *process // in this noded
 	mig               transfer
 	disks             int        // that were added to it
+	layers            []uint64   // of its disk, the lowest first
 	from              *stateFile // that it was made from, until it runs
 }
 
@@ -42,6 +43,7 @@ func (n *node) launch(group, volume string, incoming bool) *machine {
 	}
 	n.w.qemus++
 	m := &machine{n: n, p: n.process("qemu"), group: group, volume: volume, pid: uint64(n.w.qemus), in: d.in, incoming: incoming, disks: n.w.checks.hardware.written[group]}
+	m.layers = n.w.checks.layers.present(group)
 	n.machines = append(n.machines, m)
 	n.every(m.p, 700*time.Millisecond, func() bool { m.work(); return true })
 	if !m.isRole() {
@@ -68,6 +70,7 @@ func (m *machine) run(why string) {
 	m.n.w.checks.drain.runs(m)
 	m.n.w.checks.policy.runs(m)
 	m.n.w.checks.hardware.runs(m)
+	m.n.w.checks.layers.wrote(m)
 }
 
 func (m *machine) pause(why string) { m.running, m.paused = false, why }
@@ -129,5 +132,6 @@ func (m *machine) work() {
 		for a.write(off, b, 5*time.Second) != nil && !a.shut { // its QEMU waits for its disk
 			d.w.e.sleep(50 * time.Millisecond)
 		}
+		d.w.checks.layers.wrote(m)
 	})
 }

@@ -111,7 +111,7 @@ func (c *livenessCheck) group(g *pb.Group) string {
 	case g.Desire == pb.Desire_DESIRE_STOPPED && (running != 0 || state != pb.GroupState_GROUP_STATE_OFFLINE):
 		return fmt.Sprintf("%s should not run, and %d processes of it do; it is %v", g.Name, running, state)
 	}
-	return c.w.checks.save.left(g)
+	return cmp.Or(c.w.checks.save.left(g), c.w.checks.layers.unsettled(g))
 }
 
 // votes is who should have one when everybody is there.

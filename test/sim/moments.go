@@ -15,6 +15,7 @@ const (
 	atSwitch           moment = "as it proposes that a machine is another's"
 	whenSaved          moment = "as a machine's state is written"
 	whenRestored       moment = "as a machine's state is loaded"
+	whenLayersChange   moment = "as the layers of a machine's disk change"
 	whenLoaded         moment = "as a machine has come in whole"
 )
 

@@ -13,6 +13,7 @@ import (
 	"quorate/internal/qmp"
 	"quorate/migration"
 	"quorate/resources/vm"
+	"quorate/resources/vm/overlay"
 )
 
 // machines are those of a node, as its clusterd reaches them: a twin of resources/vm.
@@ -97,6 +98,7 @@ func (s machines) StartIncoming(ctx context.Context, settings vm.Settings, folde
 	if err == nil {
 		m := mc.(*handle).m
 		m.mig, m.disks = transfer{run: migration.Awaiting}, len(settings.Disks)-1
+		m.layers = layersIn(settings)
 	}
 	return mc, err
 }
@@ -138,7 +140,7 @@ func (h *handle) Incoming() bool { return h.m.incoming }
 func (h *handle) Settings() vm.Settings {
 	return vm.Settings{
 		Name: h.m.group, UUID: "00000000-0000-4000-8000-000000000001", MachineType: vm.DefaultMachineType, CPUModel: vm.DefaultCPUModel, MemoryMiB: machineMemory, CPUs: 1,
-		Disks: disksOf(h.m.disks),
+		Disks: disksOf(h.m.disks), Overlays: overlay.Disks{All: disksOf(0)}.Overlays(h.m.layers),
 	}
 }
 

@@ -36,10 +36,18 @@ func (n *node) writes(volume string) bool {
 
 // stateOf is the key of a state's file.
 func stateOf(path string) stateKey {
-	_, group := placeOf(filepath.Dir(path))
+	_, group := placeOf(folderOfState(path))
 	number, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(path), "saved-"), ".")
 	id, _ := strconv.ParseUint(number, 10, 64)
+	if folderOfState(path) != filepath.Dir(path) {
+		id += revertState
+	}
 	return stateKey{group, id}
+}
+
+// folderOfState is the folder of the machine that a state is of.
+func folderOfState(path string) string {
+	return strings.TrimSuffix(filepath.Dir(path), "/"+vm.CheckpointFolder)
 }
 
 // Room implements agent.Machines.
@@ -79,7 +87,7 @@ func (s machines) UseUp(path string) error {
 
 // RemoveState implements agent.Machines.
 func (s machines) RemoveState(path string) error {
-	volume, _ := placeOf(filepath.Dir(path))
+	volume, _ := placeOf(folderOfState(path))
 	if !s.c.n.writes(volume) {
 		return errFolder
 	}

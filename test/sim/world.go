@@ -93,6 +93,8 @@ type Done struct {
 	OnShare, Broken int
 	// Plugged are the disks that were added to machines while they ran.
 	Plugged int
+	// Checkpoints were made of running machines; Reverts and Merges are those that reached the folders.
+	Checkpoints, Reverts, Merges int
 	// StorageMoves are those between volumes that were made.
 	StorageMoves int
 	// Forced is how often quorum was forced, Superseded how often a node gave its state
@@ -132,6 +134,7 @@ func (d *Done) add(o Done) {
 	d.OnShare += o.OnShare
 	d.StorageMoves += o.StorageMoves
 	d.Plugged += o.Plugged
+	d.Checkpoints, d.Reverts, d.Merges = d.Checkpoints+o.Checkpoints, d.Reverts+o.Reverts, d.Merges+o.Merges
 	d.Broken += o.Broken
 	d.Forced += o.Forced
 	d.Superseded += o.Superseded

@@ -21,7 +21,7 @@ type Difference struct {
 // start, those that only a running machine has, and the lists of devices.
 var apart = map[string]bool{
 	"name": true, "os": true, "stop_timeout": true, "on_shutdown": true, "description": true, "tags": true,
-	"cpu_from": true, "guest_agent": true, "cd_drive": true, "vhost": true, "disks": true, "networks": true,
+	"cpu_from": true, "guest_agent": true, "cd_drive": true, "vhost": true, "overlays": true, "disks": true, "networks": true,
 }
 
 // defaults are the values that empty settings stand for.

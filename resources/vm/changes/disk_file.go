@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/durable"
+	"quorate/internal/shell"
 	"quorate/resources/vm"
 )
 
@@ -113,4 +114,19 @@ func deleteDisk(folder string, d vm.Disk) error {
 		return fmt.Errorf("the machine does not have %s any more, but the file was not deleted: %w", d.Path, err)
 	}
 	return nil // it need not be durable: after a crash, there is a file that nothing uses
+}
+
+// refuseWithCheckpoints refuses a change after which the checkpoints of the machine in folder would not
+// fit its disks.
+func refuseWithCheckpoints(folder string, c Change) error {
+	switch c.(type) {
+	case AddDisk, GrowDisk, RemoveDisk:
+	default:
+		return nil
+	}
+	overlays, err := vm.OverlaysIn(folder)
+	if err == nil && len(overlays) > 0 {
+		err = fmt.Errorf("%w: it has checkpoints, which are of the disks that it has now: delete them first with `clusterctl checkpoint delete %s --all`", ErrRefused, shell.Quote(filepath.Base(folder)))
+	}
+	return err
 }

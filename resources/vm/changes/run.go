@@ -41,6 +41,9 @@ func Run(ctx context.Context, h *vm.Host, folder string, m *vm.Machine, c Change
 	if r.was, err = vm.Load(folder); err != nil {
 		return out, err
 	}
+	if err := refuseWithCheckpoints(folder, c); err != nil {
+		return out, err
+	}
 	var running *vm.Settings
 	if m != nil {
 		now, err := m.Now(ctx)

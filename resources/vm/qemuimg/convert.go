@@ -223,3 +223,9 @@ func (p *percent) Write(b []byte) (int, error) {
 	}
 	return len(b), nil
 }
+
+// Progress returns the writer for what qemu-img prints with -p. done is told how many of size bytes that is.
+func Progress(size int64, done func(int64)) io.Writer {
+	var sum int64
+	return &percent{size: size, copied: func(n int64) { sum += n; done(sum) }}
+}

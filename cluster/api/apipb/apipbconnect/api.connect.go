@@ -244,6 +244,18 @@ const (
 	// ClusterServiceVmDiscardStateProcedure is the fully-qualified name of the ClusterService's
 	// VmDiscardState RPC.
 	ClusterServiceVmDiscardStateProcedure = "/quorate.api.v1.ClusterService/VmDiscardState"
+	// ClusterServiceCheckpointListProcedure is the fully-qualified name of the ClusterService's
+	// CheckpointList RPC.
+	ClusterServiceCheckpointListProcedure = "/quorate.api.v1.ClusterService/CheckpointList"
+	// ClusterServiceCheckpointCreateProcedure is the fully-qualified name of the ClusterService's
+	// CheckpointCreate RPC.
+	ClusterServiceCheckpointCreateProcedure = "/quorate.api.v1.ClusterService/CheckpointCreate"
+	// ClusterServiceCheckpointRevertProcedure is the fully-qualified name of the ClusterService's
+	// CheckpointRevert RPC.
+	ClusterServiceCheckpointRevertProcedure = "/quorate.api.v1.ClusterService/CheckpointRevert"
+	// ClusterServiceCheckpointDeleteProcedure is the fully-qualified name of the ClusterService's
+	// CheckpointDelete RPC.
+	ClusterServiceCheckpointDeleteProcedure = "/quorate.api.v1.ClusterService/CheckpointDelete"
 	// ClusterServiceVmMoveProcedure is the fully-qualified name of the ClusterService's VmMove RPC.
 	ClusterServiceVmMoveProcedure = "/quorate.api.v1.ClusterService/VmMove"
 	// ClusterServiceVmShowProcedure is the fully-qualified name of the ClusterService's VmShow RPC.
@@ -1293,6 +1305,14 @@ type ClusterServiceClient interface {
 	// VmSave answers when the machine is saved and off, if wait is set.
 	VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error)
 	VmDiscardState(context.Context, *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error)
+	// CheckpointList has the checkpoints of a machine, the oldest first.
+	CheckpointList(context.Context, *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error)
+	// CheckpointCreate answers when the checkpoint is complete.
+	CheckpointCreate(context.Context, *connect.Request[apipb.CheckpointCreateRequest]) (*connect.Response[apipb.CheckpointInfo], error)
+	// CheckpointRevert discards the present state of a machine. It answers when the machine runs again, or stays off.
+	CheckpointRevert(context.Context, *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertResponse], error)
+	// CheckpointDelete answers before the checkpoints are merged: CheckpointList shows how far that is.
+	CheckpointDelete(context.Context, *connect.Request[apipb.CheckpointDeleteRequest]) (*connect.Response[apipb.CheckpointDeleteResponse], error)
 	// VmMove gives a machine that is off, or saved, another owner: the best node where to
 	// is empty.
 	VmMove(context.Context, *connect.Request[apipb.VmMoveRequest]) (*connect.Response[apipb.VmMoveResponse], error)
@@ -1748,6 +1768,30 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("VmDiscardState")),
 			connect.WithClientOptions(opts...),
 		),
+		checkpointList: connect.NewClient[apipb.CheckpointListRequest, apipb.CheckpointListResponse](
+			httpClient,
+			baseURL+ClusterServiceCheckpointListProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CheckpointList")),
+			connect.WithClientOptions(opts...),
+		),
+		checkpointCreate: connect.NewClient[apipb.CheckpointCreateRequest, apipb.CheckpointInfo](
+			httpClient,
+			baseURL+ClusterServiceCheckpointCreateProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CheckpointCreate")),
+			connect.WithClientOptions(opts...),
+		),
+		checkpointRevert: connect.NewClient[apipb.CheckpointRevertRequest, apipb.CheckpointRevertResponse](
+			httpClient,
+			baseURL+ClusterServiceCheckpointRevertProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CheckpointRevert")),
+			connect.WithClientOptions(opts...),
+		),
+		checkpointDelete: connect.NewClient[apipb.CheckpointDeleteRequest, apipb.CheckpointDeleteResponse](
+			httpClient,
+			baseURL+ClusterServiceCheckpointDeleteProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CheckpointDelete")),
+			connect.WithClientOptions(opts...),
+		),
 		vmMove: connect.NewClient[apipb.VmMoveRequest, apipb.VmMoveResponse](
 			httpClient,
 			baseURL+ClusterServiceVmMoveProcedure,
@@ -2082,6 +2126,10 @@ type clusterServiceClient struct {
 	vmStop               *connect.Client[apipb.VmStopRequest, apipb.VmStopResponse]
 	vmSave               *connect.Client[apipb.VmSaveRequest, apipb.VmSaveResponse]
 	vmDiscardState       *connect.Client[apipb.VmDiscardStateRequest, apipb.VmDiscardStateResponse]
+	checkpointList       *connect.Client[apipb.CheckpointListRequest, apipb.CheckpointListResponse]
+	checkpointCreate     *connect.Client[apipb.CheckpointCreateRequest, apipb.CheckpointInfo]
+	checkpointRevert     *connect.Client[apipb.CheckpointRevertRequest, apipb.CheckpointRevertResponse]
+	checkpointDelete     *connect.Client[apipb.CheckpointDeleteRequest, apipb.CheckpointDeleteResponse]
 	vmMove               *connect.Client[apipb.VmMoveRequest, apipb.VmMoveResponse]
 	vmShow               *connect.Client[apipb.VmShowRequest, apipb.VmShowResponse]
 	vmMedium             *connect.Client[apipb.VmMediumRequest, apipb.VmMediumResponse]
@@ -2424,6 +2472,26 @@ func (c *clusterServiceClient) VmDiscardState(ctx context.Context, req *connect.
 	return c.vmDiscardState.CallUnary(ctx, req)
 }
 
+// CheckpointList calls quorate.api.v1.ClusterService.CheckpointList.
+func (c *clusterServiceClient) CheckpointList(ctx context.Context, req *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error) {
+	return c.checkpointList.CallUnary(ctx, req)
+}
+
+// CheckpointCreate calls quorate.api.v1.ClusterService.CheckpointCreate.
+func (c *clusterServiceClient) CheckpointCreate(ctx context.Context, req *connect.Request[apipb.CheckpointCreateRequest]) (*connect.Response[apipb.CheckpointInfo], error) {
+	return c.checkpointCreate.CallUnary(ctx, req)
+}
+
+// CheckpointRevert calls quorate.api.v1.ClusterService.CheckpointRevert.
+func (c *clusterServiceClient) CheckpointRevert(ctx context.Context, req *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertResponse], error) {
+	return c.checkpointRevert.CallUnary(ctx, req)
+}
+
+// CheckpointDelete calls quorate.api.v1.ClusterService.CheckpointDelete.
+func (c *clusterServiceClient) CheckpointDelete(ctx context.Context, req *connect.Request[apipb.CheckpointDeleteRequest]) (*connect.Response[apipb.CheckpointDeleteResponse], error) {
+	return c.checkpointDelete.CallUnary(ctx, req)
+}
+
 // VmMove calls quorate.api.v1.ClusterService.VmMove.
 func (c *clusterServiceClient) VmMove(ctx context.Context, req *connect.Request[apipb.VmMoveRequest]) (*connect.Response[apipb.VmMoveResponse], error) {
 	return c.vmMove.CallUnary(ctx, req)
@@ -2754,6 +2822,14 @@ type ClusterServiceHandler interface {
 	// VmSave answers when the machine is saved and off, if wait is set.
 	VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error)
 	VmDiscardState(context.Context, *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error)
+	// CheckpointList has the checkpoints of a machine, the oldest first.
+	CheckpointList(context.Context, *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error)
+	// CheckpointCreate answers when the checkpoint is complete.
+	CheckpointCreate(context.Context, *connect.Request[apipb.CheckpointCreateRequest]) (*connect.Response[apipb.CheckpointInfo], error)
+	// CheckpointRevert discards the present state of a machine. It answers when the machine runs again, or stays off.
+	CheckpointRevert(context.Context, *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertResponse], error)
+	// CheckpointDelete answers before the checkpoints are merged: CheckpointList shows how far that is.
+	CheckpointDelete(context.Context, *connect.Request[apipb.CheckpointDeleteRequest]) (*connect.Response[apipb.CheckpointDeleteResponse], error)
 	// VmMove gives a machine that is off, or saved, another owner: the best node where to
 	// is empty.
 	VmMove(context.Context, *connect.Request[apipb.VmMoveRequest]) (*connect.Response[apipb.VmMoveResponse], error)
@@ -3205,6 +3281,30 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("VmDiscardState")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceCheckpointListHandler := connect.NewUnaryHandler(
+		ClusterServiceCheckpointListProcedure,
+		svc.CheckpointList,
+		connect.WithSchema(clusterServiceMethods.ByName("CheckpointList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceCheckpointCreateHandler := connect.NewUnaryHandler(
+		ClusterServiceCheckpointCreateProcedure,
+		svc.CheckpointCreate,
+		connect.WithSchema(clusterServiceMethods.ByName("CheckpointCreate")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceCheckpointRevertHandler := connect.NewUnaryHandler(
+		ClusterServiceCheckpointRevertProcedure,
+		svc.CheckpointRevert,
+		connect.WithSchema(clusterServiceMethods.ByName("CheckpointRevert")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceCheckpointDeleteHandler := connect.NewUnaryHandler(
+		ClusterServiceCheckpointDeleteProcedure,
+		svc.CheckpointDelete,
+		connect.WithSchema(clusterServiceMethods.ByName("CheckpointDelete")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceVmMoveHandler := connect.NewUnaryHandler(
 		ClusterServiceVmMoveProcedure,
 		svc.VmMove,
@@ -3595,6 +3695,14 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceVmSaveHandler.ServeHTTP(w, r)
 		case ClusterServiceVmDiscardStateProcedure:
 			clusterServiceVmDiscardStateHandler.ServeHTTP(w, r)
+		case ClusterServiceCheckpointListProcedure:
+			clusterServiceCheckpointListHandler.ServeHTTP(w, r)
+		case ClusterServiceCheckpointCreateProcedure:
+			clusterServiceCheckpointCreateHandler.ServeHTTP(w, r)
+		case ClusterServiceCheckpointRevertProcedure:
+			clusterServiceCheckpointRevertHandler.ServeHTTP(w, r)
+		case ClusterServiceCheckpointDeleteProcedure:
+			clusterServiceCheckpointDeleteHandler.ServeHTTP(w, r)
 		case ClusterServiceVmMoveProcedure:
 			clusterServiceVmMoveHandler.ServeHTTP(w, r)
 		case ClusterServiceVmShowProcedure:
@@ -3928,6 +4036,22 @@ func (UnimplementedClusterServiceHandler) VmSave(context.Context, *connect.Reque
 
 func (UnimplementedClusterServiceHandler) VmDiscardState(context.Context, *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.VmDiscardState is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) CheckpointList(context.Context, *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CheckpointList is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) CheckpointCreate(context.Context, *connect.Request[apipb.CheckpointCreateRequest]) (*connect.Response[apipb.CheckpointInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CheckpointCreate is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) CheckpointRevert(context.Context, *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CheckpointRevert is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) CheckpointDelete(context.Context, *connect.Request[apipb.CheckpointDeleteRequest]) (*connect.Response[apipb.CheckpointDeleteResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CheckpointDelete is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) VmMove(context.Context, *connect.Request[apipb.VmMoveRequest]) (*connect.Response[apipb.VmMoveResponse], error) {

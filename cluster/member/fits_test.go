@@ -1,4 +1,4 @@
-package api
+package member
 
 import (
 	"strings"
@@ -11,13 +11,13 @@ import (
 // limit.
 func TestDiskFitsItsVolume(t *testing.T) {
 	own, share := &pb.Volume{Name: "Volume1", Disk: "d"}, &pb.Volume{Name: "nfs", Directory: "/srv"}
-	if err := fits(own, 8<<40); err != nil {
+	if err := Fits(own, 8<<40); err != nil {
 		t.Error(err)
 	}
-	if err := fits(own, 10<<40); err == nil || !strings.Contains(err.Error(), "8 TiB") {
+	if err := Fits(own, 10<<40); err == nil || !strings.Contains(err.Error(), "8 TiB") {
 		t.Errorf("10 TiB: %v", err)
 	}
-	if err := fits(share, 10<<40); err != nil {
+	if err := Fits(share, 10<<40); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,0 +1,250 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+)
+
+// MaxCheckpoints is the most checkpoints that a machine can have, including deleted ones that are not
+// merged yet. Each one keeps a file open for each disk, and may add a step to each read.
+const MaxCheckpoints = 32
+
+func init() { subjects = append(subjects, (*Database).applyCheckpoint) }
+
+// applyCheckpoint applies commands about the checkpoints of machines.
+func (d *Database) applyCheckpoint(c *pb.Command) *pb.Result {
+	switch k := c.Kind.(type) {
+	case *pb.Command_CheckpointCreate:
+		return d.checkpointCreate(c, k.CheckpointCreate)
+	case *pb.Command_CheckpointRevert:
+		return d.checkpointRevert(c, k.CheckpointRevert)
+	case *pb.Command_CheckpointDelete:
+		return d.checkpointDelete(c, k.CheckpointDelete)
+	case *pb.Command_CheckpointsBegin:
+		return d.checkpointsBegin(c, k.CheckpointsBegin)
+	case *pb.Command_CheckpointsStep:
+		return d.checkpointsStep(c, k.CheckpointsStep)
+	case *pb.Command_CheckpointsEnd:
+		return d.checkpointsEnd(c, k.CheckpointsEnd)
+	case *pb.Command_CheckpointsAdopt:
+		return d.checkpointsAdopt(c, k.CheckpointsAdopt)
+	case *pb.Command_CheckpointsWarn:
+		return d.checkpointsWarn(c, k.CheckpointsWarn)
+	}
+	return nil
+}
+
+// checkpointsBusy reports whether the owner of a machine works on its checkpoints, or is asked to.
+func checkpointsBusy(g *pb.Group) bool {
+	return g.Checkpoints.GetRequest() != nil || g.Checkpoints.GetWork() != 0
+}
+
+// CheckpointsUnsettled reports whether the folder of a machine may not have its present checkpoints yet.
+func CheckpointsUnsettled(g *pb.Group) bool {
+	return g.GetCheckpoints().GetSettled() != g.GetCheckpoints().GetRevision()
+}
+
+// reverting reports whether a machine is to return to a checkpoint.
+func reverting(g *pb.Group) bool { return g.Checkpoints.GetRequest().GetRevert() != 0 }
+
+func refuseCheckpointsBusy(g *pb.Group) *pb.Result {
+	what := "deleted checkpoints of " + g.Name + " are being merged"
+	switch {
+	case reverting(g):
+		what = g.Name + " is returning to a checkpoint"
+	case g.Checkpoints.Request != nil:
+		what = "a checkpoint of " + g.Name + " is being made"
+	}
+	return refuse(pb.Code_CODE_REFUSED, "%s: try again when that has finished (see `clusterctl checkpoint list %s`)", what, shell.Quote(g.Name))
+}
+
+// machineFor returns the machine that a command about checkpoints names.
+func (d *Database) machineFor(name string) (*pb.Group, *pb.Result) {
+	switch g := d.s.Groups[name]; {
+	case g == nil:
+		return nil, notFound("group", name)
+	case g.Type != TypeVM:
+		return nil, refuse(pb.Code_CODE_REFUSED, "%s is not a machine: only machines have checkpoints", name)
+	default:
+		return g, nil
+	}
+}
+
+// refuseRequest refuses a new checkpoint or a revert while something else is done with the machine's disks.
+func (d *Database) refuseRequest(g *pb.Group) *pb.Result {
+	switch {
+	case g.Checkpoints.GetRequest() != nil:
+		return refuseCheckpointsBusy(g)
+	case g.Migration != nil:
+		return d.refuseMoving(g)
+	case g.Saving != nil, g.Saved.GetTo() != 0:
+		return refuse(pb.Code_CODE_REFUSED, "%s is being saved: try again when that has finished", g.Name)
+	case activeStorageMove(g) != nil:
+		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
+	case !d.up(g.Owner):
+		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
+	case d.s.Volumes[g.Volume] != nil && wantsClosed(d.s.Volumes[g.Volume]):
+		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`", g.Name, g.Volume, shell.Quote(g.Volume))
+	}
+	return nil
+}
+
+// isOnline reports whether a machine runs, and is to run.
+func isOnline(g *pb.Group) bool {
+	return g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.Epoch == g.Epoch && g.Saved == nil
+}
+
+func (d *Database) checkpointCreate(c *pb.Command, k *pb.CheckpointCreate) *pb.Result {
+	g, res := d.machineFor(k.Group)
+	if res != nil {
+		return res
+	}
+	if res := d.refuseRequest(g); res != nil {
+		return res
+	}
+	state := GroupStateOf(g.Status.GetState())
+	switch {
+	case k.Memory && !isOnline(g):
+		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s), so it has no memory to keep: leave out --memory", g.Name, state)
+	case !isOnline(g) && !isStopped(g):
+		return refuse(pb.Code_CODE_REFUSED, "%s is %s: a checkpoint can be made only while it runs or is off", g.Name, state)
+	case len(g.Checkpoints.GetList()) >= MaxCheckpoints:
+		return refuse(pb.Code_CODE_REFUSED, "%s has %d checkpoints, which is the limit: delete one with `clusterctl checkpoint delete %s NAME`", g.Name, MaxCheckpoints, shell.Quote(g.Name))
+	}
+	var names []string
+	for _, have := range UsableCheckpoints(g.Checkpoints) {
+		names = append(names, have.Name)
+	}
+	name := cmp.Or(k.Name, freeCheckpointName(names))
+	if slices.Contains(names, name) {
+		return refuse(pb.Code_CODE_INVALID, "%s already has a checkpoint named %q: choose another name", g.Name, name)
+	}
+	if err := CheckNewLabel(d.s, "checkpoint", name, slices.Values(names)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	}
+	return request(c, g, &pb.CheckpointRequest{Name: name, Memory: k.Memory})
+}
+
+// freeCheckpointName returns a numbered name that comes after all those that are taken.
+func freeCheckpointName(taken []string) string {
+	const prefix = "checkpoint-"
+	last := 0
+	for _, name := range taken {
+		if len(name) > len(prefix) && name[:len(prefix)] == prefix {
+			if n, err := strconv.ParseUint(name[len(prefix):], 10, 30); err == nil {
+				last = max(last, int(n))
+			}
+		}
+	}
+	return prefix + strconv.Itoa(last+1)
+}
+
+// request gives a request its number, and leaves it for the owner.
+func request(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest) *pb.Result {
+	if g.Checkpoints == nil {
+		g.Checkpoints = &pb.Checkpoints{}
+	}
+	g.Checkpoints.Next++
+	r.Id, r.By, g.Checkpoints.Request = g.Checkpoints.Next, c.AskedBy, r
+	return &pb.Result{Number: r.Id}
+}
+
+// usableCheckpoint returns the checkpoint that a command names.
+func usableCheckpoint(g *pb.Group, id uint64) (*pb.Checkpoint, *pb.Result) {
+	if c := CheckpointOf(g.Checkpoints, id); c != nil && c.Complete && !c.Deleted {
+		return c, nil
+	}
+	return nil, refuse(pb.Code_CODE_NOT_FOUND, "%s has no checkpoint %d: see `clusterctl checkpoint list %s`", g.Name, id, shell.Quote(g.Name))
+}
+
+func (d *Database) checkpointRevert(c *pb.Command, k *pb.CheckpointRevert) *pb.Result {
+	g, res := d.machineFor(k.Group)
+	if res != nil {
+		return res
+	}
+	to, res := usableCheckpoint(g, k.Id)
+	if res = cmp.Or(res, d.refuseRequest(g)); res != nil {
+		return res
+	}
+	start := g.Desire == pb.Desire_DESIRE_STARTED && !k.StayOff
+	if res := d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED, Hard: true}); res.Code != pb.Code_CODE_OK {
+		return res
+	}
+	return request(c, g, &pb.CheckpointRequest{Revert: to.Id, Name: to.Name, Start: start})
+}
+
+func (d *Database) checkpointDelete(c *pb.Command, k *pb.CheckpointDelete) *pb.Result {
+	g, res := d.machineFor(k.Group)
+	if res != nil {
+		return res
+	}
+	if len(k.Ids) == 0 {
+		return refuse(pb.Code_CODE_INVALID, "the command to delete checkpoints of %s names none", g.Name)
+	}
+	if reverting(g) {
+		return refuseCheckpointsBusy(g)
+	}
+	for _, id := range k.Ids {
+		if _, res := usableCheckpoint(g, id); res != nil {
+			return res
+		}
+	}
+	cp := g.Checkpoints
+	for _, gone := range cp.List {
+		if slices.Contains(k.Ids, gone.Id) {
+			gone.Deleted, gone.Memory = true, nil
+			d.event(c, Info, "checkpoint-deleted", g.Name, "the checkpoint %s of %s is deleted", gone.Name, g.Name)
+		}
+	}
+	prune(cp)
+	cp.Revision++
+	cp.FaultMs = 0 // a merge that has failed is tried again at once
+	return ok()
+}
+
+// checkpointsAdopt takes over the checkpoints of a machine's folder.
+func (d *Database) checkpointsAdopt(c *pb.Command, k *pb.CheckpointsAdopt) *pb.Result {
+	g, res := d.machineFor(k.Group)
+	if res != nil {
+		return res
+	}
+	was, found := g.Checkpoints, StoredCheckpoints(k.Checkpoints)
+	switch {
+	case found.Revision <= was.GetRevision():
+		return ok()
+	case !isTree(found):
+		return refuse(pb.Code_CODE_INVALID, "the list of checkpoints in the folder of %s is damaged: restore the machine from a backup", g.Name)
+	}
+	found.Next, found.Work, found.Request = max(found.Next, was.GetNext()), was.GetWork(), was.GetRequest()
+	g.Checkpoints = found
+	d.failRequest(c, g, "the machine's folder has checkpoints that the cluster did not know: try again")
+	if n := len(UsableCheckpoints(found)); n > 0 {
+		d.event(c, Info, "checkpoints-found", g.Name, "checkpoints of %s were found in its folder: %d", g.Name, n)
+	}
+	return ok()
+}
+
+func (d *Database) checkpointsWarn(c *pb.Command, k *pb.CheckpointsWarn) *pb.Result {
+	g, res := d.machineFor(k.Group)
+	if res != nil {
+		return res
+	}
+	remedy := fmt.Sprintf("delete those that you do not need with `clusterctl checkpoint delete %s NAME`", shell.Quote(g.Name))
+	switch old := CheckpointOf(g.Checkpoints, k.Old); {
+	case g.Checkpoints == nil:
+	case old != nil && !old.Warned:
+		old.Warned = true
+		d.event(c, Warning, "checkpoint-old", g.Name, "the checkpoint %s of %s is more than a week old. Checkpoints take space and slow the disks down: %s", old.Name, g.Name, remedy)
+	case k.Old == 0:
+		if g.Checkpoints.Large == 0 && k.Large != 0 {
+			d.event(c, Warning, "checkpoints-large", g.Name, "the checkpoints of %s take %d MiB on %s, more than half the size of its disks: %s", g.Name, k.Large>>20, g.Volume, remedy)
+		}
+		g.Checkpoints.Large = k.Large
+	}
+	return ok()
+}

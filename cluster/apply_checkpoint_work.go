@@ -1,0 +1,199 @@
+package cluster
+
+import (
+	"fmt"
+
+	pb "quorate/cluster/clusterpb"
+)
+
+// The owner of a machine changes its layers only between checkpointsBegin and checkpointsEnd. Meanwhile
+// the machine does not start, move or get another owner, unless its node is fenced. Each change is
+// made in an order in which the committed layers contain all that the machine wrote, at any moment:
+//
+//   - A new layer is committed while it is empty, and the machine writes there afterwards.
+//   - A merge into the top is committed while the machine is paused and both layers are equal.
+
+// mayBeginWork reports whether nothing else is done with a machine's disks.
+func mayBeginWork(g *pb.Group) bool {
+	return g.Migration == nil && g.Saving == nil && g.Saved.GetTo() == 0 && activeStorageMove(g) == nil && (isOnline(g) || isStopped(g))
+}
+
+func (d *Database) checkpointsBegin(c *pb.Command, k *pb.CheckpointsBegin) *pb.Result {
+	g, res := d.machineFor(k.Group)
+	switch {
+	case res != nil:
+		return res
+	case g.Epoch != k.Epoch:
+		return stale("group "+g.Name, g.Epoch, k.Epoch)
+	case g.Checkpoints == nil:
+		return refuse(pb.Code_CODE_REFUSED, "%s has no checkpoints", g.Name)
+	case !d.up(g.Owner):
+		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
+	case g.Checkpoints.Work == 0 && !mayBeginWork(g):
+		return refuse(pb.Code_CODE_REFUSED, "%s is being started, stopped or moved", g.Name)
+	}
+	d.interruptCheckpoints(c, g, "it was interrupted")
+	g.Checkpoints.Next++
+	g.Checkpoints.Work = g.Checkpoints.Next
+	return &pb.Result{Number: g.Checkpoints.Work}
+}
+
+// interruptCheckpoints ends the work on a machine's checkpoints. One that is not complete is deleted:
+// the machine may have continued to write to its layer.
+func (d *Database) interruptCheckpoints(c *pb.Command, g *pb.Group, why string) {
+	cp := g.Checkpoints
+	if cp == nil {
+		return
+	}
+	cp.Work = 0
+	if last := CheckpointOf(cp, cp.Current); last != nil && !last.Complete && !last.Deleted {
+		last.Deleted = true
+		cp.Revision++
+		if cp.Request.GetId() == last.Id {
+			d.failRequest(c, g, why)
+		}
+	}
+}
+
+// failRequest ends the request of a machine, if it has one.
+func (d *Database) failRequest(c *pb.Command, g *pb.Group, why string) {
+	cp := g.Checkpoints
+	r := cp.Request
+	if r == nil {
+		return
+	}
+	cp.Request, cp.Failed, cp.FailedWhy = nil, r.Id, why
+	text := fmt.Sprintf("the checkpoint %s of %s was not made", r.Name, g.Name)
+	if r.Revert != 0 {
+		text = fmt.Sprintf("%s did not return to the checkpoint %s, and stays off", g.Name, r.Name)
+	}
+	d.event(c, Warning, "checkpoint-failed", g.Name, "%s: %s", text, why)
+}
+
+func (d *Database) checkpointsStep(c *pb.Command, k *pb.CheckpointsStep) *pb.Result {
+	g, res := d.machineFor(k.Group)
+	if res != nil {
+		return res
+	}
+	if k.Work == 0 || g.Checkpoints.GetWork() != k.Work {
+		return refuse(pb.Code_CODE_STALE, "work %d on the checkpoints of %s has ended", k.Work, g.Name)
+	}
+	switch step := k.Step.(type) {
+	case *pb.CheckpointsStep_LayerMade:
+		res = d.layerMade(c, g, step.LayerMade)
+	case *pb.CheckpointsStep_Taken:
+		res = d.checkpointTaken(c, g, step.Taken)
+	case *pb.CheckpointsStep_Merged:
+		res = d.checkpointMerged(c, g, step.Merged)
+	default:
+		res = refuse(pb.Code_CODE_INVALID, "the report on the checkpoints of %s is empty", g.Name)
+	}
+	if res.Code == pb.Code_CODE_OK {
+		g.Checkpoints.Revision++
+	}
+	return res
+}
+
+// layerMade makes the layer of a request the one to which the machine writes.
+func (d *Database) layerMade(c *pb.Command, g *pb.Group, k *pb.LayerMade) *pb.Result {
+	cp := g.Checkpoints
+	r := cp.Request
+	switch {
+	case r == nil || r.Id != k.GetRequest() || cp.Top == r.Id:
+		return refuse(pb.Code_CODE_STALE, "request %d for the checkpoints of %s has ended", k.GetRequest(), g.Name)
+	case r.Revert != 0:
+		return d.reverted(c, g, r)
+	case len(k.Disks) == 0:
+		return refuse(pb.Code_CODE_INVALID, "%s has no disks", g.Name)
+	}
+	cp.List = append(cp.List, &pb.Checkpoint{Id: r.Id, Name: r.Name, Parent: cp.Current, Layer: cp.Top, AtMs: c.AtMs, By: r.By})
+	cp.Current, cp.Top, cp.Disks = r.Id, r.Id, k.Disks
+	return ok()
+}
+
+// reverted discards the present state of a machine that is off.
+func (d *Database) reverted(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest) *pb.Result {
+	to, res := usableCheckpoint(g, r.Revert)
+	if res != nil {
+		return res
+	}
+	if !isStopped(g) {
+		return refuse(pb.Code_CODE_REFUSED, "%s is not off", g.Name)
+	}
+	cp := g.Checkpoints
+	cp.Current, cp.Top, cp.Reverted, cp.Request, g.Saved = to.Id, r.Id, r.Id, nil, nil
+	prune(cp)
+	if m := to.Memory; m != nil {
+		d.s.NextSave++
+		g.Saved = &pb.SavedState{Id: d.s.NextSave, Size: m.Size, Crc32C: m.Crc32C, AtMs: to.AtMs, By: m.By, Revert: r.Id}
+	}
+	asked := &pb.Command{AtMs: c.AtMs, AskedBy: r.By}
+	d.event(asked, Warning, "checkpoint-reverted", g.Name, "%s has returned to the checkpoint %s: what it wrote since then is discarded", g.Name, to.Name)
+	if !r.Start {
+		return ok()
+	}
+	if res := d.groupDesire(asked, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED}); res.Code != pb.Code_CODE_OK {
+		d.event(asked, Warning, "checkpoint-failed", g.Name, "%s stays off after its return to the checkpoint %s: %s", g.Name, to.Name, res.Message)
+	}
+	return ok()
+}
+
+func (d *Database) checkpointTaken(c *pb.Command, g *pb.Group, k *pb.CheckpointTaken) *pb.Result {
+	cp := g.Checkpoints
+	made := CheckpointOf(cp, k.GetId())
+	if made == nil || made.Deleted || cp.Request.GetId() != made.Id {
+		return refuse(pb.Code_CODE_STALE, "request %d for the checkpoints of %s has ended", k.GetId(), g.Name)
+	}
+	made.Complete, made.Memory, made.AtMs, cp.Request = true, k.Memory, c.AtMs, nil
+	with := ""
+	if k.Memory != nil {
+		with = ", with its memory"
+	}
+	d.event(&pb.Command{AtMs: c.AtMs, AskedBy: made.By}, Info, "checkpoint-made", g.Name, "the checkpoint %s of %s is made%s", made.Name, g.Name, with)
+	return ok()
+}
+
+func (d *Database) checkpointMerged(c *pb.Command, g *pb.Group, id uint64) *pb.Result {
+	cp := g.Checkpoints
+	gone := CheckpointOf(cp, id)
+	if gone == nil || !gone.Deleted || len(layersAbove(cp, id)) != 1 {
+		return refuse(pb.Code_CODE_STALE, "checkpoint %d of %s is not to be merged", id, g.Name)
+	}
+	applyMerge(cp, gone)
+	cp.Fault, cp.FaultMs = "", 0
+	if len(cp.List) == 0 {
+		cp.Disks, cp.Large = nil, 0
+	}
+	if gone.Complete {
+		d.event(c, Info, "checkpoint-merged", g.Name, "the deleted checkpoint %s of %s is merged", gone.Name, g.Name)
+	}
+	return ok()
+}
+
+func (d *Database) checkpointsEnd(c *pb.Command, k *pb.CheckpointsEnd) *pb.Result {
+	g, res := d.machineFor(k.Group)
+	switch {
+	case res != nil:
+		return res
+	case g.Epoch != k.Epoch:
+		return stale("group "+g.Name, g.Epoch, k.Epoch)
+	case g.Checkpoints == nil || g.Checkpoints.Work != k.Work:
+		return refuse(pb.Code_CODE_STALE, "work %d on the checkpoints of %s has ended", k.Work, g.Name)
+	}
+	cp := g.Checkpoints
+	switch {
+	case k.Request != 0 && k.Request == cp.Request.GetId():
+		d.failRequest(c, g, k.Fault)
+	case k.Request == 0 && k.Fault != "":
+		if cp.Fault == "" {
+			d.event(c, Warning, "checkpoint-failed", g.Name, "deleted checkpoints of %s cannot be merged, which is tried again every minute: %s", g.Name, k.Fault)
+		}
+		cp.Fault, cp.FaultMs = k.Fault, c.AtMs
+	}
+	d.interruptCheckpoints(c, g, "it was interrupted")
+	cp.Settled = max(cp.Settled, k.Settled)
+	if _, left := NextMerge(cp); !left && cp.Settled == cp.Revision {
+		cp.Fault, cp.FaultMs = "", 0
+	}
+	return ok()
+}

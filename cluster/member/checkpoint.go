@@ -1,0 +1,249 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/agent"
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/checkpoint"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+	"quorate/resources"
+	"quorate/resources/vm"
+	"quorate/resources/vm/overlay"
+)
+
+// checkpointFolderTimeout is how long an answer about checkpoints waits for the machine's folder or its owner.
+const checkpointFolderTimeout = 3 * time.Second
+
+// inFolder runs a function that reads a machine's folder, and does not wait long if its volume hangs.
+func inFolder(ctx context.Context, read func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, checkpointFolderTimeout)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- read(ctx) }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return connect.NewError(connect.CodeUnavailable, errors.New("the machine's volume does not answer on this node: see `clusterctl csv list`"))
+	}
+}
+
+// withCheckpoints returns a copy of a machine, after the database has adopted the checkpoints of its folder.
+func (m *Member) withCheckpoints(ctx context.Context, name string) (*pb.Group, error) {
+	g, err := m.machineNamed(name)
+	if err != nil {
+		return nil, err
+	}
+	folder := m.HomeOf(g.Name)
+	err = inFolder(ctx, func(ctx context.Context) error { _, err := m.Checkpoints.Adopt(ctx, name, folder); return err })
+	if err != nil {
+		return g, err
+	}
+	return m.machineNamed(name)
+}
+
+// machineNamed returns a copy of a highly available machine.
+func (m *Member) machineNamed(name string) (g *pb.Group, err error) {
+	m.DB.View(func(s *pb.State) { g = proto.CloneOf(s.Groups[name]) })
+	switch {
+	case g == nil:
+		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no highly available machine %q: see `clusterctl vm list`, and add it with `clusterctl vm add`", name))
+	case g.Type != cluster.TypeVM:
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not a machine: only machines have checkpoints", name))
+	}
+	return g, nil
+}
+
+// checkpointNamed returns a checkpoint by its name in any case, or the current one for an empty name.
+func checkpointNamed(g *pb.Group, name string) (*pb.Checkpoint, error) {
+	usable := cluster.UsableCheckpoints(g.Checkpoints)
+	for _, c := range usable {
+		if resources.SameLabel(c.Name, name) || name == "" && c.Id == answer.CurrentCheckpoint(g.Checkpoints) {
+			return c, nil
+		}
+	}
+	if len(usable) == 0 {
+		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no checkpoints: make one with `clusterctl checkpoint create %s`", g.Name, shell.Quote(g.Name)))
+	}
+	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no checkpoint %q: see `clusterctl checkpoint list %s`", g.Name, name, shell.Quote(g.Name)))
+}
+
+// ListCheckpoints returns the checkpoints of a machine. Without its folder they have no sizes, and without
+// its owner a merge has no progress.
+func (m *Member) ListCheckpoints(ctx context.Context, name string, askOwner bool) (*apipb.CheckpointListResponse, error) {
+	g, err := m.withCheckpoints(ctx, name)
+	if g == nil {
+		return nil, err
+	}
+	if askOwner && g.Owner != m.ID.NodeID && g.Checkpoints.GetWork() != 0 {
+		if there, done, err := m.ClusterOf(g.Owner); err == nil {
+			defer done()
+			ctx, cancel := context.WithTimeout(ctx, checkpointFolderTimeout)
+			defer cancel()
+			if res, err := there.CheckpointList(ctx, connect.NewRequest(&apipb.CheckpointListRequest{Name: name})); err == nil {
+				return res.Msg, nil
+			}
+		}
+	}
+	measured := make(chan overlay.Usage, 1)
+	if folder := m.HomeOf(name); err == nil && len(g.Checkpoints.GetList()) > 0 {
+		_ = inFolder(ctx, func(context.Context) error { u, err := overlay.Measure(folder); measured <- u; return err })
+	}
+	var used overlay.Usage
+	select {
+	case used = <-measured:
+	default:
+	}
+	out := answer.Checkpoints(g, used.Layers, used.States)
+	out.MergedBytes, out.MergeBytes = m.Checkpoints.Merging(name)
+	return out, nil
+}
+
+// CreateCheckpoint makes a checkpoint, and waits until it is complete.
+func (m *Member) CreateCheckpoint(ctx context.Context, r *apipb.CheckpointCreateRequest) (*apipb.CheckpointInfo, error) {
+	if _, err := m.withCheckpoints(ctx, r.Name); err != nil {
+		return nil, err
+	}
+	id, err := m.requestOfOwner(ctx, r.Name, &pb.Command{Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: r.Name, Name: r.Checkpoint, Memory: r.Memory}}})
+	if err != nil {
+		return nil, err
+	}
+	list, err := m.ListCheckpoints(ctx, r.Name, false)
+	for _, c := range list.GetCheckpoints() {
+		if c.Id == id {
+			return c, nil
+		}
+	}
+	return nil, errors.Join(connect.NewError(connect.CodeAborted, fmt.Errorf("the checkpoint of %s does not exist any more: see `clusterctl events`", r.Name)), err)
+}
+
+// requestOfOwner proposes a request for a machine's checkpoints, and waits until its owner has carried it out.
+func (m *Member) requestOfOwner(ctx context.Context, name string, cmd *pb.Command) (id uint64, err error) {
+	res, err := m.Propose(ctx, cmd)
+	if err != nil {
+		return 0, err
+	}
+	return res.Number, m.Until(ctx, agent.StateTimeout, "the owner of "+name+" has changed its checkpoints", func(s *pb.State) (bool, error) {
+		cp := s.Groups[name].GetCheckpoints()
+		if cp.GetFailed() == res.Number {
+			what := "the checkpoint of " + name + " was not made"
+			if cmd.GetCheckpointRevert() != nil {
+				what = name + " did not return to the checkpoint, and is off"
+			}
+			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s: %s", what, cp.FailedWhy))
+		}
+		// The work that has carried it out must have ended too, unless other work follows at once.
+		_, merges := cluster.NextMerge(cp)
+		return cp.GetRequest().GetId() != res.Number && (cp.GetWork() == 0 || merges || cp.GetRequest() != nil), nil
+	})
+}
+
+// RevertCheckpoint returns a machine to a checkpoint, and waits until it runs again if it is to.
+func (m *Member) RevertCheckpoint(ctx context.Context, r *apipb.CheckpointRevertRequest) (*apipb.CheckpointRevertResponse, error) {
+	g, err := m.withCheckpoints(ctx, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	to, err := checkpointNamed(g, r.Checkpoint)
+	if err != nil {
+		return nil, err
+	}
+	revert := &pb.CheckpointRevert{Group: r.Name, Id: to.Id, StayOff: r.StayOff}
+	if _, err := m.requestOfOwner(ctx, r.Name, &pb.Command{Kind: &pb.Command_CheckpointRevert{CheckpointRevert: revert}}); err != nil {
+		return nil, err
+	}
+	err = m.Until(ctx, agent.StateTimeout, r.Name+" runs again", func(s *pb.State) (bool, error) {
+		g := s.Groups[r.Name]
+		if g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0 {
+			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s has returned to the checkpoint %s, but did not start: %s", r.Name, to.Name, g.Status.Detail))
+		}
+		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE || cluster.StartHeld(s, g) != "", nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	info, err := m.GroupInfo(r.Name)
+	return &apipb.CheckpointRevertResponse{Checkpoint: to.Name, Group: info}, err
+}
+
+// DeleteCheckpoints deletes checkpoints of a machine, and returns their names. They are merged afterwards.
+func (m *Member) DeleteCheckpoints(ctx context.Context, r *apipb.CheckpointDeleteRequest) (names []string, err error) {
+	g, err := m.withCheckpoints(ctx, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	if r.All == (len(r.Checkpoints) > 0) {
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name the checkpoints that are to be deleted, or ask for all"))
+	}
+	var chosen []*pb.Checkpoint
+	if r.All {
+		chosen = cluster.UsableCheckpoints(g.Checkpoints)
+	}
+	for _, name := range r.Checkpoints {
+		if name == "" {
+			return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("the name of a checkpoint is empty"))
+		}
+		c, err := checkpointNamed(g, name)
+		if err != nil {
+			return nil, err
+		}
+		chosen = append(chosen, c)
+	}
+	del := &pb.CheckpointDelete{Group: r.Name}
+	for _, c := range chosen {
+		del.Ids, names = append(del.Ids, c.Id), append(names, c.Name)
+	}
+	if len(chosen) > 0 {
+		_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_CheckpointDelete{CheckpointDelete: del}})
+	}
+	return names, err
+}
+
+// FlattenFor prepares a clone of a machine that may have checkpoints: of the one with this name, or for
+// an empty name of the present state.
+func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name string) error {
+	if name == "" {
+		cp, err := m.Checkpoints.Folders.Index(ctx, c.From)
+		if g, _ := m.machineNamed(machine); g != nil && cluster.CheckpointsUnsettled(g) {
+			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the checkpoints of %s are being changed: try again when that has finished", machine))
+		}
+		if len(cp.GetList()) > 0 {
+			c.Flatten = func(ctx context.Context, to string, copied func(done, total int64)) error {
+				return checkpoint.DisksOf(c.From, cp).Flatten(ctx, cluster.PresentLayers(cp), to, copied)
+			}
+		}
+		return err
+	}
+	g, err := m.withCheckpoints(ctx, machine)
+	if err != nil {
+		return err
+	}
+	of, err := checkpointNamed(g, name)
+	if err != nil {
+		return err
+	}
+	c.Frozen = true
+	c.Flatten = func(ctx context.Context, to string, copied func(done, total int64)) error {
+		err := checkpoint.DisksOf(c.From, g.Checkpoints).Flatten(ctx, cluster.LayersOf(g.Checkpoints, of.Id), to, copied)
+		if err == nil {
+			err = overlay.RestoreTPM(c.From, of.Id, to)
+		}
+		// What is merged into the layers of a checkpoint changes it only after it was deleted.
+		now, nowErr := m.GroupNow(ctx, machine)
+		if still := cluster.CheckpointOf(now.GetCheckpoints(), of.Id); nowErr == nil && (still == nil || still.Deleted) {
+			return fmt.Errorf("the checkpoint %s was deleted while it was copied", of.Name)
+		}
+		return errors.Join(err, nowErr)
+	}
+	return nil
+}

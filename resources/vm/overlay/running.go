@@ -1,0 +1,128 @@
+package overlay
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"quorate/internal/qmp"
+	"quorate/resources/vm"
+)
+
+// How often QEMU is asked about a merge: while the machine runs, and while it is paused for it.
+const (
+	lookRunning = 50 * time.Millisecond
+	lookPaused  = time.Millisecond
+)
+
+// MergeRunning is Merge for layers that a machine uses. If it writes to the last one, it is paused at
+// the end and switched to the one before: both are equal until it continues. Whatever the result,
+// Machine.OpenOverlays must follow.
+func (d Disks) MergeRunning(ctx context.Context, m *vm.Machine, layers []uint64, progress func(done, total int64)) error {
+	q, err := m.Monitor(ctx)
+	if err != nil {
+		return err
+	}
+	chains, err := m.Chains(ctx)
+	if err != nil {
+		return err
+	}
+	upper, lower, top := layers[len(layers)-1], layers[len(layers)-2], false
+	for i, disk := range d.All {
+		chain := chains[disk.Path]
+		if len(chain) == 0 {
+			return fmt.Errorf("the machine runs without its disk %s", disk.Path)
+		}
+		c := qmp.Commit{Job: fmt.Sprint(vm.MergeJob, i), Device: chain[len(chain)-1], Top: vm.NodeOf(chain[0], d.path(i, upper)), Base: vm.NodeOf(chain[0], d.path(i, lower))}
+		if !slices.Contains(chain, c.Top) {
+			continue // an earlier attempt has merged it
+		}
+		if top = c.Top == c.Device; !top {
+			c.BackingFile = vm.BackingName(d.path(i, lower))
+		}
+		if err := q.BlockCommit(ctx, c); err != nil {
+			return fmt.Errorf("merge %s: %w", disk.Path, err)
+		}
+	}
+	if !top {
+		_, err := await(ctx, q, qmp.JobConcluded, lookRunning, progress)
+		return err
+	}
+	jobs, err := await(ctx, q, qmp.JobReady, lookRunning, progress)
+	if err == nil {
+		err = q.Stop(ctx)
+	}
+	for _, j := range jobs {
+		if err == nil {
+			err = q.JobComplete(ctx, j.ID)
+		}
+	}
+	if err == nil {
+		_, err = await(ctx, q, qmp.JobConcluded, lookPaused, progress)
+	}
+	return err
+}
+
+// await waits until all merges are in a state.
+func await(ctx context.Context, q *qmp.Monitor, want qmp.JobStatus, every time.Duration, progress func(done, total int64)) ([]qmp.Job, error) {
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for {
+		jobs, err := q.QueryJobs(ctx)
+		if err != nil {
+			return nil, err
+		}
+		jobs = slices.DeleteFunc(jobs, func(j qmp.Job) bool { return !strings.HasPrefix(j.ID, vm.MergeJob) })
+		var done, total int64
+		all := true
+		for _, j := range jobs {
+			if j.Error != "" || j.Status == qmp.JobConcluded && want != qmp.JobConcluded {
+				return nil, fmt.Errorf("QEMU ended the merge: %s", j.Error)
+			}
+			done, total, all = done+j.Progress, total+j.Total, all && j.Status == want
+		}
+		if progress(done, total); all {
+			return jobs, nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-tick.C:
+		}
+	}
+}
+
+// EndSave ends what an interrupted Machine.SaveRunning has left. QEMU takes the locks of its disks again
+// only when the machine continues, so a machine whose memory was sent completely does that here.
+func EndSave(ctx context.Context, m *vm.Machine) error {
+	q, err := m.Monitor(ctx)
+	if err != nil {
+		return err
+	}
+	tick := time.NewTicker(lookRunning)
+	defer tick.Stop()
+	for {
+		i, err := q.QueryMigrate(ctx)
+		if err != nil {
+			return err
+		}
+		if slices.Contains([]qmp.MigrationStatus{"", qmp.MigrationNone, qmp.MigrationCompleted, qmp.MigrationFailed, qmp.MigrationCancelled}, i.Status) {
+			break
+		}
+		if err := q.MigrateCancel(ctx); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-tick.C:
+		}
+	}
+	s, err := q.QueryStatus(ctx)
+	if err == nil && (s.Status == qmp.RunStatePostMigrate || s.Status == qmp.RunStateFinishMigrate) {
+		err = q.Cont(ctx)
+	}
+	return err
+}

@@ -1,0 +1,68 @@
+package overlay
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+
+	"quorate/internal/bounded"
+	"quorate/internal/durable"
+	"quorate/resources/vm"
+)
+
+// tpmState is the file with all that a TPM keeps without power. swtpm replaces it by a rename, so it is
+// complete at any moment (SWTPM_NVRAM_StoreData_Dir in src/swtpm/swtpm_nvstore_dir.c).
+const tpmState = "tpm2-00.permall"
+
+func tpmPath(folder string, checkpoint uint64) string {
+	return filepath.Join(folder, vm.CheckpointFolder, strconv.FormatUint(checkpoint, 10)+".tpm")
+}
+
+// KeepTPM copies the state of the TPM of the machine in folder to a checkpoint, durably, if it has one.
+func KeepTPM(folder string, checkpoint uint64) error {
+	state, err := vm.TPMFolder(folder)
+	if err != nil {
+		return err
+	}
+	return copyTPM(state, tpmPath(folder, checkpoint))
+}
+
+// RestoreTPM gives the machine in the folder to, which is off, the TPM of a checkpoint of the machine in
+// the folder from. It can be repeated.
+func RestoreTPM(from string, checkpoint uint64, to string) error {
+	state, err := vm.TPMFolder(to)
+	if err == nil {
+		err = os.RemoveAll(state)
+	}
+	if err != nil {
+		return err
+	}
+	return copyTPM(tpmPath(from, checkpoint), state)
+}
+
+func copyTPM(from, to string) error {
+	// The folder belongs to the user of swtpm, which may have put a link or a pipe there.
+	f, err := os.OpenFile(filepath.Join(from, tpmState), os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("copy the state of the TPM: %w", err)
+	}
+	defer f.Close()
+	data, err := bounded.Read(f, bounded.Settings)
+	if err == nil {
+		err = os.MkdirAll(to, 0o700)
+	}
+	if err == nil {
+		err = errors.Join(durable.Write(filepath.Join(to, tpmState), data, 0o600), durable.SyncDir(filepath.Dir(to)))
+	}
+	if err != nil {
+		return fmt.Errorf("copy the state of the TPM: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,73 @@
+package vm
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"quorate/internal/qmp"
+)
+
+const (
+	// savePause is the pause at which QEMU aims when it saves a machine that runs.
+	savePause = 30 * time.Millisecond
+	// saveRounds is after how many rounds a guest that changes its memory too fast is paused for the rest.
+	saveRounds = 10
+	// saveLook is how often QEMU is asked whether it has paused the machine, which adds to the pause.
+	saveLook = 2 * time.Millisecond
+)
+
+// SaveRunning is Save for a machine that continues: it is paused only for the last part of its memory.
+// paused is called then, when the disks are as the saved memory knows them. After an error the
+// machine may be paused.
+func (m *Machine) SaveRunning(ctx context.Context, path string, paused func(context.Context) error) (StateInfo, error) {
+	return m.saveTo(path, func(f io.Writer) (StateInfo, error) {
+		mon, err := m.Monitor(ctx)
+		if err != nil {
+			return StateInfo{}, err
+		}
+		kvm, err := mon.QueryKVM(ctx)
+		if err == nil && mon.Version().LosesChanges(kvm) {
+			err = m.Pause(ctx)
+		}
+		if err != nil {
+			return StateInfo{}, err
+		}
+		info, err := m.send(ctx, mon, f, func(ctx context.Context) error {
+			if err := untilSwitchover(ctx, mon); err != nil {
+				return err
+			}
+			if err := paused(ctx); err != nil {
+				return err
+			}
+			return mon.MigrateContinue(ctx, qmp.MigrationPreSwitchover)
+		})
+		if err != nil {
+			return info, err
+		}
+		return info, mon.Cont(ctx) // before the file is made durable
+	})
+}
+
+// untilSwitchover waits until QEMU has paused the machine for the last part of its memory.
+func untilSwitchover(ctx context.Context, mon *qmp.Monitor) error {
+	tick := time.NewTicker(saveLook)
+	defer tick.Stop()
+	for {
+		i, err := mon.QueryMigrate(ctx)
+		switch {
+		case err != nil || i.Status == qmp.MigrationPreSwitchover:
+			return err
+		case i.Status == qmp.MigrationFailed, i.Status == qmp.MigrationCancelled:
+			return errors.New("QEMU aborted it: " + i.ErrorDesc)
+		case i.RAM.DirtySyncCount > saveRounds:
+			_ = mon.Stop(ctx) // it fails if QEMU has just paused the machine itself
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-tick.C:
+		}
+	}
+}

@@ -1,0 +1,203 @@
+package scenarios
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+
+	"quorate/test/lab/box"
+	"quorate/test/lab/guest"
+	"quorate/test/stage"
+)
+
+func checkpoints() []scenario {
+	return []scenario{{
+		name: "checkpoints", story: "a machine that writes gets ten checkpoints while it moves, and they are merged while its node loses power", nodes: 2, fresh: true,
+		play: chainOfCheckpoints,
+	}, {
+		name: "checkpoint-revert", story: "a machine returns to a checkpoint with its memory on another node, and to one without", nodes: 2, fresh: true, quick: true,
+		play: revertToCheckpoints,
+	}}
+}
+
+// moment is a checkpoint, with the guest's last numbers before and after it was made.
+type moment struct {
+	name          string
+	before, after uint64
+}
+
+func makeCheckpoint(s *stage.Stage, name string, more ...string) moment {
+	s.Counts()
+	m := moment{name: name, before: s.Console().Last()}
+	s.Must("s1", append([]string{"checkpoint", "create", stage.Machine, "--name", name}, more...)...)
+	s.Counts() // what was acknowledged before has reached the console by then
+	m.after = s.Console().Last()
+	return m
+}
+
+// hasItsRecords makes a machine of a checkpoint, and finds on its disk all records up to that moment, and no later one.
+func hasItsRecords(s *stage.Stage, m moment) {
+	s.Must("s2", "vm", "clone", stage.Machine, "copy", "--from-checkpoint", m.name, "--volume", volume)
+	f, err := os.CreateTemp("", "checkpoint-")
+	s.Check(err)
+	defer os.Remove(f.Name())
+	_, err = s.Lab.Exec(context.Background(), "s1", []string{"cat", "/ClusterStorage/" + volume + "/copy/disk0.raw"}, box.Stdio{Out: f, Err: os.Stderr})
+	s.Check(errors.Join(err, f.Close()))
+	report, err := guest.Verify(f.Name())
+	s.Check(err)
+	if len(report.Faults) > 0 || report.Last < m.before || report.Last > m.after {
+		s.Fatalf("%s was made between the records %d and %d, and has them up to %d: %v", m.name, m.before, m.after, report.Last, report.Faults)
+	}
+	s.Must("s1", "vm", "delete", "copy", "--yes")
+}
+
+type checkpointList struct {
+	Checkpoints []struct{ Name, State string }
+	Merging     bool
+	MergeBytes  int64 `json:"merge_bytes"`
+}
+
+func checkpointsOn(s *stage.Stage, node string) (l checkpointList, err error) {
+	out, errs, code := s.Ctl(node, "checkpoint", "list", stage.Machine, "-o", "json")
+	if code != 0 {
+		return l, errors.New(errs)
+	}
+	return l, json.Unmarshal([]byte(out), &l)
+}
+
+// writeBulk has the machine's QEMU write 64 MiB to its second disk, so that a merge takes a while.
+func writeBulk(s *stage.Stage, node string, value int) {
+	script := fmt.Sprintf(`import json, socket
+c = socket.socket(socket.AF_UNIX); c.connect("/run/quorate/machines/%s/qmp-spare.sock"); f = c.makefile("rw")
+for command in {"execute": "qmp_capabilities"}, {"execute": "human-monitor-command", "arguments": {"command-line": "qemu-io -d disk301-dev \"write -P %d 0 64M\""}}:
+    print(json.dumps(command), file=f, flush=True)
+    while "return" not in (answer := json.loads(f.readline())): assert "error" not in answer, answer
+    assert not answer["return"], answer`, stage.Machine, value)
+	if code, err := s.Lab.Exec(context.Background(), node, []string{"python3", "-c", script}, box.Stdio{Err: os.Stderr}); err != nil || code != 0 {
+		s.Fatalf("write to the second disk: %v, exit status %d", err, code)
+	}
+}
+
+func chainOfCheckpoints(s *stage.Stage) {
+	s.Create()
+	s.Furnish()
+	s.Must("s1", "csv", "add")
+	s.Eventually("both nodes have both volumes", func() error { return livesOn(s, volume, secondVolume) })
+	s.Must("s1", "vm", "disk", "add", stage.Machine, "--size", "64MiB", "--bus", "scsi")
+	owner := func() string { node, _, _ := s.MustStatus("s1").Owner(); return node }
+	between := map[int]func(){
+		1: func() { s.Home(s.Other(owner())) },
+		2: func() { s.Must("s1", "vm", "move-storage", stage.Machine, "--to", secondVolume) },
+		4: func() { s.Must("s1", "vm", "save", stage.Machine); s.Must("s1", "vm", "start", stage.Machine) },
+		5: func() { s.Must("s1", "vm", "move-storage", stage.Machine, "--to", volume) },
+		7: func() { s.Must("s1", "vm", "stop", stage.Machine); s.Must("s1", "vm", "start", stage.Machine) },
+		8: func() { s.Home(s.Other(owner())) },
+	}
+	var moments []moment
+	for i := range 10 {
+		var more []string
+		if i == 3 {
+			more = []string{"--memory"}
+		}
+		moments = append(moments, makeCheckpoint(s, fmt.Sprint("Точка ", i), more...))
+		if i%3 == 0 {
+			writeBulk(s, owner(), i+1)
+		}
+		if do := between[i]; do != nil {
+			do()
+		}
+	}
+	s.Tell("%s", s.Must("s2", "checkpoint", "list", stage.Machine))
+	for _, m := range moments {
+		hasItsRecords(s, m)
+	}
+	// Bulk was written after 0, 3, 6 and 9: a merge in the middle, into the disk's own file, and of the top.
+	for _, i := range []int{3, 0, 9, 6} {
+		cutMerge(s, moments[i].name, i == 6)
+		for _, near := range []int{i - 1, i + 1} {
+			if near >= 0 && near < len(moments) {
+				hasItsRecords(s, moments[near])
+			}
+		}
+	}
+	s.Must("s1", "checkpoint", "delete", stage.Machine, "--all")
+	if out, _ := s.Sh("s1", "ls /ClusterStorage/"+volume+"/"+stage.Machine+"/checkpoints"); strings.TrimSpace(out) != "index.json" {
+		s.Fatalf("these files are left: %s", out)
+	}
+	s.Counts()
+	s.Verify()
+}
+
+// cutMerge deletes a checkpoint, and cuts the power of the machine's node or kills its clusterd during the merge.
+func cutMerge(s *stage.Stage, name string, daemonOnly bool) {
+	node, _, before := s.MustStatus("s1").Owner()
+	other := s.Other(node)
+	s.Must(other, "checkpoint", "delete", stage.Machine, name, "--no-wait")
+	l, err := checkpointsOn(s, node)
+	for err == nil && l.Merging && l.MergeBytes == 0 { // as fast as it answers: the merge is short
+		l, err = checkpointsOn(s, node)
+	}
+	s.Check(err)
+	s.Tell("the merge of %s is in progress: %v", name, l.Merging)
+	if daemonOnly {
+		s.Signal(node, "clusterd", syscall.SIGKILL)
+		s.StartDaemon(node, "clusterd")
+	} else {
+		s.Kill(node)
+		s.MovedTo(other, before)
+		s.Start(node)
+	}
+	s.Eventually("the merge is complete", func() error {
+		if l, err := checkpointsOn(s, other); err != nil || l.Merging {
+			return fmt.Errorf("%+v: %w", l, err)
+		}
+		return nil
+	})
+	s.Healthy()
+	s.Counts()
+}
+
+func revertToCheckpoints(s *stage.Stage) {
+	s.Create()
+	s.Furnish()
+	disks := makeCheckpoint(s, "before update")
+	makeCheckpoint(s, "running", "--memory")
+	s.Home("s2")
+	hasItsRecords(s, disks)
+	if _, errs, code := s.Ctl("s1", "vm", "disk", "add", stage.Machine, "--size", "1GiB"); code == 0 || !strings.Contains(errs, "checkpoint delete") {
+		s.Fatalf("a disk is added in spite of the checkpoints: %s", errs)
+	}
+
+	// The guest repeats its numbers from here on, so the lines of its console are counted.
+	writes := func(boots int) {
+		lines := len(s.Console().Ticks) + len(s.Console().Faults)
+		s.Eventually("the machine writes", func() error {
+			if c := s.Console(); len(c.Ticks)+len(c.Faults) < lines+5 || len(c.Boots) != boots {
+				return fmt.Errorf("it has started %d times, want %d, or is silent", len(c.Boots), boots)
+			}
+			return nil
+		})
+	}
+	boots := len(s.Console().Boots)
+	s.Tell("%s", s.Must("s1", "checkpoint", "revert", stage.Machine, "--yes"))
+	writes(boots)
+	s.Tell("%s", s.Must("s1", "checkpoint", "revert", stage.Machine, "BEFORE UPDATE", "--yes"))
+	writes(boots + 1)
+
+	// The folder keeps the checkpoints of a machine that leaves the cluster.
+	s.Must("s1", "vm", "stop", stage.Machine)
+	s.Must("s1", "vm", "remove", stage.Machine)
+	s.Must("s1", "vm", "add", stage.Machine)
+	if l, err := checkpointsOn(s, "s2"); err != nil || len(l.Checkpoints) != 2 {
+		s.Fatalf("after it was added again: %+v, %v", l, err)
+	}
+	hasItsRecords(s, disks)
+	s.Tell("%s", s.Must("s2", "checkpoint", "delete", stage.Machine, "--all"))
+	if l, err := checkpointsOn(s, "s1"); err != nil || len(l.Checkpoints) != 0 {
+		s.Fatalf("after all were deleted: %+v, %v", l, err)
+	}
+}

@@ -1,0 +1,345 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/checkpoint"
+	pb "quorate/cluster/clusterpb"
+	"quorate/migration"
+	"quorate/resources/vm"
+)
+
+// checkpointsTheme is of machines whose checkpoints are made, returned to and deleted while they move.
+var checkpointsTheme = theme{"checkpoints", []chance{
+	{"clusterd restarts", 10, whenLayersChange},
+	{"clusterd hangs", 4, whenLayersChange},
+	{"power fails", 8, whenLayersChange},
+	{"node is cut off", 3, whenLayersChange},
+	{"clusterd restarts", 4, ""},
+	{"power fails", 4, ""},
+	{"node hangs", 3, ""},
+	{"node is cut off", 3, ""},
+	{"QEMU crashes", 4, ""},
+	{"QEMU hangs", 2, ""},
+	{"noded crashes", 2, ""},
+	{"network is slow", 2, ""},
+}, []chance{{"wish", 12, ""}, {"move", 12, ""}, {"save", 2, ""}, {"move off", 3, ""}, {"storage", 3, ""}, {"upgrade", 12, ""}, {"checkpoint", 56, ""}}}
+
+// blocks are the contents of a disk or of a layer: for each block the number of the write that it has.
+type blocks map[uint64]uint64
+
+// diskBlocks is how many blocks a machine writes to in turn.
+const diskBlocks = 16
+
+// layered is the folder of a machine, with its disk as a tree of layers.
+type layered struct {
+	index  *pb.Checkpoints
+	layers map[uint64]blocks
+	// want is what the guest must find on its disk, and at what each checkpoint must have.
+	want   blocks
+	at     map[uint64]blocks
+	writes uint64
+}
+
+// view is the disk that some layers make up, or nil if one of them is missing.
+func (d *layered) view(layers []uint64) blocks {
+	out := blocks{}
+	for _, layer := range layers {
+		if d.layers[layer] == nil {
+			return nil
+		}
+		maps.Copy(out, d.layers[layer])
+	}
+	return out
+}
+
+// layerCheck: a machine finds on its disk what it wrote, or after a revert what it had written at the
+// checkpoint, whichever layers that is in.
+type layerCheck struct {
+	w     *world
+	disks map[string]*layered
+}
+
+func (c *layerCheck) of(group string) *layered {
+	if c.disks[group] == nil {
+		c.disks[group] = &layered{layers: map[uint64]blocks{0: {}}, want: blocks{}, at: map[uint64]blocks{}}
+	}
+	return c.disks[group]
+}
+
+// present are the layers with which a machine starts.
+func (c *layerCheck) present(group string) []uint64 { return cluster.PresentLayers(c.of(group).index) }
+
+// reads is called when a machine looks at its disk.
+func (c *layerCheck) reads(m *machine) {
+	d := c.of(m.group)
+	if has := d.view(m.layers); m.n.mayWrite(m.volume) && (has == nil || !maps.Equal(has, d.want)) {
+		c.w.fail("layers", "%s on %s finds %v in the layers %v, and wrote %v", m.group, m.n.name, has, m.layers, d.want)
+	}
+}
+
+// wrote is called when a write of a machine has been answered.
+func (c *layerCheck) wrote(m *machine) {
+	if !m.running || !m.n.mayWrite(m.volume) {
+		return
+	}
+	c.reads(m)
+	d := c.of(m.group)
+	if top := d.layers[m.layers[len(m.layers)-1]]; top != nil {
+		d.writes++
+		top[d.writes%diskBlocks], d.want[d.writes%diskBlocks] = d.writes, d.writes
+	}
+}
+
+// unsettled names what is left to do for the checkpoints of a machine in a cluster that is well.
+func (c *layerCheck) unsettled(g *pb.Group) string {
+	cp, d := g.Checkpoints, c.of(g.Name)
+	if _, merge := cluster.NextMerge(cp); merge || cp.GetWork() != 0 || cp.GetRequest() != nil || cluster.CheckpointsUnsettled(g) {
+		return fmt.Sprintf("the checkpoints of %s are not settled: %v", g.Name, cp)
+	}
+	if len(d.layers) != len(cp.GetList())+1 {
+		return fmt.Sprintf("%s has %d layers for %d checkpoints", g.Name, len(d.layers), len(cp.GetList()))
+	}
+	for _, k := range cluster.UsableCheckpoints(cp) {
+		if has := d.view(cluster.LayersOf(cp, k.Id)); !maps.Equal(has, d.at[k.Id]) {
+			c.w.fail("layers", "the checkpoint %s of %s has %v, and had %v", k.Name, g.Name, has, d.at[k.Id])
+		}
+	}
+	return ""
+}
+
+// mayWrite tells whether a write of a node to a volume passes its gate now.
+func (n *node) mayWrite(volume string) bool { return n.writes(volume) && n.noded.permit() == nil }
+
+// folders are those of machines, as a clusterd reaches them: a twin of checkpoint.Server.
+type folders struct{ c *clusterd }
+
+var _ checkpoint.Folders = folders{}
+
+// open returns a folder after some time, if the node can write there then.
+func (f folders) open(ctx context.Context, folder string, most time.Duration) (*layered, error) {
+	volume, group := placeOf(folder)
+	f.c.w.e.sleep(f.c.w.e.between(time.Millisecond, most))
+	if !f.c.n.mayWrite(volume) {
+		return nil, errFolder
+	}
+	return f.c.w.checks.layers.of(group), ctx.Err()
+}
+
+// Index implements checkpoint.Folders.
+func (f folders) Index(_ context.Context, folder string) (*pb.Checkpoints, error) {
+	_, group := placeOf(folder)
+	return proto.CloneOf(f.c.w.checks.layers.of(group).index), nil
+}
+
+// WriteIndex implements checkpoint.Folders.
+func (f folders) WriteIndex(ctx context.Context, folder string, cp *pb.Checkpoints, reverted bool) error {
+	d, err := f.open(ctx, folder, 20*time.Millisecond)
+	if err != nil {
+		return err
+	}
+	if d.index = proto.CloneOf(cluster.StoredCheckpoints(cp)); reverted && cp.Top == cp.Reverted {
+		d.want = maps.Clone(d.at[cp.Current])
+		f.c.w.done.Reverts++
+	}
+	return nil
+}
+
+// revertState is added to the number of a revert for the key of its saved state.
+const revertState = 1 << 40
+
+// NewLayer implements checkpoint.Folders.
+func (f folders) NewLayer(ctx context.Context, g *pb.Group, folder string) ([]*pb.CheckpointDisk, error) {
+	d, err := f.open(ctx, folder, 200*time.Millisecond)
+	if err != nil || f.c.w.e.chance(20) {
+		return nil, errors.Join(errFolder, err)
+	}
+	r := g.Checkpoints.Request
+	d.layers[r.Id], d.at[r.Id] = blocks{}, maps.Clone(d.want)
+	if cluster.CheckpointOf(g.Checkpoints, r.Revert).GetMemory() != nil { // going back is what was asked for
+		stint := f.c.w.checks.machine.stints[(&machine{group: g.Name, in: f.c.incarnation}).key()]
+		f.c.w.states[stateKey{g.Name, revertState + r.Id}] = &stateFile{stint: stint}
+	}
+	f.c.w.moment(whenLayersChange, f.c.n, 20*time.Millisecond)
+	return []*pb.CheckpointDisk{{Path: "disk0.raw", Format: "raw", Size: 1 << 20}}, nil
+}
+
+// copyDown copies the last layer of a merge into the one before it, block by block, while it may.
+func (f folders) copyDown(ctx context.Context, folder string, m cluster.Merge, may func() error) error {
+	upper, lower := m.Layers[len(m.Layers)-1], m.Layers[len(m.Layers)-2]
+	for block := range uint64(diskBlocks) {
+		d, err := f.open(ctx, folder, 200*time.Millisecond)
+		if err == nil {
+			err = may()
+		}
+		if err != nil {
+			return err
+		}
+		if d.layers[upper] == nil || d.layers[lower] == nil {
+			return errFolder
+		}
+		if write, has := d.layers[upper][block]; has {
+			d.layers[lower][block] = write
+		}
+	}
+	return nil
+}
+
+// Merge implements checkpoint.Folders. As on a volume without locks, nothing keeps a machine from starting meanwhile.
+func (f folders) Merge(ctx context.Context, folder string, _ *pb.Checkpoints, m cluster.Merge, merged bool, _ checkpoint.Progress) error {
+	if merged {
+		return nil
+	}
+	err := f.copyDown(ctx, folder, m, func() error { return nil })
+	if err == nil {
+		f.c.w.done.Merges++
+		f.c.w.moment(whenLayersChange, f.c.n, 20*time.Millisecond)
+	}
+	return err
+}
+
+// Sweep implements checkpoint.Folders.
+func (f folders) Sweep(ctx context.Context, g *pb.Group, folder string) error {
+	d, err := f.open(ctx, folder, 50*time.Millisecond)
+	if err != nil {
+		return err
+	}
+	cp := g.Checkpoints
+	maps.DeleteFunc(d.layers, func(layer uint64, _ blocks) bool {
+		return layer <= cp.Next && layer != cp.Top && !slices.ContainsFunc(cp.List, func(c *pb.Checkpoint) bool { return c.Layer == layer })
+	})
+	return nil
+}
+
+// Used implements checkpoint.Folders.
+func (folders) Used(context.Context, string) (int64, error) { return 0, nil }
+
+// Process implements checkpoint.Folders.
+func (f folders) Process(group string) checkpoint.Process {
+	if h, is := f.c.agent.Machine(group).(*handle); is && !h.Gone() {
+		return layeredProcess{h}
+	}
+	return nil
+}
+
+// layeredProcess implements checkpoint.Process.
+type layeredProcess struct{ *handle }
+
+// changed is called when a process has other layers. Its guest writes at once.
+func (p layeredProcess) changed() {
+	p.c.w.checks.layers.wrote(p.m)
+	p.c.w.moment(whenLayersChange, p.c.n, 5*time.Millisecond)
+}
+
+// Follow implements checkpoint.Process.
+func (p layeredProcess) Follow(ctx context.Context, cp *pb.Checkpoints) error {
+	if err := p.answers(ctx); err != nil {
+		return err
+	}
+	m, want := p.m, cluster.PresentLayers(cp)
+	switch top := m.layers[len(m.layers)-1]; {
+	case top == cp.Top:
+		m.layers = want
+	case len(want) > 1 && top == want[len(want)-2]:
+		if d := p.c.w.checks.layers.of(m.group); cp.Top == cp.Current && !cluster.CheckpointOf(cp, cp.Current).Complete {
+			d.at[cp.Current] = maps.Clone(d.want)
+			p.c.w.done.Checkpoints++
+		}
+		m.layers = want
+		p.changed()
+	case p.m.n.mayWrite(m.volume):
+		p.c.w.fail("layers", "%s has the layers %v, and is to continue with %v", m.group, m.layers, want)
+	}
+	return nil
+}
+
+// hold pauses a machine that runs.
+func (p layeredProcess) hold(ctx context.Context) error {
+	if err := p.answers(ctx); err != nil {
+		return err
+	}
+	p.m.pause("")
+	p.m.mig.run = migration.Paused
+	return nil
+}
+
+// Remember implements checkpoint.Process.
+func (p layeredProcess) Remember(ctx context.Context, cp *pb.Checkpoints) (*pb.SavedState, error) {
+	err := p.c.pass(ctx, p.c.w.e.between(100*time.Millisecond, 3*time.Second), p.m.volume)
+	if err == nil {
+		err = p.hold(ctx)
+	}
+	if err == nil {
+		err = p.Follow(ctx, cp)
+	}
+	if err == nil {
+		err = p.c.pass(ctx, 100*time.Millisecond, p.m.volume)
+	}
+	if err == nil {
+		err = p.Resume(ctx)
+	}
+	return &pb.SavedState{Size: 1, By: &pb.SavedBy{}}, err
+}
+
+// Merge implements checkpoint.Process.
+func (p layeredProcess) Merge(ctx context.Context, _ *pb.Checkpoints, merge cluster.Merge, _ checkpoint.Progress) error {
+	m, upper, lower := p.m, merge.Layers[len(merge.Layers)-1], merge.Layers[len(merge.Layers)-2]
+	err := folders{p.c}.copyDown(ctx, p.Folder(), merge, func() error { return p.answers(ctx) })
+	if err == nil && merge.Top {
+		err = p.hold(ctx)
+	}
+	if err != nil || !m.n.mayWrite(m.volume) {
+		return errors.Join(errFolder, err)
+	}
+	d := p.c.w.checks.layers.of(m.group)
+	maps.Copy(d.layers[lower], d.layers[upper]) // what was written meanwhile
+	m.layers = slices.DeleteFunc(slices.Clone(m.layers), func(layer uint64) bool { return layer == upper })
+	p.c.w.done.Merges++
+	p.changed()
+	return nil
+}
+
+// Resume implements checkpoint.Process.
+func (p layeredProcess) Resume(ctx context.Context) error {
+	if p.m.running || p.m.paused != "" {
+		return p.answers(ctx)
+	}
+	return p.Cont(ctx)
+}
+
+// checkpoint makes a checkpoint of a machine, returns to one, or deletes one.
+func (a *admin) checkpoint(c *clusterd, g string) {
+	have := cluster.UsableCheckpoints(c.db.State().Groups[g].GetCheckpoints())
+	if len(have) == 0 || a.w.e.chance(2) {
+		a.tried(c, "makes a checkpoint of "+g, &pb.Command{Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: g, Memory: a.w.e.chance(3)}}})
+		return
+	}
+	one := have[a.w.e.rand.IntN(len(have))]
+	if a.w.e.chance(3) {
+		a.tried(c, fmt.Sprintf("reverts %s to %s", g, one.Name), &pb.Command{Kind: &pb.Command_CheckpointRevert{CheckpointRevert: &pb.CheckpointRevert{Group: g, Id: one.Id}}})
+		return
+	}
+	a.tried(c, fmt.Sprintf("deletes %s of %s", one.Name, g), &pb.Command{Kind: &pb.Command_CheckpointDelete{CheckpointDelete: &pb.CheckpointDelete{Group: g, Ids: []uint64{one.Id}}}})
+}
+
+// layersIn are the layers that the settings of a running machine name.
+func layersIn(s vm.Settings) []uint64 {
+	layers := []uint64{0}
+	for _, path := range s.Overlays[s.Disks[0].Path] {
+		number, _, _ := strings.Cut(filepath.Base(path), "-")
+		layer, _ := strconv.ParseUint(number, 10, 64)
+		layers = append(layers, layer)
+	}
+	return layers
+}

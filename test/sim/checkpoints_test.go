@@ -1,0 +1,15 @@
+package sim
+
+import "testing"
+
+// TestMachinesKeepWhatTheyWroteThroughCheckpoints: each finds its disk as it left it, or as it was at the
+// checkpoint that it returned to, whatever fails while layers are added and merged.
+func TestMachinesKeepWhatTheyWroteThroughCheckpoints(t *testing.T) {
+	var all Done
+	for seed := range uint64(6) {
+		all.add(check(t, Options{Seed: seed + 1, Theme: checkpointsTheme.name}).Done)
+	}
+	if all.Checkpoints == 0 || all.Reverts == 0 || all.Merges == 0 || all.Moves == 0 || all.NodesDown == 0 {
+		t.Errorf("too little happened: %+v", all)
+	}
+}
