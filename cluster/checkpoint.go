@@ -69,9 +69,7 @@ func waitsForCheckpoints(a Action) bool {
 	switch a.(type) {
 	case RecoverMachine:
 		return !mutant.On("merge is not committed first")
-	case StartMachine:
-		return !mutant.On("start during a merge")
-	case SaveMachine, MoveMachine, MoveStorage:
+	case StartMachine, SaveMachine, MoveMachine, MoveStorage:
 		return true
 	}
 	return false

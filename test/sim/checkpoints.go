@@ -22,7 +22,8 @@ import (
 
 // checkpointsTheme is of machines whose checkpoints are made, returned to and deleted while they move.
 var checkpointsTheme = theme{"checkpoints", []chance{
-	{"clusterd restarts", 10, whenLayersChange},
+	{"clusterd restarts", 8, whenTopIsMerged},
+	{"clusterd restarts", 6, whenLayersChange},
 	{"clusterd hangs", 4, whenLayersChange},
 	{"power fails", 8, whenLayersChange},
 	{"node is cut off", 3, whenLayersChange},
@@ -196,7 +197,7 @@ func (f folders) copyDown(ctx context.Context, folder string, m cluster.Merge, m
 	return nil
 }
 
-// Merge implements checkpoint.Folders. As on a volume without locks, nothing keeps a machine from starting meanwhile.
+// Merge implements checkpoint.Folders.
 func (f folders) Merge(ctx context.Context, folder string, _ *pb.Checkpoints, m cluster.Merge, merged bool, _ checkpoint.Progress) error {
 	if merged {
 		return nil
@@ -248,6 +249,9 @@ func (p layeredProcess) Follow(ctx context.Context, cp *pb.Checkpoints) error {
 		return err
 	}
 	m, want := p.m, cluster.PresentLayers(cp)
+	if committed := p.c.db.State().Groups[m.group].GetCheckpoints(); cp.Revision == committed.GetRevision() && cp.Top != committed.GetTop() {
+		p.c.w.fail("layers", "%s is to write to layer %d, and the database has layer %d", m.group, cp.Top, committed.GetTop())
+	}
 	switch top := m.layers[len(m.layers)-1]; {
 	case top == cp.Top:
 		m.layers = want
@@ -306,6 +310,10 @@ func (p layeredProcess) Merge(ctx context.Context, _ *pb.Checkpoints, merge clus
 	maps.Copy(d.layers[lower], d.layers[upper]) // what was written meanwhile
 	m.layers = slices.DeleteFunc(slices.Clone(m.layers), func(layer uint64) bool { return layer == upper })
 	p.c.w.done.Merges++
+	if merge.Top {
+		p.c.w.moment(whenTopIsMerged, p.c.n, 5*time.Millisecond)
+		p.c.w.e.sleep(10 * time.Millisecond) // until QEMU says so
+	}
 	p.changed()
 	return nil
 }

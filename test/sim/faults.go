@@ -106,6 +106,7 @@ var kinds = []kind{
 	{"power fails", 10 * time.Second, whenRestored},
 	{"node is cut off", 15 * time.Second, whenRestored},
 	{"clusterd restarts", 100 * time.Millisecond, whenLayersChange},
+	{"clusterd restarts", 100 * time.Millisecond, whenTopIsMerged},
 	{"clusterd hangs", 12 * time.Second, whenLayersChange},
 	{"power fails", 10 * time.Second, whenLayersChange},
 	{"node is cut off", 15 * time.Second, whenLayersChange},

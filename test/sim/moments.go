@@ -16,6 +16,7 @@ const (
 	whenSaved          moment = "as a machine's state is written"
 	whenRestored       moment = "as a machine's state is loaded"
 	whenLayersChange   moment = "as the layers of a machine's disk change"
+	whenTopIsMerged    moment = "as a machine is switched to a merged layer"
 	whenLoaded         moment = "as a machine has come in whole"
 )
 

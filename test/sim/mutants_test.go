@@ -66,7 +66,6 @@ var mutants = []struct {
 	{"state used twice", "saves", 0, 1, "a saved state is used up by a commit before a process runs by it"},
 	{"top is used before it is committed", "checkpoints", 0, 1, "a machine writes to a new layer only when the database has it"},
 	{"merge is not committed first", "checkpoints", 0, 1, "a machine continues on a merged layer only when the database has that"},
-	{"start during a merge", "checkpoints", 0, 1, "a machine does not start while its layers are changed"},
 	{"policy ignored", "policies", 0, 1, "nothing runs on a node that its policy bars"},
 	{"LUN out of reach", "roles", 0, 1, "no group goes to a node that has said that it does not reach its LUN"},
 	{"acts while disarmed", "drains", 0, 1, "a disarmed cluster moves and starts nothing unasked"},
