@@ -54,7 +54,9 @@ var pure = map[string][]string{
 	"migration":  {"quorate/internal/shell"},
 	"csv":        nil,
 	"csv/volume": {"quorate/csv", "quorate/disk"},
-	"cluster":    {"quorate/quorum", "quorate/resources", "quorate/migration", "quorate/csv", "quorate/disk", "quorate/cluster/clusterpb", "quorate/internal/shell", "google.golang.org/protobuf/"},
+	"cluster":    {"quorate/quorum", "quorate/resources", "quorate/migration", "quorate/csv", "quorate/disk", "quorate/cluster/clusterpb", "quorate/internal/shell", "quorate/internal/quantity", "quorate/protection/schedule", "google.golang.org/protobuf/"},
+
+	"protection/schedule": {"quorate/internal/quantity", "golang.org/x/text/unicode/norm"},
 
 	"cluster/notify": {"quorate/cluster", "quorate/cluster/clusterpb", "google.golang.org/protobuf/"},
 

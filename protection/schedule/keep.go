@@ -1,0 +1,120 @@
+package schedule
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Keep says which points of a machine stay: the Last ones, and the newest of each of the latest so many
+// hours, days, weeks, months and years that have a point. Times without a point do not count, so nothing is
+// lost while backups fail. The zero value keeps all.
+type Keep struct{ Last, Hours, Days, Weeks, Months, Years int }
+
+// maxKept limits each number of a Keep.
+const maxKept = 9999
+
+// rule is one part of a Keep.
+type rule struct {
+	count *int
+	// words are its units; the first is written.
+	words string
+	// period names the period in which a time lies; nil: each point has its own.
+	period func(time.Time) [3]int
+}
+
+func (k *Keep) rules() []rule {
+	return []rule{
+		{&k.Last, "last latest point points", nil},
+		{&k.Hours, "h hr hrs hour hours hourly ч час часа часов", func(t time.Time) [3]int {
+			_, offset := t.Zone() // an hour comes twice when clocks are put back
+			return [3]int{t.Year()*1000 + t.YearDay(), t.Hour(), offset}
+		}},
+		{&k.Days, "d day days daily д дн день дня дней", func(t time.Time) [3]int { return [3]int{t.Year(), t.YearDay()} }},
+		{&k.Weeks, "w wk week weeks weekly н нед неделя недели недель", func(t time.Time) [3]int {
+			y, w := t.ISOWeek() // from Monday on
+			return [3]int{y, w}
+		}},
+		{&k.Months, "m mo mon month months monthly м мес месяц месяца месяцев", func(t time.Time) [3]int { return [3]int{t.Year(), int(t.Month())} }},
+		{&k.Years, "y yr year years yearly г год года лет", func(t time.Time) [3]int { return [3]int{t.Year()} }},
+	}
+}
+
+// All reports whether all points stay.
+func (k Keep) All() bool { return k == Keep{} }
+
+// String returns the rules as ParseKeep reads them.
+func (k Keep) String() string {
+	if k.All() {
+		return "all"
+	}
+	var parts []string
+	for _, r := range k.rules() {
+		switch {
+		case *r.count == 0:
+		case r.period == nil:
+			parts = append(parts, strconv.Itoa(*r.count))
+		default:
+			parts = append(parts, strconv.Itoa(*r.count)+strings.Fields(r.words)[0])
+		}
+	}
+	return strings.Join(parts, ",")
+}
+
+var keepPart = regexp.MustCompile(`^(?:last )?([0-9]+) ?(\pL*)(?: ?[,;+] ?| and | |)`)
+
+// ParseKeep reads which points stay, as in 7d,4w,12m. The units are h, d, w, m for months, and y. A number
+// without a unit counts the last points, and `all` keeps everything.
+func ParseKeep(text string) (Keep, error) {
+	rest, err := plain(text)
+	if err != nil || rest == "all" || rest == "forever" {
+		return Keep{}, err
+	}
+	var k Keep
+	rules := k.rules()
+	for first := true; first || rest != ""; first = false {
+		m := keepPart.FindStringSubmatch(rest)
+		i := slices.IndexFunc(rules, func(r rule) bool {
+			return m != nil && (m[2] == "" && r.period == nil || slices.Contains(strings.Fields(r.words), m[2]))
+		})
+		// A number without a unit before another number may be a fraction, or have lost its unit.
+		if i < 0 || m[2] == "" && m[0] == m[1]+" " {
+			return Keep{}, fmt.Errorf("%q does not say which points stay: write it as in 7d,4w,12m, with h for hours, d for days, w for weeks, m for months and y for years", text)
+		}
+		n, err := strconv.Atoi(m[1])
+		switch {
+		case err != nil || n < 1 || n > maxKept:
+			return Keep{}, fmt.Errorf("%q has the number %s: each is from 1 to %d, and `all` keeps every point", text, m[1], maxKept)
+		case *rules[i].count != 0:
+			return Keep{}, fmt.Errorf("%q has two numbers with the same unit: leave one out", text)
+		}
+		*rules[i].count, rest = n, rest[len(m[0]):]
+	}
+	return k, nil
+}
+
+// Stays says for each point, given by its time, whether it stays. The newest always does. Periods are those
+// of the calendar in a time zone; nil: UTC.
+func (k Keep) Stays(points []time.Time, zone *time.Location) []bool {
+	stays, newestFirst := make([]bool, len(points)), make([]int, len(points))
+	for i := range points {
+		stays[i], newestFirst[i] = k.All(), len(points)-1-i
+	}
+	slices.SortStableFunc(newestFirst, func(a, b int) int { return points[b].Compare(points[a]) })
+	for _, r := range k.rules() {
+		seen := map[[3]int]bool{}
+		for _, i := range newestFirst {
+			period := [3]int{i}
+			if r.period != nil {
+				period = r.period(points[i].In(orUTC(zone)))
+			}
+			if len(seen) < *r.count && !seen[period] {
+				seen[period], stays[i] = true, true
+			}
+		}
+	}
+	return stays
+}
