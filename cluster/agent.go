@@ -369,10 +369,11 @@ func act(s *pb.State, h *Holdings, l Local) []Action {
 	out = append(out, updates(s, l)...)
 	moves := moving{s: s, holdings: h, l: l}
 	var line starts
-	for _, g := range slices.SortedFunc(slices.Values(localGroups(s, h, l)), inTurn) {
+	groups := slices.SortedFunc(slices.Values(localGroups(s, h, l)), inTurn)
+	for _, g := range groups {
 		out = append(out, line.admit(l, g, group(s, l, g, &moves))...)
 	}
-	return out
+	return append(out, backups(s, l, groups)...)
 }
 
 // localGroups returns the machines that this node owns, has a process of, or moves, sorted by name.
@@ -619,6 +620,8 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 			out = append(out, ResumeMachine{Group: g.Name})
 		}
 		return append(out, moves.watched(g, m)...)
+	case !m.Running && CaptureOpen(g):
+		return nil // its backup has paused it for a moment, and continues it
 	case !m.Running:
 		return []Action{RecoverMachine{Group: g.Name, Incoming: m.Incoming}}
 	}
@@ -650,6 +653,9 @@ type moving struct {
 // migration in the queue runs too: its target is prepared, so that its copy can begin at once.
 func (v *moving) move(g *pb.Group) []Action {
 	mig := g.Migration
+	if CaptureOpen(g) {
+		return nil
+	}
 	if !mig.Begun {
 		if out := v.turn(g); out != nil || v.next != g.Name {
 			return out

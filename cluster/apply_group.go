@@ -42,7 +42,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	}
 	g.Saving, g.Saved, g.NotSaved, g.Resumed = nil, nil, "", 0
 	g.Policy, g.Failovers, g.Away, g.Health, g.Answers = nil, nil, 0, nil, nil
-	g.Next, g.StopTimeoutMs = nil, 0
+	g.Next, g.StopTimeoutMs, g.Backups = nil, 0, d.firstBackups(c)
 	g.Epoch, g.Desire, g.Migration, g.StorageMove, g.Restarts = 1, pb.Desire_DESIRE_STOPPED, nil, nil, 0
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: 1, AtMs: c.AtMs}
 	d.s.Groups[g.Name] = g
@@ -65,6 +65,7 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
 	}
 	d.freeLUNs(g.Resources...)
+	d.cancelBackups(c, g, "the machine was removed", func(*pb.BackupJob) bool { return true })
 	delete(d.s.Groups, k.Name)
 	d.forgetAffinities(k.Name)
 	d.forgetAfter(k.Name)

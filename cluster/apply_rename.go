@@ -26,6 +26,7 @@ func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 	if err := CheckNewLabel(d.s, "machine or group", k.NewName, others(d.s.Groups, g.Name)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
 	}
+	d.renameInBackups(c, g, k.NewName)
 	delete(d.s.Groups, g.Name)
 	g.Name, g.Folder = k.NewName, k.NewName
 	d.s.Groups[g.Name] = g

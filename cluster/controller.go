@@ -53,6 +53,8 @@ type Input struct {
 	Changing bool
 	// Load is the load of the nodes that reported it recently.
 	Load map[uint64]NodeLoad
+	// Zones finds the time zones of schedules.
+	Zones Zones
 }
 
 // Decisions are the commands to propose, and the changes of the configuration of raft to make next,
@@ -132,6 +134,7 @@ func (c *Controller) Step(in Input) Decisions {
 		d.Commands = append(d.Commands, c.update(in)...)
 	}
 	d.Commands = append(d.Commands, c.room(in)...)
+	d.Commands = append(d.Commands, backupSlots(in)...)
 	d.Commands = append(d.Commands, quarantinesOver(in)...)
 	d.Commands = append(d.Commands, dropFormer(in)...)
 	d.Commands = append(d.Commands, removals(in)...)

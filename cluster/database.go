@@ -114,6 +114,7 @@ func (d *Database) carryOut(c *pb.Command) *pb.Result {
 	if all {
 		d.holdings = HoldingsOf(d.s)
 	}
+	d.interruptBackups(changed, all)
 	return res
 }
 
@@ -135,6 +136,8 @@ func refuse(code pb.Code, format string, a ...any) *pb.Result {
 
 // lists has the commands that list the things of each kind.
 var lists = map[string]string{
+	"backup schedule": "`clusterctl backup schedule list`",
+	"backup target":   "`clusterctl backup target list`",
 	"group":           "`clusterctl group list`; make a new machine highly available with `clusterctl vm add`",
 	"disk":            "`clusterctl disk list`",
 	"network":         "`clusterctl network list`",

@@ -116,7 +116,7 @@ func (p *planner) has(g *pb.Group, node uint64) bool {
 // runsWell reports whether a machine runs and no operation on it is in progress.
 func runsWell(s *pb.State, g *pb.Group) bool {
 	return g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.Epoch == g.Epoch &&
-		g.Migration == nil && g.Saving == nil && g.Saved == nil && activeStorageMove(g) == nil && s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
+		g.Migration == nil && g.Saving == nil && g.Saved == nil && !CaptureOpen(g) && activeStorageMove(g) == nil && s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
 }
 
 // upFor returns how long a node has been up, as this leader observed it.

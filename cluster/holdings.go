@@ -257,6 +257,8 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return []string{k.StorageMoveFail.Group}, false
 	case *pb.Command_StorageMoveEnd:
 		return []string{k.StorageMoveEnd.Group}, false
+	case *pb.Command_BackupBegin, *pb.Command_BackupEnd, *pb.Command_BackupRun, *pb.Command_BackupSlot: // which change nothing that is indexed
+		return nil, false
 	case *pb.Command_DrainHold:
 		return []string{k.DrainHold.Group}, false
 	case *pb.Command_NodeUp: // which turns off groups with the priority no-auto-start

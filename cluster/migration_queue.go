@@ -82,7 +82,9 @@ func migrationQueue(s *pb.State, h *Holdings) []Queued {
 	})
 	for i := range out {
 		if m := out[i].Migration; !m.Begun {
-			if out[i].Waits = q.blocked(m); out[i].Waits == "" {
+			if CaptureOpen(s.Groups[out[i].Group]) {
+				out[i].Waits = "its backup is being interrupted"
+			} else if out[i].Waits = q.blocked(m); out[i].Waits == "" {
 				q.take(m)
 			}
 		}
@@ -131,7 +133,7 @@ func turns(s *pb.State, h *Holdings, l Local) (begin map[string]*pb.Migration, n
 	prepared := false
 	for _, w := range migrationQueue(s, h) {
 		switch {
-		case w.Migration.From != l.Node || w.Migration.Begun:
+		case w.Migration.From != l.Node || w.Migration.Begun || CaptureOpen(s.Groups[w.Group]):
 		case w.Waits == "":
 			begin[w.Group] = w.Migration
 		case l.Moving[w.Group]:

@@ -19,8 +19,8 @@ func saving(l Local, g *pb.Group, m LocalMachine) (out []Action, handled bool) {
 		return nil, false
 	case !m.Running:
 		return []Action{RecoverMachine{Group: g.Name, Incoming: m.Incoming}}, true
-	case !l.Lease || !Usable(l, g.Volume):
-		return nil, true // it runs, and waits for its volume
+	case !l.Lease || !Usable(l, g.Volume) || CaptureOpen(g):
+		return nil, true // it runs, and waits for its volume or for the end of its backup
 	}
 	return []Action{SaveMachine{Group: g.Name, Volume: g.Volume, Folder: g.Folder, Save: g.Saving.Id, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch}}, true
 }

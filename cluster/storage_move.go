@@ -56,7 +56,7 @@ func copyStorage(l Local, g *pb.Group, mv *pb.StorageMove, running, off bool) []
 	switch {
 	case mv.Begun:
 		return []Action{Report{What: storageReport(g.Name), Command: StorageFailed(g.Name, mv.Id, "the node that copied was interrupted")}}
-	case !running && !off, !l.Lease, !Usable(l, mv.From), !Usable(l, mv.To):
+	case !running && !off, !l.Lease, !Usable(l, mv.From), !Usable(l, mv.To), CaptureOpen(g):
 		return nil // this may change
 	}
 	return []Action{move}

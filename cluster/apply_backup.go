@@ -1,0 +1,370 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/mutant"
+	"quorate/internal/quantity"
+)
+
+const (
+	// maxEndedBackups is the number of jobs that are kept after their end.
+	maxEndedBackups = 500
+	// maxBackupAttempts is the number of attempts after which a job has failed, even if all were only
+	// interrupted: the backup itself may be what interrupts them.
+	maxBackupAttempts = 20
+)
+
+func init() { subjects = append(subjects, (*Database).applyBackup) }
+
+// applyBackup applies commands about backups of machines.
+func (d *Database) applyBackup(c *pb.Command) *pb.Result {
+	switch k := c.Kind.(type) {
+	case *pb.Command_BackupTargetSet:
+		return d.backupTargetSet(c, k.BackupTargetSet)
+	case *pb.Command_BackupTargetRemove:
+		return d.backupTargetRemove(c, k.BackupTargetRemove)
+	case *pb.Command_BackupScheduleSet:
+		return d.backupScheduleSet(c, k.BackupScheduleSet)
+	case *pb.Command_BackupScheduleRemove:
+		return d.backupScheduleRemove(c, k.BackupScheduleRemove)
+	case *pb.Command_BackupSlot:
+		return d.backupSlot(c, k.BackupSlot)
+	case *pb.Command_BackupRun:
+		return d.backupRun(c, k.BackupRun)
+	case *pb.Command_BackupCancel:
+		return d.backupCancel(c, k.BackupCancel)
+	case *pb.Command_BackupBegin:
+		return d.backupBegin(c, k.BackupBegin)
+	case *pb.Command_BackupEnd:
+		return d.backupEnd(c, k.BackupEnd)
+	case *pb.Command_BackupLatest:
+		return d.backupLatest(k.BackupLatest)
+	case *pb.Command_BackupDamaged:
+		return d.backupDamaged(c, k.BackupDamaged)
+	}
+	return nil
+}
+
+// groupsThat returns some of the groups, sorted by name.
+func (d *Database) groupsThat(are func(*pb.Group) bool) (out []*pb.Group) {
+	for _, g := range d.s.Groups {
+		if are(g) {
+			out = append(out, g)
+		}
+	}
+	slices.SortFunc(out, byName)
+	return out
+}
+
+func (d *Database) withBackups() []*pb.Group {
+	return d.groupsThat(func(g *pb.Group) bool { return g.Backups != nil })
+}
+
+// queueBackup gives a machine a job for a target. One that has not begun serves as well, so a machine has
+// at most two for each target. It then no longer depends on a schedule if somebody asks for it.
+func (d *Database) queueBackup(c *pb.Command, g *pb.Group, target, schedule string) {
+	if j := findJob(g, func(j *pb.BackupJob) bool { return j.Target == target && j.Attempts == 0 }); j != nil {
+		if schedule == "" {
+			j.Schedule = ""
+		}
+		return
+	}
+	if g.Backups == nil {
+		g.Backups = &pb.Backups{}
+	}
+	d.s.NextBackup++
+	g.Backups.Jobs = append(g.Backups.Jobs, &pb.BackupJob{Id: d.s.NextBackup, Target: target, Schedule: schedule, QueuedMs: c.AtMs})
+}
+
+func (d *Database) backupRun(c *pb.Command, k *pb.BackupRun) *pb.Result {
+	if d.s.BackupTargets[k.Target] == nil {
+		return notFound("backup target", k.Target)
+	}
+	for _, name := range k.Machines {
+		if g := d.s.Groups[name]; g == nil {
+			return notFound("group", name)
+		} else if g.Type != TypeVM {
+			return refuse(pb.Code_CODE_REFUSED, "%s is not a machine: only machines are backed up", name)
+		}
+	}
+	machines := d.groupsThat(func(g *pb.Group) bool { return Covers(&pb.BackupSchedule{Machines: k.Machines}, g) })
+	if len(machines) == 0 {
+		return refuse(pb.Code_CODE_REFUSED, "the cluster has no machines: make one highly available with `clusterctl vm add`")
+	}
+	for _, g := range machines {
+		d.queueBackup(c, g, k.Target, "")
+		firstFor(g, k.Target).NotBeforeMs = 0 // a job that waits after a failure would hold up the new one
+	}
+	d.event(c, Info, "backup-asked", k.Target, "a backup to %s was asked for: %s", k.Target, someNames(machines))
+	return &pb.Result{Number: d.s.NextBackup}
+}
+
+// someNames names the first of some groups, and counts the others.
+func someNames(groups []*pb.Group) string {
+	const named = 5
+	var names []string
+	for _, g := range groups[:min(len(groups), named)] {
+		names = append(names, g.Name)
+	}
+	if len(groups) > named {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(groups)-named)
+	}
+	return strings.Join(names, ", ")
+}
+
+// backupSlot ends the slot of a schedule, and queues the jobs of the next. It names the slot before, so
+// that two leaders cannot both queue them.
+func (d *Database) backupSlot(c *pb.Command, k *pb.BackupSlot) *pb.Result {
+	b := d.s.BackupSchedules[k.Schedule]
+	switch {
+	case b == nil:
+		return notFound("backup schedule", k.Schedule)
+	case b.SinceMs != k.SinceMs || b.SlotMs != k.AfterMs:
+		return refuse(pb.Code_CODE_STALE, "the schedule %s has gone on", b.Name)
+	}
+	d.missBackups(c, b)
+	b.SlotMs, b.UntilMs = k.SlotMs, k.UntilMs
+	machines := d.groupsThat(func(g *pb.Group) bool { return Covers(b, g) })
+	switch {
+	case k.SlotMs == k.AfterMs || len(machines) == 0:
+	case k.UntilMs == 0:
+		d.event(c, Error, "backup-missed", b.Name, "the schedule %s missed its backup of %s, because the cluster did not run then: %s",
+			b.Name, time.UnixMilli(k.SlotMs).UTC().Format("2006-01-02 15:04 MST"), someNames(machines))
+	default:
+		for _, g := range machines {
+			d.queueBackup(c, g, b.Target, b.Name)
+		}
+	}
+	return ok()
+}
+
+// missBackups ends the jobs of a schedule that have not begun. Those that have go on after their slot.
+func (d *Database) missBackups(c *pb.Command, b *pb.BackupSchedule) {
+	var missed []*pb.Group
+	var first string
+	for _, g := range d.withBackups() {
+		if j := findJob(g, func(j *pb.BackupJob) bool { return j.Schedule == b.Name && j.Attempts == 0 }); j != nil {
+			why := cmp.Or(BackupWaits(d.s, g), "it waited for other backups, or for its node")
+			d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_MISSED, "it did not begin in time: "+why)
+			missed, first = append(missed, g), cmp.Or(first, g.Name+": "+why)
+		}
+	}
+	if len(missed) > 0 {
+		d.event(c, Error, "backup-missed", b.Name, "backups of the schedule %s did not begin in time: %s (%s)", b.Name, someNames(missed), first)
+	}
+}
+
+// endBackup moves a job to those that have ended.
+func (d *Database) endBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, outcome pb.BackupOutcome, reason string) {
+	b := g.Backups
+	b.Jobs = slices.DeleteFunc(b.Jobs, func(other *pb.BackupJob) bool { return other == j })
+	j.Machine, j.Outcome, j.Reason, j.EndedMs, j.NotBeforeMs = g.Name, outcome, reason, c.AtMs, 0
+	d.s.EndedBackups = append(d.s.EndedBackups, j)
+	d.s.EndedBackups = d.s.EndedBackups[max(len(d.s.EndedBackups)-maxEndedBackups, 0):]
+	if outcome == pb.BackupOutcome_BACKUP_OUTCOME_FAILED || outcome == pb.BackupOutcome_BACKUP_OUTCOME_MISSED {
+		if b.Failed == nil {
+			b.Failed = map[string]string{}
+		}
+		b.Failed[j.Target] = reason
+	}
+}
+
+// cancelBackups ends some jobs of a machine, and returns how many. An attempt stays until its node has
+// cleaned up.
+func (d *Database) cancelBackups(c *pb.Command, g *pb.Group, why string, which func(*pb.BackupJob) bool) (count uint64) {
+	for j := findJob(g, which); j != nil; j = findJob(g, which) {
+		if g.Backups.Attempt.GetJob() == j.Id {
+			interrupt(g, why)
+		}
+		d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_CANCELLED, why)
+		count++
+	}
+	return count
+}
+
+func (d *Database) backupCancel(c *pb.Command, k *pb.BackupCancel) *pb.Result {
+	if k.Machine != "" && d.s.Groups[k.Machine] == nil {
+		return notFound("group", k.Machine)
+	}
+	var count uint64
+	var machines []*pb.Group
+	for _, g := range d.withBackups() {
+		n := d.cancelBackups(c, g, "somebody cancelled it", func(j *pb.BackupJob) bool {
+			return (k.Machine == "" || k.Machine == g.Name) && (k.Job == 0 || k.Job == j.Id)
+		})
+		if count += n; n > 0 {
+			machines = append(machines, g)
+		}
+	}
+	if count == 0 {
+		return refuse(pb.Code_CODE_REFUSED, "no such backup waits or runs: see `clusterctl backup jobs`")
+	}
+	d.event(c, Info, "backup-cancelled", cmp.Or(k.Machine, d.s.Cluster.Name), "backups were cancelled: %s", someNames(machines))
+	return &pb.Result{Number: count}
+}
+
+// backupBegin allows an attempt. From here on, nothing that needs the machine's disks begins until its end.
+func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
+	g := d.s.Groups[k.Machine]
+	j := BackupJobOf(g, k.Job)
+	switch {
+	case j == nil:
+		return refuse(pb.Code_CODE_REFUSED, "backup %d of %s has ended", k.Job, k.Machine)
+	case g.Epoch != k.Epoch:
+		return stale("group "+g.Name, g.Epoch, k.Epoch)
+	case j.Attempts != k.Attempts || g.Backups.Attempt != nil || k.Off != isStopped(g):
+		return refuse(pb.Code_CODE_STALE, "backup %d of %s has gone on", j.Id, g.Name)
+	case BackupWaits(d.s, g) != "":
+		return refuse(pb.Code_CODE_REFUSED, "the backup of %s waits: %s", g.Name, BackupWaits(d.s, g))
+	case attemptsOn(g.Owner, d.holdings.of(g.Owner).groups)[j.Target] >= BackupsAtOnce(d.s.BackupTargets[j.Target]):
+		return refuse(pb.Code_CODE_REFUSED, "the backup of %s waits for others from %s", g.Name, d.nodeName(g.Owner))
+	}
+	d.s.NextBackup++
+	j.Attempts, j.Node, j.BegunMs, j.NotBeforeMs = j.Attempts+1, g.Owner, c.AtMs, 0
+	if j.PointId == "" {
+		j.PointId = fmt.Sprintf("%s-%d", time.UnixMilli(c.AtMs).UTC().Format("20060102-150405"), j.Id)
+	}
+	g.Backups.Attempt = &pb.BackupAttempt{Id: d.s.NextBackup, Job: j.Id, Target: j.Target, Epoch: g.Epoch, Off: k.Off}
+	return &pb.Result{Number: d.s.NextBackup}
+}
+
+// interrupt has the attempt of a machine end without a point, if it has one and why is not empty.
+func interrupt(g *pb.Group, why string) {
+	if a := g.GetBackups().GetAttempt(); a != nil && a.Interrupted == "" {
+		a.Interrupted = why
+	}
+}
+
+// interruptBackups is called after each command, with the groups that it may have changed. An interruption
+// is recorded, so that a node which looks late still sees it: a machine that was read from its files may
+// have run in between.
+func (d *Database) interruptBackups(changed []string, all bool) {
+	check := func(g *pb.Group) {
+		a := g.GetBackups().GetAttempt()
+		if a == nil || a.Off && mutant.On("backup outlives a start") {
+			return
+		}
+		if a.Epoch != g.Epoch {
+			interrupt(g, "it was given to another node")
+		}
+		interrupt(g, BackupWaits(d.s, g))
+		if a.Off != isStopped(g) {
+			interrupt(g, "it was started or stopped")
+		}
+	}
+	for _, name := range changed {
+		check(d.s.Groups[name])
+	}
+	if all && len(d.s.BackupTargets) > 0 {
+		for _, g := range d.s.Groups {
+			check(g)
+		}
+	}
+}
+
+// backupEnd ends an attempt. Only the present owner can say that nothing is left in the machine's QEMU.
+func (d *Database) backupEnd(c *pb.Command, k *pb.BackupEnd) *pb.Result {
+	g := d.s.Groups[k.Machine]
+	a := g.GetBackups().GetAttempt()
+	switch {
+	case a == nil || a.Id != k.Attempt:
+		return refuse(pb.Code_CODE_REFUSED, "attempt %d at a backup of %s has ended", k.Attempt, k.Machine)
+	case g.Epoch != k.Epoch:
+		return stale("group "+g.Name, g.Epoch, k.Epoch)
+	}
+	g.Backups.Attempt = nil
+	if k.Point != nil && d.s.BackupTargets[a.Target] != nil {
+		setLatest(g, a.Target, k.Point)
+		delete(g.Backups.Failed, a.Target)
+		if k.Point.Full {
+			forgetDamage(g, a.Target)
+		}
+	}
+	switch j := BackupJobOf(g, a.Job); {
+	case j == nil: // it was cancelled
+	case k.Point != nil:
+		d.backupDone(c, g, j, k.Point)
+	default:
+		why := cmp.Or(a.Interrupted, BackupWaits(d.s, g))
+		d.repeatBackup(c, g, j, cmp.Or(why, k.Reason), k.Failed && why == "")
+	}
+	return ok()
+}
+
+func setLatest(g *pb.Group, target string, p *pb.BackupPoint) {
+	if g.Backups.Latest == nil {
+		g.Backups.Latest = map[string]*pb.BackupPoint{}
+	}
+	g.Backups.Latest[target] = p
+}
+
+func (d *Database) backupDone(c *pb.Command, g *pb.Group, j *pb.BackupJob, p *pb.BackupPoint) {
+	j.Point = p
+	d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_DONE, "")
+	level, kind := Info, "changes"
+	if p.Full {
+		kind = "all data"
+	}
+	if p.Note != "" {
+		level = Warning
+	}
+	d.event(c, level, "backup-done", g.Name, "%s was backed up to %s as %s, with %s in %s%s", g.Name, j.Target, p.Id, kind, quantity.Text(p.Stored), withReason(p.Note))
+}
+
+// repeatBackup has a job wait for its next attempt, unless it has had enough.
+func (d *Database) repeatBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, why string, failed bool) {
+	j.Reason = why
+	if failed {
+		j.Failures++
+	}
+	switch delays := retryDelays(j); {
+	case int(j.Failures) > len(delays) || j.Attempts >= maxBackupAttempts:
+		d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_FAILED, why)
+		d.event(c, Error, "backup-failed", g.Name, "the backup of %s to %s has failed, after %d attempts: %s", g.Name, j.Target, j.Attempts, why)
+	case failed:
+		j.NotBeforeMs = c.AtMs + delays[j.Failures-1].Milliseconds()
+		d.event(c, Info, "backup-interrupted", g.Name, "the backup of %s to %s is tried again in %s: %s", g.Name, j.Target, seconds(delays[j.Failures-1]), why)
+	default:
+		d.event(c, Info, "backup-interrupted", g.Name, "the backup of %s to %s is interrupted, and will be repeated: %s", g.Name, j.Target, why)
+	}
+}
+
+// backupLatest keeps a point that was removed from counting as recent.
+func (d *Database) backupLatest(k *pb.BackupLatest) *pb.Result {
+	g := d.s.Groups[k.Machine]
+	switch was := g.GetBackups().GetLatest()[k.Target]; {
+	case was == nil || was.Id != k.Removed:
+	case k.Point == nil:
+		delete(g.Backups.Latest, k.Target)
+	default:
+		setLatest(g, k.Target, k.Point)
+	}
+	return ok()
+}
+
+func (d *Database) backupDamaged(c *pb.Command, k *pb.BackupDamaged) *pb.Result {
+	if d.s.BackupTargets[k.Target] == nil {
+		return notFound("backup target", k.Target)
+	}
+	d.event(c, Error, "backup-damaged", k.Machine, "the point %s of %s in %s cannot be restored: %s", k.Point, k.Machine, k.Target, k.Reason)
+	g := d.s.Groups[k.Machine]
+	if g == nil {
+		return ok()
+	}
+	if g.Backups == nil {
+		g.Backups = &pb.Backups{}
+	}
+	forgetDamage(g, k.Target)
+	g.Backups.Damaged = append(g.Backups.Damaged, k.Target)
+	return d.backupLatest(&pb.BackupLatest{Machine: k.Machine, Target: k.Target, Removed: k.Point})
+}
+
+func forgetDamage(g *pb.Group, target string) {
+	g.Backups.Damaged = slices.DeleteFunc(g.Backups.Damaged, func(t string) bool { return t == target })
+}

@@ -1,0 +1,146 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+	"quorate/protection/schedule"
+)
+
+// The numbers of targets and schedules that a cluster can have.
+const (
+	maxBackupTargets   = 16
+	maxBackupSchedules = 64
+)
+
+// backupTargetSet adds or changes a target. Its directory was checked before.
+func (d *Database) backupTargetSet(c *pb.Command, k *pb.BackupTargetSet) *pb.Result {
+	t := k.Target
+	switch old := d.s.BackupTargets[t.GetName()]; {
+	case t.GetDirectory() == "" || t.HoldMs < 0:
+		return refuse(pb.Code_CODE_INVALID, "the command contains no valid backup target")
+	case t.AtOnce > MaxBackupsAtOnce:
+		return refuse(pb.Code_CODE_INVALID, "a node can back up at most %d machines at once, not %d", MaxBackupsAtOnce, t.AtOnce)
+	case t.Bandwidth > maxRate:
+		return refuse(pb.Code_CODE_INVALID, "the bandwidth can be at most %d bytes a second", uint64(maxRate))
+	case k.Add:
+		return d.backupTargetAdd(c, t)
+	case old == nil || old.Directory != t.Directory:
+		return notFound("backup target", t.Name)
+	}
+	d.s.BackupTargets[t.Name] = t
+	d.event(c, Info, "backup-target-set", t.Name, "the settings of the backup target %s were changed", t.Name)
+	return ok()
+}
+
+func (d *Database) backupTargetAdd(c *pb.Command, t *pb.BackupTarget) *pb.Result {
+	if err := CheckNewLabel(d.s, "backup target", t.Name, maps.Keys(d.s.BackupTargets)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.s.BackupTargets)) {
+		if d.s.BackupTargets[name].Directory == t.Directory {
+			return refuse(pb.Code_CODE_REFUSED, "%s is already the backup target %s", t.Directory, name)
+		}
+	}
+	if len(d.s.BackupTargets) >= maxBackupTargets {
+		return refuse(pb.Code_CODE_REFUSED, "there are %d backup targets, which is the limit: remove one with `clusterctl backup target remove`", len(d.s.BackupTargets))
+	}
+	if d.s.BackupTargets == nil {
+		d.s.BackupTargets = map[string]*pb.BackupTarget{}
+	}
+	d.s.BackupTargets[t.Name] = t
+	d.event(c, Info, "backup-target-added", t.Name, "%s is a backup target, in %s", t.Name, t.Directory)
+	return ok()
+}
+
+func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *pb.Result {
+	if d.s.BackupTargets[k.Name] == nil {
+		return notFound("backup target", k.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.s.BackupSchedules)) {
+		if d.s.BackupSchedules[name].Target == k.Name {
+			return refuse(pb.Code_CODE_REFUSED, "the schedule %s backs up to %s: remove it first with `clusterctl backup schedule remove %s`", name, k.Name, shell.Quote(name))
+		}
+	}
+	for _, g := range d.withBackups() {
+		d.cancelBackups(c, g, "its target was removed", func(j *pb.BackupJob) bool { return j.Target == k.Name })
+		delete(g.Backups.Latest, k.Name)
+		delete(g.Backups.Failed, k.Name)
+		forgetDamage(g, k.Name)
+	}
+	delete(d.s.BackupTargets, k.Name)
+	d.event(c, Info, "backup-target-removed", k.Name, "%s is no longer a backup target; its points stay where they are", k.Name)
+	return ok()
+}
+
+// backupScheduleSet adds or replaces a schedule. It may name machines that the cluster does not have: one
+// that is removed and restored is backed up again.
+func (d *Database) backupScheduleSet(c *pb.Command, k *pb.BackupScheduleSet) *pb.Result {
+	b := k.Schedule
+	if b == nil || b.EveryMs < 0 || b.EveryMs > schedule.MaxEvery.Milliseconds() {
+		return refuse(pb.Code_CODE_INVALID, "the command contains no valid schedule")
+	}
+	old := d.s.BackupSchedules[b.Name]
+	if err := CheckNewLabel(d.s, "backup schedule", b.Name, others(d.s.BackupSchedules, b.Name)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	}
+	switch err := PlanOf(b, nil).Check(); {
+	case err != nil:
+		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	case d.s.BackupTargets[b.Target] == nil:
+		return notFound("backup target", b.Target)
+	case old == nil && len(d.s.BackupSchedules) >= maxBackupSchedules:
+		return refuse(pb.Code_CODE_REFUSED, "there are %d backup schedules, which is the limit: remove one with `clusterctl backup schedule remove`", len(d.s.BackupSchedules))
+	}
+	b.SinceMs, b.SlotMs, b.UntilMs = c.AtMs, 0, 0
+	if old != nil && old.EveryMs == b.EveryMs && old.WindowFrom == b.WindowFrom && old.WindowUntil == b.WindowUntil && old.Zone == b.Zone && old.Target == b.Target {
+		b.SinceMs, b.SlotMs, b.UntilMs = old.SinceMs, old.SlotMs, old.UntilMs
+	} else if old != nil {
+		d.dropScheduled(c, b.Name, "its schedule was changed")
+	}
+	if d.s.BackupSchedules == nil {
+		d.s.BackupSchedules = map[string]*pb.BackupSchedule{}
+	}
+	d.s.BackupSchedules[b.Name] = b
+	d.event(c, Info, "backup-schedule-set", b.Name, "the schedule %s backs up to %s every %s, and keeps %s", b.Name, b.Target, schedule.EveryText(PlanOf(b, nil).Every), KeepOf(b))
+	return ok()
+}
+
+func (d *Database) backupScheduleRemove(c *pb.Command, k *pb.BackupScheduleRemove) *pb.Result {
+	if d.s.BackupSchedules[k.Name] == nil {
+		return notFound("backup schedule", k.Name)
+	}
+	d.dropScheduled(c, k.Name, "its schedule was removed")
+	delete(d.s.BackupSchedules, k.Name)
+	d.event(c, Info, "backup-schedule-removed", k.Name, "the schedule %s was removed; its points stay", k.Name)
+	return ok()
+}
+
+// dropScheduled cancels the jobs of a schedule that have not begun.
+func (d *Database) dropScheduled(c *pb.Command, name, why string) {
+	for _, g := range d.withBackups() {
+		d.cancelBackups(c, g, why, func(j *pb.BackupJob) bool { return j.Schedule == name && j.Attempts == 0 })
+	}
+}
+
+// firstBackups returns the backups of a machine that is added. No schedule expects a point of it from before.
+func (d *Database) firstBackups(c *pb.Command) *pb.Backups {
+	if len(d.s.BackupSchedules) == 0 {
+		return nil
+	}
+	return &pb.Backups{AddedMs: c.AtMs}
+}
+
+// renameInBackups is called before a machine gets another name. Its points keep the old one, so it begins anew.
+func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
+	for _, b := range d.s.BackupSchedules {
+		replace(b.Machines, g.Name, name)
+		replace(b.Except, g.Name, name)
+	}
+	if b := g.Backups; b != nil {
+		b.Latest, b.AddedMs = nil, c.AtMs
+		interrupt(g, "it was renamed")
+	}
+}

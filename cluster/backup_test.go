@@ -1,0 +1,190 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+)
+
+// withTarget is twoVolumes with the backup target nas.
+func withTarget(t *testing.T) *db {
+	d := twoVolumes(t)
+	d.must(&pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: &pb.BackupTarget{Name: "nas", Directory: "/mnt/nas"}}}})
+	return d
+}
+
+func askBackup(machines ...string) *pb.Command {
+	return &pb.Command{Kind: &pb.Command_BackupRun{BackupRun: &pb.BackupRun{Machines: machines, Target: "nas"}}}
+}
+
+func beginBackup(a RunBackup) *pb.Command {
+	return &pb.Command{Kind: &pb.Command_BackupBegin{BackupBegin: &pb.BackupBegin{Machine: a.Group, Job: a.Job, Epoch: a.Epoch, Attempts: a.Attempts, Off: a.Off}}}
+}
+
+// endAttempt ends the attempt of sql.
+func (d *db) endAttempt(k *pb.BackupEnd) {
+	d.t.Helper()
+	g := d.s.Groups["sql"]
+	k.Machine, k.Attempt, k.Epoch = g.Name, g.Backups.Attempt.Id, g.Epoch
+	d.must(&pb.Command{Kind: &pb.Command_BackupEnd{BackupEnd: k}})
+}
+
+func (d *db) newestEvent() string {
+	e := d.s.Events[len(d.s.Events)-1]
+	return e.Level + " " + e.Kind + " " + e.Text
+}
+
+func TestWhatIsAskedForInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
+	for why, ask := range map[string]*pb.Command{
+		"it is being moved to another node":   {Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}},
+		"it is being saved":                   {Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: "sql"}}},
+		"it is being moved to another volume": storageStart("Volume2"),
+	} {
+		d := withTarget(t)
+		begins := func() (n int) {
+			l := Local{
+				Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Machines: map[string]LocalMachine{"sql": *running},
+				Volumes: map[string]LocalVolume{"Volume1": {State: "direct"}, "Volume2": {State: "direct"}},
+			}
+			for _, a := range d.Act(l) {
+				switch a := a.(type) {
+				case MoveMachine, SaveMachine, MoveStorage:
+					n++
+				case Report:
+					if a.Command.GetMigrationBegin() != nil {
+						n++
+					}
+				}
+			}
+			return n
+		}
+		d.must(askBackup("sql"))
+		attempt := d.must(beginBackup(only[RunBackup](t, d.storageActs(2, running)))).Number
+		d.must(ask)
+		if got := BackupInterrupted(d.s.Groups["sql"], attempt); got != why || begins() != 0 {
+			t.Errorf("%s: the backup is interrupted by %q, and %d actions begin", why, got, begins())
+		}
+		only[CleanBackup](t, d.storageActs(2, running))
+		d.endAttempt(&pb.BackupEnd{Failed: true, Reason: "its connection was closed"})
+		if j := d.s.Groups["sql"].Backups.Jobs[0]; begins() != 1 || j.Failures != 0 || j.Reason != why {
+			t.Errorf("%s: %d actions begin, and the job is %v", why, begins(), j)
+		}
+	}
+}
+
+func TestBackupGoesOnAfterAFailoverWithTheSamePoint(t *testing.T) {
+	d := withTarget(t)
+	d.must(askBackup())
+	d.must(askBackup("sql")) // the job that waits serves both
+	first := only[RunBackup](t, d.storageActs(2, running))
+	attempt := d.must(beginBackup(first)).Number
+	d.refused(beginBackup(first), "has gone on")
+	id := d.s.Groups["sql"].Backups.Jobs[0].PointId
+	for _, c := range []*pb.Command{down(2, 1), proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""), proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"), assign(1, 1), status(1, 2, pb.GroupState_GROUP_STATE_ONLINE)} {
+		d.must(c)
+	}
+	d.refused(&pb.Command{Kind: &pb.Command_BackupEnd{BackupEnd: &pb.BackupEnd{Machine: "sql", Attempt: attempt, Epoch: 1}}}, "epoch")
+	only[CleanBackup](t, d.storageActs(1, running))
+	d.endAttempt(&pb.BackupEnd{})
+	again := beginBackup(only[RunBackup](t, d.storageActs(1, running)))
+	again.AtMs = 99_000
+	d.must(again)
+	d.endAttempt(&pb.BackupEnd{Point: &pb.BackupPoint{Id: id, Stored: 3 << 20}})
+	if ended := d.s.EndedBackups; len(ended) != 1 || ended[0].PointId != id || ended[0].Attempts != 2 || len(d.storageActs(1, running)) != 0 {
+		t.Errorf("%v", ended)
+	}
+}
+
+func TestBackupFailsAfterItsRetries(t *testing.T) {
+	d := withTarget(t)
+	d.must(askBackup("sql"))
+	for range 3 {
+		d.must(beginBackup(only[RunBackup](t, d.storageActs(2, running, func(l *Local) { l.WallMS = 5000 }))))
+		d.endAttempt(&pb.BackupEnd{Failed: true, Reason: "no space left"})
+		if acts := d.storageActs(2, running); len(acts) != 0 {
+			t.Fatalf("at once: %v", acts)
+		}
+	}
+	if e := d.newestEvent(); !strings.HasPrefix(e, "error backup-failed") || d.s.Groups["sql"].Backups.Failed["nas"] != "no space left" {
+		t.Error(e)
+	}
+}
+
+func TestFewBackupsRunAtOnce(t *testing.T) {
+	d := withTarget(t)
+	for _, name := range []string{"a", "b", "c"} {
+		d.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: "vm", Volume: "Volume1", Owner: 2}}}})
+	}
+	d.must(askBackup())
+	acts := d.storageActs(2, running)
+	if len(acts) != 2 {
+		t.Fatalf("%v", acts)
+	}
+	for _, a := range acts {
+		d.must(beginBackup(a.(RunBackup)))
+	}
+	d.refused(beginBackup(RunBackup{Group: "c", Job: 3, Epoch: 1, Off: true}), "waits for others")
+	// A start is not held up, and the attempt remembers it when the machine is off again.
+	d.must(desire("a", pb.Desire_DESIRE_STARTED))
+	d.must(desire("a", pb.Desire_DESIRE_STOPPED))
+	if a := d.s.Groups["a"].Backups.Attempt; a.Interrupted != "it is being started" {
+		t.Errorf("%v", a)
+	}
+	if n := d.must(&pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{}}}).Number; n != 4 || !CaptureOpen(d.s.Groups["b"]) {
+		t.Errorf("%d were cancelled; b has %v", n, d.s.Groups["b"].Backups)
+	}
+}
+
+func TestScheduleQueuesOnceAndTellsWhatWasMissed(t *testing.T) {
+	d := withTarget(t)
+	at := func(day, hour int) time.Time { return time.Date(2026, 5, day, hour, 0, 0, 0, time.UTC) }
+	step := func(now time.Time) (n int) {
+		for ; ; n++ {
+			cmds := backupSlots(Input{State: d.s, WallMS: now.UnixMilli()})
+			if len(cmds) == 0 {
+				return n
+			}
+			cmds[0].AtMs = now.UnixMilli()
+			d.must(cmds[0])
+			if k := cmds[0].GetBackupSlot(); k.SlotMs != k.AfterMs {
+				d.refused(cmds[0], "has gone on") // of a second leader
+			}
+		}
+	}
+	jobs := func() int { return len(d.s.Groups["sql"].GetBackups().GetJobs()) }
+	d.must(&pb.Command{AtMs: at(1, 12).UnixMilli(), Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: &pb.BackupSchedule{
+		Name: "nightly", Target: "nas", EveryMs: 86_400_000, WindowFrom: 22 * 60, WindowUntil: 5 * 60,
+	}}}})
+	d.refused(&pb.Command{Kind: &pb.Command_BackupTargetRemove{BackupTargetRemove: &pb.BackupTargetRemove{Name: "nas"}}}, "remove it first")
+	if step(at(1, 21)) != 0 || step(at(1, 22)) != 1 || jobs() != 1 {
+		t.Fatalf("%d jobs in the first night", jobs())
+	}
+	if step(at(2, 5)); jobs() != 0 || !strings.Contains(d.newestEvent(), "error backup-missed backups of the schedule nightly did not begin in time: sql") {
+		t.Fatal(d.newestEvent())
+	}
+	if step(at(4, 23)) != 2 || jobs() != 1 || !strings.Contains(d.newestEvent(), "missed its backup of 2026-05-03 22:00 UTC") {
+		t.Fatal(d.newestEvent())
+	}
+	if late := Overdue(d.s, at(4, 23), nil); late["sql"] != "nightly" {
+		t.Errorf("overdue: %v", late)
+	}
+	d.must(beginBackup(only[RunBackup](t, d.storageActs(2, running))))
+	if step(at(5, 6)); jobs() != 1 {
+		t.Fatal("the end of the window has ended a backup that had begun")
+	}
+	d.endAttempt(&pb.BackupEnd{Point: &pb.BackupPoint{Id: "p", AtMs: at(4, 23).UnixMilli()}})
+	if late := Overdue(d.s, at(6, 12), nil); len(late) != 0 {
+		t.Errorf("overdue: %v", late)
+	}
+	d.must(&pb.Command{Kind: &pb.Command_BackupDamaged{BackupDamaged: &pb.BackupDamaged{Machine: "sql", Target: "nas", Point: "p"}}})
+	if late := Overdue(d.s, at(6, 12), nil); len(late) != 1 {
+		t.Error("a damaged point counts as recent")
+	}
+	// A leader whose clock is a year ahead does not end the backups for a year.
+	step(at(370, 12))
+	if step(at(6, 23)); jobs() != 1 {
+		t.Errorf("%d jobs after the clock was put right", jobs())
+	}
+}
