@@ -1,0 +1,131 @@
+package protection
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Consistency is what a guest knew of a snapshot.
+type Consistency string
+
+// The kinds of consistency. With each of them, all disks are of the same moment.
+const (
+	// Crash is like a power cut: the guest knew nothing.
+	Crash Consistency = "crash"
+	// Frozen means that the guest's agent had flushed and frozen its file systems.
+	Frozen Consistency = "frozen"
+	// Off means that the machine did not run.
+	Off Consistency = "off"
+)
+
+// Method is how the blocks of a disk were chosen for a point.
+type Method string
+
+// The methods.
+const (
+	// Full stores all blocks that are not zero.
+	Full Method = "full"
+	// Bitmap reads only the blocks that QEMU recorded as changed, and stores those that differ.
+	Bitmap Method = "bitmap"
+	// Compare reads all blocks, and stores those that differ.
+	Compare Method = "compare"
+)
+
+// Point describes a stored snapshot of a machine. It is the file index.json of docs/backup-format.md.
+type Point struct {
+	// Format is the version of the store's format.
+	Format int `json:"format"`
+	// Machine is the name of the folder with the machine's points, and ID that of the point's folder.
+	Machine string `json:"machine"`
+	ID      string `json:"id"`
+	// Sequence orders the points of a machine, whatever the clocks of nodes said.
+	Sequence int64 `json:"sequence"`
+	// Time is the moment of the snapshot.
+	Time        time.Time   `json:"time"`
+	Consistency Consistency `json:"consistency"`
+	// Warning says why a running guest with an agent was not frozen.
+	Warning string `json:"warning,omitempty"`
+	// Mark is the snapshot's Moment.Mark.
+	Mark string `json:"mark,omitempty"`
+	// HoldUntil is the time before which the point is not removed.
+	HoldUntil time.Time `json:"hold_until,omitzero"`
+	// Key identifies the recipients to which the point is encrypted. Empty: it is not encrypted.
+	Key string `json:"key,omitempty"`
+	// Labels are the caller's, such as the machine's UUID. They are never encrypted.
+	Labels map[string]string `json:"labels,omitempty"`
+	Disks  []PointDisk       `json:"disks"`
+	// Files are the names of the small files.
+	Files []string `json:"files,omitempty"`
+	// Checksums has the SHA-256, in hexadecimal, of the files in the point's folder that never change.
+	Checksums map[string]string `json:"checksums,omitempty"`
+}
+
+// PointDisk describes a disk of a point.
+type PointDisk struct {
+	// Name is the disk's Disk.Name, and Size its size in bytes.
+	Name string `json:"name"`
+	Size int64  `json:"size"`
+	// File is the name of its files in the point's folder, without their endings.
+	File string `json:"file"`
+	// Parent is the point whose files of the same name have the other blocks. Empty: there is none.
+	Parent string `json:"parent,omitempty"`
+	// Method and Read, in bytes, say how the disk was read. A merge does not change them.
+	Method Method `json:"method"`
+	Read   int64  `json:"read"`
+	// Stored is the size of its image in the store, in bytes. It grows when its parent is removed.
+	Stored int64 `json:"stored"`
+}
+
+// Stored is the size of the point's images, in bytes.
+func (p Point) Stored() (bytes int64) {
+	for _, d := range p.Disks {
+		bytes += d.Stored
+	}
+	return bytes
+}
+
+// Incremental tells whether the point needs another one.
+func (p Point) Incremental() bool {
+	for _, d := range p.Disks {
+		if d.Parent != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// Disk finds a disk by its name.
+func (p Point) Disk(name string) (PointDisk, bool) {
+	for _, d := range p.Disks {
+		if d.Name == name {
+			return d, true
+		}
+	}
+	return PointDisk{}, false
+}
+
+// pointID has no colon, because QEMU would take the name of a backing file for a protocol.
+var pointID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+
+// CheckID returns an error if a point cannot have this ID.
+func CheckID(id string) error {
+	if !pointID.MatchString(id) {
+		return fmt.Errorf("%q cannot name a point: use up to 64 letters, digits, dots, dashes and underscores, and begin with a letter or digit", id)
+	}
+	return nil
+}
+
+// maxName is the longest name of a file, in bytes (NAME_MAX of Linux).
+const maxName = 255
+
+// CheckMachine returns an error if the points of a machine cannot be stored under this name.
+func CheckMachine(name string) error {
+	if name == "" || len(name) > maxName || name[0] == '.' || !utf8.ValidString(name) || strings.ContainsRune(name, '/') || strings.ContainsFunc(name, unicode.IsControl) {
+		return fmt.Errorf("%q cannot name the backups of a machine: use up to %d bytes of text without a slash, and do not begin with a dot", name, maxName)
+	}
+	return nil
+}
