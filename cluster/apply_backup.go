@@ -227,7 +227,7 @@ func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
 	}
 	d.s.NextBackup++
 	j.Attempts, j.Node, j.BegunMs, j.NotBeforeMs = j.Attempts+1, g.Owner, c.AtMs, 0
-	if j.PointId == "" {
+	if j.PointId == "" || mutant.On("point named by its attempt") {
 		j.PointId = fmt.Sprintf("%s-%d", time.UnixMilli(c.AtMs).UTC().Format("20060102-150405"), j.Id)
 	}
 	g.Backups.Attempt = &pb.BackupAttempt{Id: d.s.NextBackup, Job: j.Id, Target: j.Target, Epoch: g.Epoch, Off: k.Off}

@@ -167,3 +167,8 @@ func BackupInterrupted(g *pb.Group, attempt uint64) string {
 	}
 	return "the attempt has ended"
 }
+
+// NeedsFullBackup reports whether the next point of a machine in a target must not need an earlier one.
+func NeedsFullBackup(g *pb.Group, target string) bool {
+	return slices.Contains(g.Backups.GetDamaged(), target)
+}

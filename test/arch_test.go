@@ -56,6 +56,7 @@ var pure = map[string][]string{
 	"csv/volume": {"quorate/csv", "quorate/disk"},
 	"cluster":    {"quorate/quorum", "quorate/resources", "quorate/migration", "quorate/csv", "quorate/disk", "quorate/cluster/clusterpb", "quorate/internal/shell", "quorate/internal/quantity", "quorate/protection/schedule", "google.golang.org/protobuf/"},
 
+	"protection":          nil,
 	"protection/schedule": {"quorate/internal/quantity", "golang.org/x/text/unicode/norm"},
 
 	"cluster/notify": {"quorate/cluster", "quorate/cluster/clusterpb", "google.golang.org/protobuf/"},
@@ -157,8 +158,8 @@ func TestNoClockInPurePackages(t *testing.T) {
 // rooms are clusterd's packages, from the lowest to the highest: each may import adapters, and
 // those rooms that stand before it. noded's is alone.
 var rooms = []string{
-	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/listen",
-	"cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/api", "cluster/node",
+	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/listen", "cluster/backupjob",
+	"cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/api", "cluster/node",
 }
 
 func TestRoomsOfClusterdAreInOrder(t *testing.T) {
@@ -178,7 +179,7 @@ func TestRoomsOfClusterdAreInOrder(t *testing.T) {
 }
 
 // tools are packages of internal that any other may import.
-var tools = []string{"internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs", "internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit", "internal/secret"}
+var tools = []string{"internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs", "internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit", "internal/secret", "internal/qga"}
 
 // TestAdaptersKnowNoOtherAdapter: an adapter imports its parent, disk and what lies below it,
 // generated code and tools for all.

@@ -87,6 +87,10 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 		return a.Storage.move(ctx, act)
 	case cluster.CleanStorage:
 		return a.Storage.clean(ctx, act)
+	case cluster.RunBackup:
+		return a.Backups.Run(ctx, act)
+	case cluster.CleanBackup:
+		return a.Backups.Clean(ctx, act)
 	case cluster.AnswerWatch:
 		return a.answerWatch(ctx, act)
 	case cluster.CancelMove:
@@ -348,6 +352,7 @@ func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) erro
 	if err != nil {
 		return err
 	}
+	a.Backups.Yield(ctx, act.Group)
 	folder := a.HomeOf(act.Group) // after the commit: it does not move elsewhere before it runs
 	began := a.now()
 	err = a.startProcess(ctx, folder, act, res.Number)

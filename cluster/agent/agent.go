@@ -25,6 +25,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster"
+	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
@@ -111,6 +112,7 @@ type Agent struct {
 	Busy   Lanes
 	// Storage are the moves between volumes.
 	Storage *storageMoves
+	Backups *backupjob.Runner
 	// Roles are the groups of resources.
 	Roles *roles
 	// starting are the machines and resources that are being started.
@@ -144,10 +146,12 @@ func New(ctx context.Context, conf Config) (*Agent, error) {
 		machines: map[string]Machine{}, failing: map[string]string{}, byGuest: map[string]bool{}, resumes: map[string]retry{}, unreached: map[string]string{},
 	}
 	a.Moves, a.Storage, a.guests, a.Roles = newMoves(a), newStorageMoves(a), newGuests(a), &roles{a: a, all: map[string]*role{}}
-	if conf.World.Clock != nil {
-		return a, nil
+	var err error
+	if conf.World.Clock == nil {
+		err = a.onServer()
 	}
-	return a, a.onServer()
+	a.Backups = a.newBackups()
+	return a, err
 }
 
 // Start begins to look and act.

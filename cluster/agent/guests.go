@@ -39,7 +39,6 @@ type watchedGuest struct {
 	// Guarded by guests.mu.
 	began time.Time
 	busy  bool
-	gone  bool
 	seen  *cluster.LocalGuest
 
 	// Used by the one look that is under way.
@@ -66,7 +65,7 @@ func (g *guests) look(mc Machine, m cluster.LocalMachine, disk bool) *cluster.Lo
 	late := g.isLate(mc)
 	w := g.all[mc.Name()]
 	if w != nil && (w.mc != mc || !watched && !late) {
-		g.forget(mc.Name())
+		delete(g.all, mc.Name())
 		w = nil
 	}
 	if !watched && !late {
@@ -105,9 +104,7 @@ func (g *guests) see(w *watchedGuest, sight cluster.GuestSight, service string, 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	w.busy, w.seen = false, &seen
-	if w.gone {
-		w.hangUp()
-	}
+	w.hangUp() // QEMU serves one client on the agent's socket, and a backup needs it too
 }
 
 // ask asks the guest's agent.
@@ -196,17 +193,8 @@ func (g *guests) keep(here map[string]cluster.LocalMachine) {
 	defer g.mu.Unlock()
 	for name := range g.all {
 		if _, is := here[name]; !is {
-			g.forget(name)
+			delete(g.all, name)
 		}
-	}
-}
-
-// forget is called with mu held.
-func (g *guests) forget(name string) {
-	w := g.all[name]
-	delete(g.all, name)
-	if w.gone = true; !w.busy {
-		w.hangUp()
 	}
 }
 

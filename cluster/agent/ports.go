@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"quorate/cluster"
+	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/qmp"
 	"quorate/migration"
@@ -199,6 +200,7 @@ type World struct {
 	Machines  Machines
 	Transfers Transfers
 	Services  Services
+	Backups   backupjob.Data
 	// Guest is what is known of a machine's inside, nil where nobody watches it; lm is how its process
 	// stands, and disk says that its disk answers.
 	Guest    func(mc Machine, lm cluster.LocalMachine, disk bool) *cluster.LocalGuest

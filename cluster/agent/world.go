@@ -40,7 +40,7 @@ func (a *Agent) onServer() (err error) {
 	})
 	a.World = World{
 		Clock: wall{}, Services: a.Roles, Guest: a.guests.look, Machines: machines{a}, Transfers: transfers{a.Moves}, Commands: commands(opt.UpdatesDir()),
-		Power: func(p *pb.PowerSwitch) PowerSwitch { return SwitchOf(p) },
+		Power: func(p *pb.PowerSwitch) PowerSwitch { return SwitchOf(p) }, Backups: a.backupData(),
 	}
 	if a.Server.Replace != nil {
 		a.Server.Replace(&a.World)

@@ -27,7 +27,7 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 	var out changes.Result
 	for _, lane := range []string{cluster.StartMachine{Group: name}.Lane(), cluster.MoveStorage{Group: name}.Lane()} {
 		if !m.Busy.Begin(lane) {
-			return out, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is being started, stopped or moved: run the command again when that has finished", name))
+			return out, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is being started, stopped, moved or backed up: run the command again when that has finished", name))
 		}
 		defer m.Busy.End(lane)
 	}

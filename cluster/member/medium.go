@@ -17,7 +17,7 @@ import (
 func (m *Member) ChangeMedium(ctx context.Context, name, folder, iso string, force bool) (running bool, err error) {
 	for _, lane := range []string{cluster.StartMachine{Group: name}.Lane(), cluster.MoveStorage{Group: name}.Lane()} {
 		if !m.Busy.Begin(lane) {
-			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is being started, stopped or moved: run the command again when that has finished", name))
+			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is being started, stopped, moved or backed up: run the command again when that has finished", name))
 		}
 		defer m.Busy.End(lane)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/agent"
+	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
 	"quorate/cluster/membership"
@@ -130,7 +131,7 @@ func (m *part) control(c *cluster.Controller, st consensus.Status, quiet time.Du
 			Now: time.Now(), WallMS: time.Now().UnixMilli(), Self: m.id.NodeID, State: s, Holdings: db.Holdings(), Term: st.Term, LeaderSince: st.LeaderSince, Leader: st.ID,
 			Quiet: min(st.Quiet, quiet), Heard: m.leases.heard(st.Term, slices.Collect(maps.Keys(s.Nodes))),
 			Gossip: rumours(s, gossip), Conf: quorum.Configuration{Voters: st.Voters, Learners: st.Learners, Outgoing: st.Outgoing},
-			CaughtUp: caughtUp(st), Changing: st.Changing, Load: load,
+			CaughtUp: caughtUp(st), Changing: st.Changing, Load: load, Zones: backupjob.Zone,
 		})
 	})
 	for _, cmd := range d.Commands {

@@ -75,7 +75,7 @@ func Delete(folder string) error {
 	}
 	volumeRoot := filepath.Dir(folder)
 	sweepDeleted(volumeRoot)
-	aside := filepath.Join(volumeRoot, "."+filepath.Base(folder)+".deleted-"+strings.ToLower(rand.Text()[:8]))
+	aside := deletedName(folder)
 	if err := publish(folder, aside); err != nil {
 		return err
 	}
@@ -96,4 +96,9 @@ func sweepDeleted(volumeRoot string) {
 			_ = os.RemoveAll(filepath.Join(volumeRoot, e.Name()))
 		}
 	}
+}
+
+// deletedName returns a new name for a folder that matches deletedFolder.
+func deletedName(folder string) string {
+	return filepath.Join(filepath.Dir(folder), "."+filepath.Base(folder)+".deleted-"+strings.ToLower(rand.Text()[:8]))
 }

@@ -69,6 +69,9 @@ func (w *world) admin0(do func(*pb.Command)) {
 		}
 		w.checks.history.end(w.checks.history.begin(clients, wish{group: name, write: true, value: want}), want, false)
 	}
+	if w.hasBackups() {
+		addBackups(do)
+	}
 	if w.isShort() {
 		do(reserveSet(&pb.PlacementSettings{Reserve: 1, Refuse: true}))
 	}
@@ -144,7 +147,9 @@ func (a *admin) do(c *clusterd, client int) {
 	if a.theme != nil {
 		deeds = a.theme.deeds
 	}
-	switch draw(a.w.e.rand, deeds).what {
+	switch deed := draw(a.w.e.rand, deeds).what; deed {
+	case "back up", "cancel backups", "backup target fails":
+		a.backups(c, deed, g)
 	case "read":
 		a.read(c, client, g)
 	case "wish":

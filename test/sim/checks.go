@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"quorate/protection"
 )
 
 // checks are the checkers. Each is called where what it looks at changes, and
@@ -32,6 +34,7 @@ type checks struct {
 	force     forceCheck
 	save      saveCheck
 	storage   storageCheck
+	backup    backupCheck
 	drain     drainCheck
 	policy    policyCheck
 	balance   balanceCheck
@@ -57,6 +60,7 @@ func (c *checks) init() {
 	c.address = addressCheck{w: w}
 	c.epochs = epochsCheck{w: w, have: map[string]owned{}}
 	c.force = forceCheck{w: w, said: map[uint64]said{}}
+	c.backup = backupCheck{w: w, points: map[string][]protection.Point{}, stored: map[uint64]string{}, queued: map[uint64]time.Duration{}, jobs: map[string]uint64{}}
 	c.save = saveCheck{w: w}
 	c.drain = drainCheck{w: w, drained: map[[2]uint64]bool{}, volumes: map[inGroup]uint64{}, owners: map[inGroup]uint64{}, seen: map[uint64]bool{}}
 	c.policy = policyCheck{w: w, now: map[uint64]policies{}, seen: map[inGroup]policySeen{}, cutOff: map[uint64]time.Duration{}, moved: map[inGroup][]int64{}}

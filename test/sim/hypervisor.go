@@ -13,8 +13,10 @@ type machine struct {
 	// volume is where it lives, mirror where it is on its way to.
 	volume string
 	mirror *mirror
-	pid    uint64
-	in     uint64 // the incarnation of the cluster in which it was started
+	// captured: a backup has its filters on the disks.
+	captured bool
+	pid      uint64
+	in       uint64 // the incarnation of the cluster in which it was started
 	// running: its processors run. incoming: it was started to be migrated to.
 	running, incoming bool
 	ran               bool // its processors have run

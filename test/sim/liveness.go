@@ -66,7 +66,7 @@ func (c *livenessCheck) wrong() string {
 	if wrong := c.w.checks.drain.left(s); wrong != "" {
 		return wrong
 	}
-	if wrong := cmp.Or(c.w.checks.policy.parted(s), c.w.checks.reserve.told(s)); wrong != "" {
+	if wrong := cmp.Or(c.w.checks.policy.parted(s), c.w.checks.reserve.told(s), c.w.checks.backup.left(s, lead.n.wall())); wrong != "" {
 		return wrong
 	}
 	for _, name := range sorted(s.Groups) {
@@ -93,7 +93,7 @@ func (c *livenessCheck) group(g *pb.Group) string {
 			if m.group != g.Name {
 				continue
 			}
-			if m.running && n.id == g.Owner {
+			if (m.running || m.captured) && n.id == g.Owner {
 				running++
 			} else if g.Migration == nil {
 				return fmt.Sprintf("%s has a process on %s, running: %v, where it should not be", g.Name, n.name, m.running)

@@ -44,6 +44,7 @@ const (
 
 // join begins a transfer.
 func join(w *world, src, dst *machine, from, to *clusterd, pauseFirst bool) *relay {
+	w.checks.backup.noCapture(src, "migrates")
 	r := &relay{w: w, src: src, dst: dst, from: from, to: to, pauseFirst: pauseFirst, open: true}
 	src.mig.relay, dst.mig.relay = r, r
 	src.mig.state, dst.mig.state = migration.TransferActive, migration.TransferActive

@@ -127,6 +127,7 @@ var errNotSaved = errors.New("it could not be saved")
 
 // Save implements agent.Machine: it pauses once its disk has answered.
 func (h *handle) Save(ctx context.Context, path string) (info vm.StateInfo, err error) {
+	h.c.w.checks.backup.noCapture(h.m, "is saved")
 	m, c := h.m, h.c
 	volume := m.volume
 	m.mig.settling = true

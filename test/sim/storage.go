@@ -152,6 +152,7 @@ func (h *handle) Mirror(ctx context.Context, folder string, move uint64, _ int64
 	if err := h.answers(ctx); err != nil {
 		return err
 	}
+	h.c.w.checks.backup.noCapture(h.m, "is mirrored")
 	to, _ := placeOf(folder)
 	h.m.mirror = &mirror{move: move, to: to, equal: h.c.w.e.now + h.c.w.e.between(200*time.Millisecond, 7*time.Second)}
 	return nil

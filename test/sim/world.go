@@ -91,6 +91,9 @@ type Done struct {
 	// OnShare are those takeovers of a witness on a share, Broken the locks that its
 	// server broke.
 	OnShare, Broken int
+	// Backups are the jobs that were done, BackupsRepeated those of them with several attempts, and
+	// BackupsExpired the points that were removed.
+	Backups, BackupsRepeated, BackupsExpired int
 	// Plugged are the disks that were added to machines while they ran.
 	Plugged int
 	// StorageMoves are those between volumes that were made.
@@ -131,6 +134,9 @@ func (d *Done) add(o Done) {
 	d.Partial += o.Partial
 	d.OnShare += o.OnShare
 	d.StorageMoves += o.StorageMoves
+	d.Backups += o.Backups
+	d.BackupsRepeated += o.BackupsRepeated
+	d.BackupsExpired += o.BackupsExpired
 	d.Plugged += o.Plugged
 	d.Broken += o.Broken
 	d.Forced += o.Forced

@@ -1,0 +1,188 @@
+package backupjob
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/protection"
+	"quorate/protection/capture"
+	"quorate/protection/store"
+	"quorate/resources/vm"
+)
+
+// fileTimeout limits reading a machine's settings and opening its disks.
+const fileTimeout = time.Minute
+
+// Server is the Data of a server: its QEMUs, its volumes, and the directories of targets.
+type Server struct {
+	Host *vm.Host
+	// Machine returns the process of a machine, or nil, and Folder its folder.
+	Machine func(name string) *vm.Machine
+	Folder  func(name string) string
+}
+
+// StoreOf returns the store of a target. It does no I/O.
+func StoreOf(t *pb.BackupTarget) *store.Store {
+	return store.New(store.Options{Dir: t.Directory, AppendOnly: t.AppendOnly})
+}
+
+// Summary returns what the database keeps of a point.
+func Summary(p protection.Point) *pb.BackupPoint {
+	return &pb.BackupPoint{Id: p.ID, AtMs: p.Time.UnixMilli(), Stored: p.Stored(), Full: !p.Incremental(), Note: p.Warning}
+}
+
+// Write implements Data.
+func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
+	t := job.Target
+	r := store.Request{
+		Machine: job.Machine, ID: job.Point, Full: job.Full, Labels: map[string]string{LabelCluster: job.Cluster}, Recipients: t.Recipients,
+		Pace: store.Pace{Rate: int64(t.Bandwidth), Progress: job.Progress},
+	}
+	if job.Schedule != "" {
+		r.Labels[LabelSchedule] = job.Schedule
+	}
+	if t.HoldMs > 0 {
+		r.HoldUntil = time.Now().Add(time.Duration(t.HoldMs) * time.Millisecond)
+	}
+	mc := s.Machine(job.Machine)
+	if mc == nil && !job.Off {
+		return nil, ErrEnded
+	}
+	files, err := s.open(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	defer files.close()
+	source := confirmed(capture.Off(files.disks, files.small), job.Confirm)
+	if !job.Off {
+		source = running(mc, t.Name, files.small)
+	}
+	point, err := StoreOf(t).Write(ctx, r, source)
+	switch {
+	case err == nil, errors.Is(err, store.ErrExists):
+		return Summary(point), nil
+	case !job.Off && mc.Gone():
+		return nil, ErrEnded
+	}
+	return nil, err
+}
+
+// running is the source of a running machine, with the disks that it has now.
+func running(mc *vm.Machine, series string, small map[string][]byte) protection.Source {
+	return func(ctx context.Context, base protection.Base) (protection.Snapshot, error) {
+		now, err := mc.Now(ctx)
+		if err != nil {
+			return nil, err
+		}
+		o := capture.Options{Series: series, Files: func(ctx context.Context) (map[string][]byte, error) {
+			return awaited(ctx, func() (map[string][]byte, error) { return vm.WithTPMState(mc.Folder(), maps.Clone(small)) }, nil)
+		}}
+		for i, d := range now.Disks {
+			o.Disks = append(o.Disks, capture.Disk{Name: d.Path, Number: now.DiskNumber(i)})
+		}
+		return capture.Running(mc, o)(ctx, base)
+	}
+}
+
+// opened are the files of a machine. It has disks only if the machine is off.
+type opened struct {
+	small map[string][]byte
+	disks []capture.OffDisk
+}
+
+func (o opened) close() {
+	for _, d := range o.disks {
+		for _, l := range d.Layers {
+			l.File.Close()
+		}
+	}
+}
+
+func (s Server) open(ctx context.Context, job Job) (opened, error) {
+	ctx, cancel := context.WithTimeout(ctx, fileTimeout)
+	defer cancel()
+	folder := s.Folder(job.Machine)
+	return awaited(ctx, func() (o opened, err error) {
+		var settings vm.Settings
+		if settings, o.small, err = s.Host.PointFiles(folder); err != nil || !job.Off {
+			return o, err
+		}
+		if o.small, err = vm.WithTPMState(folder, o.small); err != nil {
+			return o, err
+		}
+		for _, d := range settings.Disks {
+			files, formats, err := s.Host.OpenDisk(folder, d)
+			if err != nil {
+				o.close()
+				return opened{}, err
+			}
+			o.disks = append(o.disks, offDisk(d.Path, files, formats))
+		}
+		return o, nil
+	}, opened.close)
+}
+
+func offDisk(name string, files []*os.File, formats []string) capture.OffDisk {
+	d := capture.OffDisk{Name: name}
+	for i, f := range files {
+		d.Layers = append(d.Layers, capture.Layer{File: f, Format: formats[i]})
+	}
+	return d
+}
+
+// awaited does what may hang with a volume, and returns when ctx ends. late gets a result that comes after that.
+func awaited[T any](ctx context.Context, do func() (T, error), late func(T)) (T, error) {
+	type answer struct {
+		value T
+		err   error
+	}
+	got := make(chan answer)
+	go func() {
+		v, err := do()
+		select {
+		case got <- answer{v, err}:
+		case <-ctx.Done():
+			if late != nil {
+				late(v)
+			}
+		}
+	}()
+	select {
+	case a := <-got:
+		return a.value, a.err
+	case <-ctx.Done():
+		var none T
+		return none, fmt.Errorf("its volume does not answer: %w", ctx.Err())
+	}
+}
+
+// Clean implements Data. A scratch file that stays in the folder of a machine without a process holds
+// nothing up, and the next backup replaces it.
+func (s Server) Clean(ctx context.Context, machine string) error {
+	if mc := s.Machine(machine); mc != nil {
+		if err := capture.Clean(ctx, mc); !mc.Gone() {
+			return err
+		}
+	}
+	_ = capture.CleanFolder(ctx, s.Folder(machine))
+	return nil
+}
+
+// Points implements Data.
+func (Server) Points(ctx context.Context, t *pb.BackupTarget, machine string) ([]protection.Point, error) {
+	return StoreOf(t).List(ctx, machine)
+}
+
+// Remove implements Data.
+func (Server) Remove(ctx context.Context, t *pb.BackupTarget, machine string, points []string) error {
+	if err := StoreOf(t).Remove(ctx, machine, points...); !errors.Is(err, store.ErrHeld) {
+		return err
+	}
+	return nil
+}
+

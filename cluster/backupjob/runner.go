@@ -1,0 +1,261 @@
+// Package backupjob carries out the backups of this node's machines: it commits that an attempt begins,
+// has the point made, and commits what came of it.
+//
+// It is called by cluster/agent, in the machine's lane for operations on its disks. It reaches time, the
+// cluster, QEMU and the targets through the interfaces of this file, so that the simulator runs it too.
+// data.go has those of a server.
+//
+// Traps: an attempt ends in the database only when nothing of it is left in QEMU, because a migration
+// begins right after that. A point may be stored although its attempt reported none; the next attempt
+// finds it by its name.
+package backupjob
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/replica"
+	"quorate/protection"
+)
+
+const (
+	// retryPause is how long the runner waits before it tries something again.
+	retryPause = 200 * time.Millisecond
+	// cleanTimeout limits one try to remove what an attempt has left.
+	cleanTimeout = 30 * time.Second
+	// yieldTimeout is how long a start waits until a backup has let go of the machine's files.
+	yieldTimeout = 2 * time.Second
+	// forever is for waits that a change ends, or the context.
+	forever = 1000 * time.Hour
+)
+
+// Cluster is this node's part in its cluster; see agent.Cluster.
+type Cluster interface {
+	Propose(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
+	ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
+	Barrier(ctx context.Context) error
+}
+
+// Clock is how the runner waits; see agent.Clock.
+type Clock interface {
+	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
+	Wait(ctx context.Context, d time.Duration, changed, or <-chan struct{}) error
+	Go(f func())
+}
+
+// Job describes the point that an attempt is to make.
+type Job struct {
+	Machine, Point string
+	Target         *pb.BackupTarget
+	// Cluster and Schedule are the names of those that make it. Schedule is empty if somebody asked for it.
+	Cluster, Schedule string
+	// Off: the machine is read from its files. Full: the point must not need an earlier one.
+	Off, Full bool
+	// Confirm returns an error unless the attempt has not been interrupted until now. What was read from
+	// files before it returned nil is of one moment.
+	Confirm  func(ctx context.Context) error
+	Progress func(protection.Progress)
+}
+
+// ErrEnded means that a machine's process ended during its backup.
+var ErrEnded = errors.New("its process has ended")
+
+// Data reaches the disks of machines, and the targets. Each call returns soon after its context has ended.
+type Data interface {
+	// Write stores a point, or returns the one of that name if the target has it.
+	Write(ctx context.Context, job Job) (*pb.BackupPoint, error)
+	// Clean removes whatever an attempt at a running machine may have left.
+	Clean(ctx context.Context, machine string) error
+	// Points returns the points of a machine in a target, and Remove removes those of them that may be removed.
+	Points(ctx context.Context, target *pb.BackupTarget, machine string) ([]protection.Point, error)
+	Remove(ctx context.Context, target *pb.BackupTarget, machine string, points []string) error
+}
+
+// Runner makes the backups of one node.
+type Runner struct {
+	Cluster
+	DB    *replica.Database
+	Clock Clock
+	Data  Data
+	Log   *zap.Logger
+
+	mu      sync.Mutex
+	running map[string]*attempt // by machine
+	using   map[place]bool
+}
+
+// attempt is one in progress.
+type attempt struct {
+	job    uint64
+	off    bool
+	cancel context.CancelCauseFunc
+	// over is closed when it no longer reads the machine.
+	over chan struct{}
+	// progress is guarded by Runner.mu.
+	progress protection.Progress
+}
+
+// Run makes one attempt at a job.
+func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
+	res, err := r.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupBegin{BackupBegin: &pb.BackupBegin{
+		Machine: act.Group, Job: act.Job, Epoch: act.Epoch, Attempts: act.Attempts, Off: act.Off,
+	}}})
+	if err != nil {
+		return err // if it is committed all the same, Clean follows
+	}
+	end := &pb.BackupEnd{Machine: act.Group, Attempt: res.Number, Epoch: act.Epoch}
+	job, err := r.describe(act, res.Number)
+	if err == nil {
+		end.Point, err = r.write(ctx, job, act.Job, res.Number)
+	}
+	r.Log.Info("backup ended", zap.String("machine", act.Group), zap.Uint64("job", act.Job), zap.String("point", end.Point.GetId()), zap.Error(err))
+	if err != nil {
+		end.Reason, end.Failed = err.Error(), !errors.Is(err, ErrEnded) && !errors.Is(err, errStarted)
+	}
+	if err := r.end(ctx, end, act.Off); err != nil {
+		return err
+	}
+	if end.Point != nil && job.Schedule != "" {
+		r.Clock.Go(func() { r.prune(ctx, job) })
+	}
+	return nil
+}
+
+// Clean ends an attempt that no one continues.
+func (r *Runner) Clean(ctx context.Context, act cluster.CleanBackup) error {
+	return r.end(ctx, &pb.BackupEnd{Machine: act.Group, Attempt: act.Attempt, Epoch: act.Epoch, Reason: "clusterd was interrupted"}, act.Off)
+}
+
+// end cleans up, and then proposes the end of an attempt until it is known what came of that.
+func (r *Runner) end(ctx context.Context, end *pb.BackupEnd, off bool) error {
+	if !off {
+		// Also when clusterd is ending: the guest must not stay frozen until the next one runs.
+		clean, cancel := r.Clock.WithTimeout(context.WithoutCancel(ctx), cleanTimeout)
+		defer cancel()
+		if err := r.Data.Clean(clean, end.Machine); err != nil {
+			return fmt.Errorf("remove what the backup of %s has left: %w", end.Machine, err)
+		}
+	}
+	cmd := &pb.Command{Kind: &pb.Command_BackupEnd{BackupEnd: end}}
+	_, err := r.Propose(ctx, cmd)
+	for err != nil && !replica.IsRefused(err) && r.Clock.Wait(ctx, retryPause, nil, nil) == nil {
+		_, err = r.ProposeAgain(ctx, cmd)
+	}
+	return err
+}
+
+// describe returns what an attempt is to do. The replica has applied its beginning.
+func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err error) {
+	r.DB.View(func(s *pb.State) {
+		g := s.Groups[act.Group]
+		if why := cluster.BackupInterrupted(g, number); why != "" {
+			err = errors.New(why)
+			return
+		}
+		j := cluster.BackupJobOf(g, act.Job)
+		job = Job{
+			Machine: g.Name, Point: j.PointId, Target: proto.CloneOf(s.BackupTargets[j.Target]), Cluster: s.Cluster.Name, Schedule: j.Schedule,
+			Off: act.Off, Full: cluster.NeedsFullBackup(g, j.Target),
+		}
+	})
+	return job, err
+}
+
+// interrupted returns why an attempt must end, by this replica.
+func (r *Runner) interrupted(machine string, number uint64) (err error) {
+	r.DB.View(func(s *pb.State) {
+		if why := cluster.BackupInterrupted(s.Groups[machine], number); why != "" {
+			err = errors.New(why)
+		}
+	})
+	return err
+}
+
+// write makes the point, unless the attempt is interrupted.
+func (r *Runner) write(ctx context.Context, job Job, id, number uint64) (*pb.BackupPoint, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	a := &attempt{job: id, off: job.Off, cancel: cancel, over: make(chan struct{})}
+	defer r.register(job.Machine, a)()
+	r.Clock.Go(func() {
+		for ctx.Err() == nil {
+			next := r.DB.Next()
+			if err := r.interrupted(job.Machine, number); err != nil {
+				cancel(err)
+			}
+			_ = r.Clock.Wait(ctx, forever, next, nil)
+		}
+	})
+	job.Confirm = func(ctx context.Context) error {
+		for r.Barrier(ctx) != nil {
+			if err := r.Clock.Wait(ctx, retryPause, nil, nil); err != nil {
+				return err
+			}
+		}
+		return r.interrupted(job.Machine, number)
+	}
+	job.Progress = func(p protection.Progress) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		a.progress = p
+	}
+	release, err := r.use(ctx, place{job.Target.Name, job.Machine})
+	if err != nil {
+		return nil, context.Cause(ctx)
+	}
+	defer release()
+	point, err := r.Data.Write(ctx, job)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	return point, nil
+}
+
+func (r *Runner) register(machine string, a *attempt) (undo func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.running == nil {
+		r.running = map[string]*attempt{}
+	}
+	r.running[machine] = a
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.running, machine)
+		close(a.over)
+	}
+}
+
+var errStarted = errors.New("it is being started")
+
+// Yield ends a backup that reads the files of a machine, and waits a moment until they are unlocked. It is
+// called before the machine starts.
+func (r *Runner) Yield(ctx context.Context, machine string) {
+	r.mu.Lock()
+	a := r.running[machine]
+	r.mu.Unlock()
+	if a != nil && a.off {
+		a.cancel(errStarted)
+		_ = r.Clock.Wait(ctx, yieldTimeout, a.over, nil)
+	}
+}
+
+// Progress returns how far the jobs on this node are, by their numbers.
+func (r *Runner) Progress() map[uint64]protection.Progress {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	out := map[uint64]protection.Progress{}
+	for _, a := range r.running {
+		out[a.job] = a.progress
+	}
+	return out
+}

@@ -1,0 +1,277 @@
+package vm
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+	"golang.org/x/sys/unix"
+
+	"quorate/internal/bounded"
+)
+
+// The names of a machine's small files in a point of a backup. A file in its folder that it boots from
+// has the name of its setting.
+const (
+	pointSettings = "settings.yaml"
+	pointTPM      = "tpm"
+)
+
+// maxPointFile is the size of the largest kernel or medium that goes into a point, in bytes.
+const maxPointFile = 16 << 20
+
+// bootFiles returns the settings that name files which are not disks, in a fixed order.
+func (s Settings) bootFiles() [][2]string {
+	return [][2]string{{"kernel", s.Kernel}, {"initrd", s.Initrd}, {"iso", s.ISO}, {"drivers", s.Drivers}}
+}
+
+// PointFiles returns the settings of the machine in folder, and what a backup keeps of it beside its disks
+// and its TPM: the settings, and small files in its folder that it boots from. A restore writes the settings
+// as root, so files that the machine cannot open now are left out of them. It hangs if the volume does.
+func (h *Host) PointFiles(folder string) (Settings, map[string][]byte, error) {
+	text, err := ReadSettings(folder)
+	if err != nil {
+		return Settings{}, nil, fmt.Errorf("vm: %s has no settings of a machine: %w", folder, err)
+	}
+	s, err := parseIn(folder, text)
+	if err != nil {
+		return Settings{}, nil, fmt.Errorf("vm: %s: %w", SettingsPath(folder), err)
+	}
+	files, paths := map[string][]byte{}, map[string]string{}
+	for _, f := range s.bootFiles() {
+		if key, path := f[0], f[1]; path != "" {
+			content, now := h.bootFile(folder, path)
+			if content != nil {
+				files[key] = content
+			}
+			if now != path {
+				paths[key] = now
+			}
+		}
+	}
+	if len(paths) > 0 {
+		text, _, err = Amend(folder, text, func(fields *yaml.Node) { setBootFiles(fields, s, paths) })
+	}
+	files[pointSettings] = text
+	return s, files, err
+}
+
+// setBootFiles changes the paths of some files that are not disks.
+func setBootFiles(fields *yaml.Node, s Settings, paths map[string]string) {
+	for _, f := range s.bootFiles() {
+		if path, is := paths[f[0]]; is {
+			setField(fields, f[0], path)
+		}
+	}
+	if path, is := paths["kernel"]; is && path == "" {
+		setField(fields, "initrd", "")
+		setField(fields, "append", "")
+	}
+}
+
+// bootFile returns how a point names a file that is not a disk, and its content if the point gets that.
+func (h *Host) bootFile(folder, path string) (content []byte, named string) {
+	allowed, err := h.judge(folder, path)
+	if err != nil {
+		return nil, ""
+	}
+	defer allowed.close()
+	whole := resolve(folder, path)
+	if !within(folder, whole) {
+		return nil, whole
+	}
+	if f, err := openFile(allowed.at(whole), unix.O_RDONLY); err == nil {
+		defer f.Close()
+		if content, err = bounded.Read(f, maxPointFile); err == nil {
+			return content, filepath.Base(whole)
+		}
+	}
+	return nil, whole
+}
+
+// WithTPMState adds the state of the TPM of the machine in folder to its PointFiles, if it has one.
+func WithTPMState(folder string, files map[string][]byte) (map[string][]byte, error) {
+	state, err := TPMState(folder)
+	if state != nil {
+		files[pointTPM] = state
+	}
+	return files, err
+}
+
+// FromPoint describes a machine that is made of a point of a backup.
+type FromPoint struct {
+	// Folder is the one that it gets. With Replace, a machine that is off may be there, and is deleted
+	// when the new one is complete.
+	Folder  string
+	Replace bool
+	// Renew gives it a UUID and addresses of its own.
+	Renew bool
+	// Files are the point's small files, and Sizes has the size of each of its disks, in bytes, by its path
+	// in the settings.
+	Files map[string][]byte
+	Sizes map[string]int64
+	// Write writes disks to new raw files: paths has a file for each path in the settings.
+	Write func(paths map[string]string) error
+	// Check may refuse the machine before anything is written.
+	Check func(Settings) error
+}
+
+// Settings returns the settings of the new machine, their text, and the file in its folder for each disk of
+// the point. A disk that the machine had not yet got at the time of the point is left out.
+func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string, err error) {
+	old, err := parseIn(p.Folder, p.Files[pointSettings])
+	if err != nil {
+		return s, nil, nil, fmt.Errorf("%w: the settings in the point: %w", ErrSpec, err)
+	}
+	taken := map[string]bool{filepath.Base(SettingsPath(p.Folder)): true, tpmFolder: true}
+	name := func(want, or string) string {
+		if taken[want] || !filepath.IsLocal(want) || strings.HasPrefix(want, ".") {
+			want = or
+		}
+		for taken[want] {
+			want = "_" + want
+		}
+		taken[want] = true
+		return want
+	}
+	var disks []Disk
+	names, paths := map[string]string{}, map[string]string{}
+	for i, d := range old.Disks {
+		if size, has := p.Sizes[d.Path]; has {
+			file := filepath.Base(d.Path)
+			if d.Format != "raw" {
+				file = strings.TrimSuffix(file, filepath.Ext(file)) + ".raw"
+			}
+			names[d.Path] = name(file, "disk"+strconv.Itoa(i)+".raw")
+			d.Path, d.Format, d.Size = names[d.Path], "raw", size
+			disks = append(disks, d)
+		}
+	}
+	for _, f := range old.bootFiles() {
+		if _, has := p.Files[f[0]]; has && f[1] != "" {
+			paths[f[0]] = name(filepath.Base(f[1]), f[0])
+		}
+	}
+	var list yaml.Node
+	if err := list.Encode(disks); err != nil {
+		return s, nil, nil, err
+	}
+	text, s, err = Amend(p.Folder, p.Files[pointSettings], func(fields *yaml.Node) {
+		setBootFiles(fields, old, paths)
+		setField(fields, "name", old.Name)
+		if p.Renew {
+			renew(fields, old.Name)
+		}
+		for i := 0; i+1 < len(fields.Content); i += 2 {
+			if fields.Content[i].Value == "disks" && !slices.Equal(disks, old.Disks) {
+				fields.Content[i+1] = &list
+			}
+		}
+	})
+	return s, text, names, err
+}
+
+// Make creates the machine. It appears complete or not at all, as with Create.
+func (p FromPoint) Make() (Settings, error) {
+	s, text, names, err := p.Settings()
+	if err == nil && p.Check != nil {
+		err = p.Check(s)
+	}
+	if err != nil {
+		return Settings{}, err
+	}
+	unlock, err := p.claim()
+	if err != nil {
+		return Settings{}, err
+	}
+	defer unlock()
+	volumeRoot := filepath.Dir(p.Folder)
+	sweep(volumeRoot)
+	tmp, end, err := begin(volumeRoot, s.Name)
+	if err != nil {
+		return Settings{}, err
+	}
+	defer end() //nolint:errcheck // nothing was written
+	if err = p.fill(tmp, s, text, names); err == nil {
+		err = p.publish(tmp, unlock)
+	}
+	if err != nil {
+		return Settings{}, errors.Join(err, os.RemoveAll(tmp))
+	}
+	if err := os.Remove(filepath.Join(p.Folder, makingLock)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Settings{}, fmt.Errorf("vm: %s was restored: %w", s.Name, err)
+	}
+	return s, syncPath(volumeRoot)
+}
+
+// claim refuses a folder that exists, unless it is to be replaced. Its machine then cannot start until unlock.
+func (p FromPoint) claim() (unlock func(), err error) {
+	if _, err := os.Lstat(p.Folder); errors.Is(err, fs.ErrNotExist) {
+		return func() {}, nil
+	}
+	if !p.Replace {
+		return nil, fmt.Errorf("%w: %s", ErrExists, p.Folder)
+	}
+	old, err := Load(p.Folder)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w; remove the folder yourself, or restore under another name", ErrSpec, err)
+	}
+	if foreign, err := (Place{Settings: old, Folder: p.Folder}).Foreign(); err != nil {
+		return nil, err
+	} else if len(foreign) > 0 {
+		return nil, fmt.Errorf("%w: %s has %s, which does not belong to the machine and would be deleted: move that away first", ErrSpec, p.Folder, strings.Join(foreign, ", "))
+	}
+	old.Disks = slices.DeleteFunc(old.Disks, func(d Disk) bool { // a disk that is lost may be why it is restored
+		_, err := os.Stat(resolve(p.Folder, d.Path))
+		return errors.Is(err, fs.ErrNotExist)
+	})
+	return keepOff(p.Folder, old)
+}
+
+// fill writes everything to the new folder, durably.
+func (p FromPoint) fill(tmp string, s Settings, text []byte, names map[string]string) error {
+	paths := map[string]string{}
+	for disk, file := range names {
+		paths[disk] = filepath.Join(tmp, file)
+	}
+	errs := []error{p.Write(paths), os.WriteFile(filepath.Join(tmp, s.Name+".yaml"), text, 0o640)}
+	for _, f := range s.bootFiles() {
+		if content, has := p.Files[f[0]]; has && f[1] != "" {
+			errs = append(errs, os.WriteFile(filepath.Join(tmp, f[1]), content, 0o640))
+		}
+	}
+	if state, has := p.Files[pointTPM]; has {
+		path := filepath.Join(tmp, TPMStateFile)
+		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, state, 0o600))
+	}
+	if err := errors.Join(append(errs, os.Chmod(tmp, 0o750))...); err != nil {
+		return err
+	}
+	return syncTree(tmp)
+}
+
+// publish gives the new folder its name. If a crash comes after the old machine was put aside, the restore
+// can be repeated.
+func (p FromPoint) publish(tmp string, unlock func()) error {
+	if _, err := os.Lstat(p.Folder); err != nil || !p.Replace {
+		return publish(tmp, p.Folder)
+	}
+	aside := deletedName(p.Folder)
+	if err := publish(p.Folder, aside); err != nil {
+		return err
+	}
+	if err := publish(tmp, p.Folder); err != nil {
+		return errors.Join(err, publish(aside, p.Folder))
+	}
+	unlock() // NFS keeps a folder with open files
+	if syncPath(filepath.Dir(p.Folder)) == nil {
+		_ = os.RemoveAll(aside) // the next sweep removes what is left
+	}
+	return nil
+}

@@ -1,0 +1,282 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"quorate/cluster"
+	"quorate/cluster/backupjob"
+	pb "quorate/cluster/clusterpb"
+	"quorate/protection"
+)
+
+// backupsTheme is of machines that are backed up while they move, stop and start.
+var backupsTheme = theme{"backups", []chance{
+	{"clusterd restarts", 12, ""},
+	{"clusterd hangs", 10, ""},
+	{"clusterd crashes", 6, ""},
+	{"noded crashes", 2, ""},
+	{"node hangs", 5, ""},
+	{"power fails", 6, ""},
+	{"node is cut off", 6, ""},
+	{"network is slow", 3, ""},
+	{"wall clock jumps", 2, ""},
+	{"QEMU crashes", 5, ""},
+	{"QEMU hangs", 4, ""},
+}, []chance{
+	{"back up", 35, ""}, {"wish", 20, ""}, {"move", 15, ""}, {"storage", 6, ""}, {"quick move", 5, ""}, {"move off", 8, ""},
+	{"cancel backups", 2, ""}, {"backup target fails", 5, ""},
+}}
+
+// backupTarget is the name of the one that there is.
+const backupTarget = "nas"
+
+func (w *world) hasBackups() bool { return w.opt.Theme == backupsTheme.name }
+
+func addBackups(do func(*pb.Command)) {
+	do(&pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: &pb.BackupTarget{Name: backupTarget, Directory: "/mnt/nas"}}}})
+	do(&pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: &pb.BackupSchedule{
+		Name: "often", Target: backupTarget, EveryMs: time.Minute.Milliseconds(), Keep: &pb.BackupKeep{Last: 2},
+	}}}})
+}
+
+// backupCheck is the target with its points, and checks: a job stores one point at most, no job is lost, a
+// point of a machine that is off is of one moment, and nothing moves or is saved with an open capture.
+type backupCheck struct {
+	w      *world
+	points map[string][]protection.Point // by machine
+	// stored has the point that each job has stored, and queued since when each job that has not ended waits.
+	stored map[uint64]string
+	queued map[uint64]time.Duration
+	jobs   map[string]uint64 // by point
+	// The target hangs, or else is full, until away.
+	away  time.Duration
+	hangs bool
+}
+
+// noCapture is called when something begins that QEMU cannot do beside a capture.
+func (c *backupCheck) noCapture(m *machine, what string) {
+	if m.captured {
+		c.w.fail("backup", "%s %s on %s with an open capture", m.group, what, m.n.name)
+	}
+}
+
+// applied follows the jobs through the log.
+func (c *backupCheck) applied(s *pb.State) {
+	if !c.w.hasBackups() {
+		return
+	}
+	open := map[uint64]bool{}
+	for _, g := range s.Groups {
+		for _, j := range g.Backups.GetJobs() {
+			if _, known := c.queued[j.Id]; !known || cluster.BackupWaits(s, g) != "" || g.Backups.Jobs[0].NotBeforeMs != 0 {
+				c.queued[j.Id] = c.w.e.now
+			}
+			open[j.Id], c.jobs[j.PointId] = true, j.Id
+		}
+	}
+	for _, id := range sorted(c.queued) {
+		if open[id] {
+			continue
+		}
+		delete(c.queued, id)
+		switch i := slices.IndexFunc(s.EndedBackups, func(j *pb.BackupJob) bool { return j.Id == id }); {
+		case i < 0:
+			c.w.fail("backup", "job %d is lost", id)
+		case s.EndedBackups[i].Outcome != pb.BackupOutcome_BACKUP_OUTCOME_DONE:
+		case s.EndedBackups[i].Point.Id != c.stored[id]:
+			c.w.fail("backup", "job %d is done with the point %s, and has stored %q", id, s.EndedBackups[i].Point.Id, c.stored[id])
+		default:
+			c.w.done.Backups++
+			if s.EndedBackups[i].Attempts > 1 {
+				c.w.done.BackupsRepeated++
+			}
+		}
+	}
+}
+
+// left says what is wrong after a calm. The schedule goes on, so only jobs that are not new count.
+func (c *backupCheck) left(s *pb.State, nowMS int64) string {
+	for _, name := range sorted(s.Groups) {
+		g := s.Groups[name]
+		for _, j := range g.Backups.GetJobs() {
+			if c.w.e.now-c.queued[j.Id] > settleTime/2 && !cluster.BackupDelayed(g.Backups.Jobs[0], nowMS) {
+				return fmt.Sprintf("a backup of %s has not ended: %v", name, g.Backups)
+			}
+		}
+		for _, n := range c.w.nodes {
+			if m := n.machine(name); m != nil && m.captured && g.Backups.GetAttempt() == nil {
+				return fmt.Sprintf("%s has a capture on %s that no job needs", name, n.name)
+			}
+		}
+	}
+	return ""
+}
+
+// backupData is a twin of backupjob.Server.
+type backupData struct{ c *clusterd }
+
+var (
+	errTargetFull    = errors.New("the backup target is full")
+	errTargetStalled = errors.New("the backup target does not answer")
+)
+
+// transfer lets time pass in which data goes to the target, as long as reads succeeds.
+func (d backupData) transfer(ctx context.Context, span time.Duration, reads func() error) error {
+	const step, stall = 100 * time.Millisecond, 15 * time.Second
+	check := &d.c.w.checks.backup
+	for stalled := time.Duration(0); span > 0; {
+		d.c.w.e.sleep(step)
+		if err := errors.Join(ctx.Err(), reads()); err != nil {
+			return err
+		}
+		switch {
+		case d.c.w.e.now >= check.away:
+			span -= step
+		case !check.hangs:
+			return errTargetFull
+		case stalled > stall:
+			return errTargetStalled
+		default:
+			stalled += step
+		}
+	}
+	return nil
+}
+
+// Write implements backupjob.Data.
+func (d backupData) Write(ctx context.Context, job backupjob.Job) (*pb.BackupPoint, error) {
+	e, check := d.c.w.e, &d.c.w.checks.backup
+	point := &pb.BackupPoint{Id: job.Point, AtMs: d.c.n.wall()}
+	exists := func() bool {
+		return slices.ContainsFunc(check.points[job.Machine], func(p protection.Point) bool { return p.ID == job.Point })
+	}
+	if exists() {
+		return point, nil
+	}
+	read := d.readRunning
+	if job.Off {
+		read = d.readOff
+	}
+	if err := read(ctx, job, e.between(200*time.Millisecond, 6*time.Second)); err != nil {
+		return nil, err
+	}
+	e.sleep(e.between(time.Millisecond, 300*time.Millisecond)) // the rename, which nothing calls off
+	if !exists() {
+		id := check.jobs[job.Point]
+		if before := check.stored[id]; before != "" && before != job.Point {
+			d.c.w.fail("backup", "job %d stores %s, and has stored %s", id, job.Point, before)
+		}
+		check.stored[id] = job.Point
+		labels := map[string]string{backupjob.LabelCluster: job.Cluster, backupjob.LabelSchedule: job.Schedule}
+		check.points[job.Machine] = append(check.points[job.Machine], protection.Point{ID: job.Point, Time: time.UnixMilli(point.AtMs), Labels: labels})
+		d.c.w.tell(d.c.n.name, "stores %s of %s", job.Point, job.Machine)
+	}
+	e.sleep(e.between(time.Millisecond, 300*time.Millisecond))
+	return point, ctx.Err()
+}
+
+// readRunning leaves its capture to Clean, as the real one does when it cannot close it.
+func (d backupData) readRunning(ctx context.Context, job backupjob.Job, span time.Duration) error {
+	m := d.c.n.machine(job.Machine)
+	if m == nil {
+		return backupjob.ErrEnded
+	}
+	h := &handle{m, d.c}
+	if err := h.answers(ctx); err != nil {
+		return err
+	}
+	d.c.w.checks.backup.noCapture(m, "is backed up")
+	if m.mirror != nil || inFlight(m.mig.state) || !m.running {
+		d.c.w.fail("backup", "%s is backed up on %s while it moves or is paused", m.group, m.n.name)
+	}
+	m.captured = true
+	m.pause("paused")
+	d.c.w.e.sleep(d.c.w.e.between(5*time.Millisecond, 300*time.Millisecond))
+	if err := h.Cont(ctx); err != nil {
+		return err
+	}
+	return d.transfer(ctx, span, func() error {
+		if m.p.dead {
+			return backupjob.ErrEnded
+		}
+		return nil
+	})
+}
+
+// readOff takes no locks: a node loses them when it is fenced.
+func (d backupData) readOff(ctx context.Context, job backupjob.Job, span time.Duration) error {
+	written := d.c.w.checks.storage.written
+	before := written[job.Machine]
+	if err := d.transfer(ctx, span, func() error { return nil }); err != nil {
+		return err
+	}
+	torn := written[job.Machine] != before
+	if err := job.Confirm(ctx); err != nil {
+		return err
+	}
+	if torn {
+		d.c.w.fail("backup", "%s has read %s from its files while it wrote to them", d.c.n.name, job.Machine)
+	}
+	return nil
+}
+
+// Clean implements backupjob.Data.
+func (d backupData) Clean(ctx context.Context, machine string) error {
+	m := d.c.n.machine(machine)
+	if m == nil {
+		return nil
+	}
+	d.c.w.e.sleep(d.c.w.e.between(time.Millisecond, 500*time.Millisecond))
+	if err := (&handle{m, d.c}).answers(ctx); err != nil && !m.p.dead {
+		return err
+	}
+	if m.captured {
+		m.captured = false
+		m.run("its capture was removed")
+	}
+	return nil
+}
+
+// Points implements backupjob.Data.
+func (d backupData) Points(_ context.Context, _ *pb.BackupTarget, machine string) ([]protection.Point, error) {
+	return slices.Clone(d.c.w.checks.backup.points[machine]), nil
+}
+
+// Remove implements backupjob.Data.
+func (d backupData) Remove(ctx context.Context, _ *pb.BackupTarget, machine string, ids []string) error {
+	if err := d.transfer(ctx, d.c.w.e.between(0, time.Second), func() error { return nil }); err != nil {
+		return err
+	}
+	check := &d.c.w.checks.backup
+	check.points[machine] = slices.DeleteFunc(check.points[machine], func(p protection.Point) bool {
+		goes := slices.Contains(ids, p.ID)
+		if goes && p.Labels[backupjob.LabelSchedule] == "" {
+			d.c.w.fail("backup", "%s removes %s, which somebody asked for", d.c.n.name, p.ID)
+		} else if goes {
+			d.c.w.done.BackupsExpired++
+		}
+		return goes
+	})
+	if len(check.points[machine]) == 0 {
+		d.c.w.fail("backup", "%s removes the last point of %s", d.c.n.name, machine)
+	}
+	return nil
+}
+
+// backups does a deed about the backups of a machine.
+func (a *admin) backups(c *clusterd, deed, g string) {
+	switch deed {
+	case "back up":
+		a.tried(c, "backs up "+g, &pb.Command{Kind: &pb.Command_BackupRun{BackupRun: &pb.BackupRun{Machines: []string{g}, Target: backupTarget}}})
+	case "cancel backups":
+		a.tried(c, "cancels the backups of "+g, &pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{Machine: g}}})
+	default:
+		check := &a.w.checks.backup
+		check.away, check.hangs = a.w.e.now+a.w.e.between(time.Second, 25*time.Second), a.w.e.chance(2)
+		a.w.tell("admin", "finds that the backup target is away; it hangs: %v", check.hangs)
+	}
+}
