@@ -247,7 +247,7 @@ func interrupt(g *pb.Group, why string) {
 func (d *Database) interruptBackups(changed []string, all bool) {
 	check := func(g *pb.Group) {
 		a := g.GetBackups().GetAttempt()
-		if a == nil || a.Off && mutant.On("backup outlives a start") {
+		if a == nil {
 			return
 		}
 		if a.Epoch != g.Epoch {

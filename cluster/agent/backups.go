@@ -1,6 +1,9 @@
 package agent
 
 import (
+	"context"
+	"path/filepath"
+
 	"quorate/cluster/backupjob"
 	"quorate/resources/vm"
 )
@@ -16,3 +19,13 @@ func (a *Agent) backupData() backupjob.Data {
 func (a *Agent) newBackups() *backupjob.Runner {
 	return &backupjob.Runner{Cluster: a.Cluster, DB: a.DB, Clock: a.clock(), Data: a.World.Backups, Log: a.Log}
 }
+
+// TrialHost runs machines that the cluster does not know, such as a backup whose start is tried. The agent
+// does not see them.
+func (a *Agent) TrialHost() (*vm.Host, error) {
+	opt := a.Server.Opt
+	return vm.NewHost(vm.Options{RunDir: filepath.Join(opt.RunDir, "trials"), LogDir: opt.MachineLogs, Accel: opt.Accel, Binary: opt.QEMU, Open: a.Server.openForMachine, Log: a.Log.Named("trial")})
+}
+
+// Furnished returns the settings with which a machine would start on this node.
+func (a *Agent) Furnished(ctx context.Context, s vm.Settings) vm.Settings { return a.furnished(ctx, s) }

@@ -41,6 +41,7 @@ func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 			add(Weak, "network", n.Name, fmt.Sprintf("network %s is %s%s", n.Name, n.State, reason(n.Detail)), "The nodes use another network, if there is one.", "Check cables, switches and firewalls: clusterctl network list")
 		}
 	}
+	backupProblems(s.Backups, add)
 	for _, x := range s.Shortages {
 		add(Weak, "reserve", "", x.Text, "These machines would not start after that loss.", "Add memory or nodes, or stop machines: clusterctl placement show")
 	}

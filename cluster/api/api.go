@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 	"quorate/cluster/member"
 	"quorate/cluster/peer"
+	"quorate/cluster/protect"
 	"quorate/cluster/trust"
 )
 
@@ -54,6 +55,7 @@ type Config struct {
 // API implements the services of apipb.
 type API struct {
 	Config
+	*protect.Handlers
 	// instance tells this process from every other clusterd, also from one with the same
 	// identity on a copy of this server.
 	instance    string
@@ -68,5 +70,7 @@ type API struct {
 
 // New makes the API of a node.
 func New(conf Config) *API {
-	return &API{Config: conf, instance: uuid.NewString(), validations: make(slots, maxValidations)}
+	h := &API{Config: conf, instance: uuid.NewString(), validations: make(slots, maxValidations)}
+	h.Handlers = protect.New(h.member, h.VmAdd)
+	return h
 }

@@ -51,7 +51,7 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 			Migration: c.GetMigration(), CpuModel: c.GetCpuModel(), Placement: c.GetPlacement(), Balance: c.GetBalance(), Trust: onlyNames(c.GetTrust()),
 		},
 		Quorum:  &pb.Quorum{Mode: q.GetMode(), WitnessDisk: q.GetWitnessDisk(), WitnessShare: q.GetWitnessShare()},
-		Portals: s.Portals, Networks: s.Networks, VirtualNetworks: s.VirtualNetworks, Notify: s.Notify,
+		Portals: s.Portals, Networks: s.Networks, VirtualNetworks: s.VirtualNetworks, Notify: s.Notify, BackupTargets: s.BackupTargets, BackupSchedules: s.BackupSchedules,
 		Nodes: map[uint64]*pb.Node{}, Disks: map[string]*pb.Disk{}, Volumes: map[string]*pb.Volume{}, Groups: map[string]*pb.Group{}, Affinities: map[string]*pb.Affinity{},
 	}
 	for id, n := range s.Nodes {
@@ -65,6 +65,9 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 		if !secrets {
 			t.Secret, t.Webhook = "", ""
 		}
+	}
+	for _, b := range s.BackupSchedules {
+		b.SinceMs, b.SlotMs, b.UntilMs = 0, 0, 0
 	}
 	for id, d := range s.Disks {
 		out.Disks[id] = &pb.Disk{Id: d.Id, Name: d.Name}

@@ -102,7 +102,7 @@ func networks(now, saved *pb.State, nodes map[uint64]uint64) (out []Step) {
 	return out
 }
 
-// Policies returns the steps that give the groups in the cluster their policies and rules.
+// Policies returns the steps that give the groups in the cluster their policies, rules and backups.
 func Policies(now, saved *pb.State) (out []Step) {
 	nodes := Nodes(now, saved)
 	for _, name := range slices.Sorted(maps.Keys(saved.Groups)) {
@@ -120,6 +120,24 @@ func Policies(now, saved *pb.State) (out []Step) {
 		a.Groups = slices.DeleteFunc(a.Groups, func(group string) bool { return now.Groups[group] == nil })
 		if now.Affinities[name] == nil && len(a.Groups) > 1 {
 			out = append(out, Step{"rule " + name, &pb.Command{Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: a}}}})
+		}
+	}
+	return append(out, backupsOfMachines(now, saved)...)
+}
+
+// backupsOfMachines returns the steps for targets and schedules. A target's directory is not checked: it may
+// be mounted later, and until then backups fail and say so.
+func backupsOfMachines(now, saved *pb.State) (out []Step) {
+	for _, name := range slices.Sorted(maps.Keys(saved.BackupTargets)) {
+		if now.BackupTargets[name] == nil {
+			set := &pb.BackupTargetSet{Add: true, Target: proto.CloneOf(saved.BackupTargets[name])}
+			out = append(out, Step{"backup target " + name, &pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: set}}})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(saved.BackupSchedules)) {
+		if now.BackupSchedules[name] == nil {
+			set := &pb.BackupScheduleSet{Schedule: proto.CloneOf(saved.BackupSchedules[name])}
+			out = append(out, Step{"backup schedule " + name, &pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: set}}})
 		}
 	}
 	return out

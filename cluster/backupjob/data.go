@@ -185,4 +185,3 @@ func (Server) Remove(ctx context.Context, t *pb.BackupTarget, machine string, po
 	}
 	return nil
 }
-

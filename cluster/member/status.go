@@ -3,6 +3,7 @@ package member
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"quorate/cluster"
 	"quorate/cluster/answer"
@@ -43,6 +44,7 @@ func (m *Member) Status() *apipb.StatusResponse {
 	if u := s.Cluster.GetUpdate(); u.GetState() == pb.UpdateState_UPDATE_STATE_STOPPED || u != nil && u.State == pb.UpdateState_UPDATE_STATE_GOES_ON {
 		res.Update = answer.Update(s)
 	}
+	res.Backups = answer.Unprotected(s, time.Now())
 	res.Shortages = answer.Shortages(s, s.Cluster.GetShortages())
 	for _, d := range answer.SortedBy(s.Disks, func(d *pb.Disk) string { return d.Name }) {
 		res.Disks = append(res.Disks, answer.Disk(s, d))

@@ -137,6 +137,7 @@ func (s *sample) database(m *member.Member, db *pb.State) {
 		s.gauge(nodeUp, is(n.State == pb.NodeState_NODE_STATE_UP), n.Name)
 	}
 	s.groups(m.ID.NodeID, db)
+	s.backups(m.ID.NodeID, db)
 	for _, v := range db.Volumes {
 		if v.Size > 0 {
 			s.gauge(volumeSize, float64(v.Size), v.Name)

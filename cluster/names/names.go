@@ -195,7 +195,7 @@ var words = map[namespb.Kind]string{
 	namespb.Kind_CLUSTER: "cluster", namespb.Kind_NODE: "node", namespb.Kind_GROUP: "machine or group", namespb.Kind_RESOURCE: "resource",
 	namespb.Kind_VOLUME: "volume", namespb.Kind_RULE: "rule", namespb.Kind_VIRTUAL_NETWORK: "virtual network",
 	namespb.Kind_SITE: "site", namespb.Kind_CLASS: "class", namespb.Kind_ADMINISTRATOR: "administrator",
-	namespb.Kind_NOTIFY_TARGET: "target",
+	namespb.Kind_NOTIFY_TARGET: "target", namespb.Kind_BACKUP_TARGET: "backup target", namespb.Kind_BACKUP_SCHEDULE: "backup schedule",
 }
 
 // Clean is a name without what one does not see that one typed: spaces around it, spaces that
@@ -262,6 +262,10 @@ func (r *resolver) has(kind namespb.Kind) iter.Seq[string] {
 		return maps.Keys(s.GetVirtualNetworks())
 	case namespb.Kind_NOTIFY_TARGET:
 		return maps.Keys(s.GetNotify())
+	case namespb.Kind_BACKUP_TARGET:
+		return maps.Keys(s.GetBackupTargets())
+	case namespb.Kind_BACKUP_SCHEDULE:
+		return maps.Keys(s.GetBackupSchedules())
 	}
 	return func(yield func(string) bool) {
 		for _, name := range r.listed(kind) {

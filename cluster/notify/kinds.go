@@ -3,6 +3,9 @@ package notify
 // Kinds are all kinds of events, as docs/scripting.md lists them.
 var Kinds = []string{
 	"address-taken", "administrator-added", "administrator-removed", "administrator-renewed", "authority-added", "authority-replaced",
+	"backup-asked", "backup-cancelled", "backup-damaged", "backup-done", "backup-failed", "backup-interrupted", "backup-missed",
+	"backup-not-pruned", "backup-removed", "backup-restored", "backup-schedule-removed", "backup-schedule-set", "backup-target-added",
+	"backup-target-removed", "backup-target-set",
 	"balance-set", "cluster-armed", "cluster-disarmed", "cluster-renamed", "cluster-set", "cluster-upgraded", "csv-enabled", "disk-added",
 	"disk-taken", "fence-agent", "fence-agent-failed", "fence-moved", "group-added", "group-discarded", "group-moved",
 	"group-not-moved", "group-not-saved", "group-not-started", "group-policy", "group-removed", "group-renamed",

@@ -5,6 +5,10 @@ type Meaning struct{ Means, Remedy string }
 
 // Meanings are those of warnings and errors. Other events are understood by their text.
 var Meanings = map[string]Meaning{
+	"backup-damaged":       {"This point, and later ones that build on it, cannot be restored. The next backup of the machine is a full one.", "Check the target's disks, and run: clusterctl backup run NAME"},
+	"backup-failed":        {"The machine has no new point. It runs as before.", "Solve what the text says, and run: clusterctl backup run NAME"},
+	"backup-missed":        {"These machines have no point of that time.", "Back them up now, and give the schedule a longer window if this happens again: clusterctl backup status"},
+	"backup-not-pruned":    {"The target fills up. It is tried again after the next backup.", "Check the target: clusterctl backup target list"},
 	"cluster-disarmed":     {"The cluster starts, moves and fences nothing by itself until this ends.", "When the work is done: clusterctl arm"},
 	"fence-agent-failed":   {"The node could not be switched off.", "Check the address and the password of its power device: clusterctl fence test"},
 	"group-not-moved":      {"It continues where it was.", "See which nodes can run it: clusterctl explain group NAME"},

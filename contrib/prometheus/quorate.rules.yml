@@ -90,6 +90,13 @@ groups:
         annotations:
           summary: A live migration from {{ $labels.instance }} failed
           description: See `clusterctl migration list`.
+      - alert: QuorateBackupOverdue
+        expr: max by (job, cluster, vm) (quorate_backup_overdue) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Machine {{ $labels.vm }} has no recent backup
+          description: See `clusterctl backup status` and `clusterctl backup jobs`.
       - alert: QuorateNodeNotMeasured
         expr: up{job="quorate"} == 0
         for: 5m

@@ -40,3 +40,16 @@ tests:
             exp_annotations:
               summary: The cluster has no quorum
               description: No node sees a majority and a leader. Nothing fails over until it is back. See `clusterctl status`.
+  - interval: 5m
+    input_series: # the machine moves, and its new node tells the same
+      - {series: 'quorate_backup_overdue{job="quorate", instance="s1", vm="sql"}', values: '0 1 1 stale'}
+      - {series: 'quorate_backup_overdue{job="quorate", instance="s2", vm="sql"}', values: '_ _ _ 1 1 1'}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: QuorateBackupOverdue}
+      - eval_time: 25m
+        alertname: QuorateBackupOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, vm: sql}
+            exp_annotations:
+              summary: Machine sql has no recent backup
+              description: See `clusterctl backup status` and `clusterctl backup jobs`.

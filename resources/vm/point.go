@@ -210,6 +210,31 @@ func (p FromPoint) Make() (Settings, error) {
 	return s, syncPath(volumeRoot)
 }
 
+// Try makes the machine in a hidden folder beside Folder, calls use with its settings and its folder, and
+// removes it again. What a crash leaves is removed as that of Create is.
+func (p FromPoint) Try(use func(Settings, string) error) error {
+	s, text, names, err := p.Settings()
+	if err == nil && p.Check != nil {
+		err = p.Check(s)
+	}
+	if err != nil {
+		return err
+	}
+	sweep(filepath.Dir(p.Folder))
+	tmp, end, err := begin(filepath.Dir(p.Folder), s.Name)
+	if err != nil {
+		return err
+	}
+	folder := filepath.Join(tmp, s.Name)
+	if err = os.Mkdir(folder, 0o750); err == nil {
+		err = p.fill(folder, s, text, names)
+	}
+	if err == nil {
+		err = use(s, folder)
+	}
+	return errors.Join(err, os.RemoveAll(folder), end(), os.RemoveAll(tmp))
+}
+
 // claim refuses a folder that exists, unless it is to be replaced. Its machine then cannot start until unlock.
 func (p FromPoint) claim() (unlock func(), err error) {
 	if _, err := os.Lstat(p.Folder); errors.Is(err, fs.ErrNotExist) {

@@ -62,7 +62,6 @@ var mutants = []struct {
 	{"services outlive the lease", "roles", 0, 3, "a service ends with its node's lease, though noded hangs"},
 	{"copy outlives a start", "storage", 0, 1, "a machine moves to another volume by the copy of what it has, and not by one of before it started"},
 	{"moves with an open capture", "backups", 0, 1, "a migration or a save begins only when nothing of a backup is left in QEMU"},
-	{"backup outlives a start", "backups", 0, 1, "a machine that is read from its files has not run meanwhile"},
 	{"point named by its attempt", "backups", 0, 1, "a job stores one point at most, however often it is repeated"},
 	{"log of another incarnation", "disasters", 7, 1, "a witness never goes on from the log of another incarnation"},
 	{"format ahead of a node", "members", 0, 1, "the database moves on to a format only when every node can it"},

@@ -6546,6 +6546,2387 @@ func (*SendTestResponse) Descriptor() ([]byte, []int) {
 	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{102}
 }
 
+// BackupTargetInfo is where points of machines are stored.
+type BackupTargetInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
+	Bandwidth     uint64                 `protobuf:"varint,3,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`                 // of each backup, bytes a second; 0: no limit
+	AtOnce        uint32                 `protobuf:"varint,4,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`         // backups from one node
+	EncryptTo     []string               `protobuf:"bytes,5,rep,name=encrypt_to,json=encryptTo,proto3" json:"encrypt_to,omitempty"` // public keys of age
+	HoldMs        int64                  `protobuf:"varint,6,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`         // for how long a new point cannot be removed
+	AppendOnly    bool                   `protobuf:"varint,7,opt,name=append_only,json=appendOnly,proto3" json:"append_only,omitempty"`
+	Size          int64                  `protobuf:"varint,8,opt,name=size,proto3" json:"size,omitempty"` // bytes
+	Free          int64                  `protobuf:"varint,9,opt,name=free,proto3" json:"free,omitempty"`
+	Fault         string                 `protobuf:"bytes,10,opt,name=fault,proto3" json:"fault,omitempty"` // why this node cannot use it; empty: it can
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupTargetInfo) Reset() {
+	*x = BackupTargetInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupTargetInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupTargetInfo) ProtoMessage() {}
+
+func (x *BackupTargetInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupTargetInfo.ProtoReflect.Descriptor instead.
+func (*BackupTargetInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{103}
+}
+
+func (x *BackupTargetInfo) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BackupTargetInfo) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *BackupTargetInfo) GetBandwidth() uint64 {
+	if x != nil {
+		return x.Bandwidth
+	}
+	return 0
+}
+
+func (x *BackupTargetInfo) GetAtOnce() uint32 {
+	if x != nil {
+		return x.AtOnce
+	}
+	return 0
+}
+
+func (x *BackupTargetInfo) GetEncryptTo() []string {
+	if x != nil {
+		return x.EncryptTo
+	}
+	return nil
+}
+
+func (x *BackupTargetInfo) GetHoldMs() int64 {
+	if x != nil {
+		return x.HoldMs
+	}
+	return 0
+}
+
+func (x *BackupTargetInfo) GetAppendOnly() bool {
+	if x != nil {
+		return x.AppendOnly
+	}
+	return false
+}
+
+func (x *BackupTargetInfo) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *BackupTargetInfo) GetFree() int64 {
+	if x != nil {
+		return x.Free
+	}
+	return 0
+}
+
+func (x *BackupTargetInfo) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+// BackupTargetSettings has what is to be set of a target.
+type BackupTargetSettings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bandwidth     *uint64                `protobuf:"varint,1,opt,name=bandwidth,proto3,oneof" json:"bandwidth,omitempty"`
+	AtOnce        *uint32                `protobuf:"varint,2,opt,name=at_once,json=atOnce,proto3,oneof" json:"at_once,omitempty"`
+	EncryptTo     []string               `protobuf:"bytes,3,rep,name=encrypt_to,json=encryptTo,proto3" json:"encrypt_to,omitempty"` // replaces the keys; the word none removes them
+	HoldMs        *int64                 `protobuf:"varint,4,opt,name=hold_ms,json=holdMs,proto3,oneof" json:"hold_ms,omitempty"`
+	AppendOnly    *bool                  `protobuf:"varint,5,opt,name=append_only,json=appendOnly,proto3,oneof" json:"append_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupTargetSettings) Reset() {
+	*x = BackupTargetSettings{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupTargetSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupTargetSettings) ProtoMessage() {}
+
+func (x *BackupTargetSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupTargetSettings.ProtoReflect.Descriptor instead.
+func (*BackupTargetSettings) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{104}
+}
+
+func (x *BackupTargetSettings) GetBandwidth() uint64 {
+	if x != nil && x.Bandwidth != nil {
+		return *x.Bandwidth
+	}
+	return 0
+}
+
+func (x *BackupTargetSettings) GetAtOnce() uint32 {
+	if x != nil && x.AtOnce != nil {
+		return *x.AtOnce
+	}
+	return 0
+}
+
+func (x *BackupTargetSettings) GetEncryptTo() []string {
+	if x != nil {
+		return x.EncryptTo
+	}
+	return nil
+}
+
+func (x *BackupTargetSettings) GetHoldMs() int64 {
+	if x != nil && x.HoldMs != nil {
+		return *x.HoldMs
+	}
+	return 0
+}
+
+func (x *BackupTargetSettings) GetAppendOnly() bool {
+	if x != nil && x.AppendOnly != nil {
+		return *x.AppendOnly
+	}
+	return false
+}
+
+type BackupTargetListRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupTargetListRequest) Reset() {
+	*x = BackupTargetListRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupTargetListRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupTargetListRequest) ProtoMessage() {}
+
+func (x *BackupTargetListRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupTargetListRequest.ProtoReflect.Descriptor instead.
+func (*BackupTargetListRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{105}
+}
+
+type BackupTargetListResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Targets       []*BackupTargetInfo    `protobuf:"bytes,1,rep,name=targets,proto3" json:"targets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupTargetListResponse) Reset() {
+	*x = BackupTargetListResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupTargetListResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupTargetListResponse) ProtoMessage() {}
+
+func (x *BackupTargetListResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupTargetListResponse.ProtoReflect.Descriptor instead.
+func (*BackupTargetListResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{106}
+}
+
+func (x *BackupTargetListResponse) GetTargets() []*BackupTargetInfo {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
+type BackupTargetAddRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty: the last part of the directory
+	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
+	Settings      *BackupTargetSettings  `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupTargetAddRequest) Reset() {
+	*x = BackupTargetAddRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupTargetAddRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupTargetAddRequest) ProtoMessage() {}
+
+func (x *BackupTargetAddRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupTargetAddRequest.ProtoReflect.Descriptor instead.
+func (*BackupTargetAddRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{107}
+}
+
+func (x *BackupTargetAddRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BackupTargetAddRequest) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *BackupTargetAddRequest) GetSettings() *BackupTargetSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+type BackupTargetSetRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Settings      *BackupTargetSettings  `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupTargetSetRequest) Reset() {
+	*x = BackupTargetSetRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupTargetSetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupTargetSetRequest) ProtoMessage() {}
+
+func (x *BackupTargetSetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupTargetSetRequest.ProtoReflect.Descriptor instead.
+func (*BackupTargetSetRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{108}
+}
+
+func (x *BackupTargetSetRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BackupTargetSetRequest) GetSettings() *BackupTargetSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+type BackupTargetRemoveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupTargetRemoveRequest) Reset() {
+	*x = BackupTargetRemoveRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupTargetRemoveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupTargetRemoveRequest) ProtoMessage() {}
+
+func (x *BackupTargetRemoveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupTargetRemoveRequest.ProtoReflect.Descriptor instead.
+func (*BackupTargetRemoveRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{109}
+}
+
+func (x *BackupTargetRemoveRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type BackupTargetRemoveResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupTargetRemoveResponse) Reset() {
+	*x = BackupTargetRemoveResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupTargetRemoveResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupTargetRemoveResponse) ProtoMessage() {}
+
+func (x *BackupTargetRemoveResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupTargetRemoveResponse.ProtoReflect.Descriptor instead.
+func (*BackupTargetRemoveResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{110}
+}
+
+type BackupReachRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupReachRequest) Reset() {
+	*x = BackupReachRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupReachRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupReachRequest) ProtoMessage() {}
+
+func (x *BackupReachRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupReachRequest.ProtoReflect.Descriptor instead.
+func (*BackupReachRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *BackupReachRequest) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+type BackupReachResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupReachResponse) Reset() {
+	*x = BackupReachResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupReachResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupReachResponse) ProtoMessage() {}
+
+func (x *BackupReachResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupReachResponse.ProtoReflect.Descriptor instead.
+func (*BackupReachResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{112}
+}
+
+// BackupScheduleInfo says when machines are backed up. Its texts are as BackupScheduleSet reads them.
+type BackupScheduleInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Target        string                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	Machines      []string               `protobuf:"bytes,3,rep,name=machines,proto3" json:"machines,omitempty"` // none: all
+	Except        []string               `protobuf:"bytes,4,rep,name=except,proto3" json:"except,omitempty"`
+	Every         string                 `protobuf:"bytes,5,opt,name=every,proto3" json:"every,omitempty"`
+	Window        string                 `protobuf:"bytes,6,opt,name=window,proto3" json:"window,omitempty"`
+	TimeZone      string                 `protobuf:"bytes,7,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
+	Keep          string                 `protobuf:"bytes,8,opt,name=keep,proto3" json:"keep,omitempty"`
+	NextMs        int64                  `protobuf:"varint,9,opt,name=next_ms,json=nextMs,proto3" json:"next_ms,omitempty"` // when its next backups begin
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupScheduleInfo) Reset() {
+	*x = BackupScheduleInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupScheduleInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupScheduleInfo) ProtoMessage() {}
+
+func (x *BackupScheduleInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupScheduleInfo.ProtoReflect.Descriptor instead.
+func (*BackupScheduleInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{113}
+}
+
+func (x *BackupScheduleInfo) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BackupScheduleInfo) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *BackupScheduleInfo) GetMachines() []string {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+func (x *BackupScheduleInfo) GetExcept() []string {
+	if x != nil {
+		return x.Except
+	}
+	return nil
+}
+
+func (x *BackupScheduleInfo) GetEvery() string {
+	if x != nil {
+		return x.Every
+	}
+	return ""
+}
+
+func (x *BackupScheduleInfo) GetWindow() string {
+	if x != nil {
+		return x.Window
+	}
+	return ""
+}
+
+func (x *BackupScheduleInfo) GetTimeZone() string {
+	if x != nil {
+		return x.TimeZone
+	}
+	return ""
+}
+
+func (x *BackupScheduleInfo) GetKeep() string {
+	if x != nil {
+		return x.Keep
+	}
+	return ""
+}
+
+func (x *BackupScheduleInfo) GetNextMs() int64 {
+	if x != nil {
+		return x.NextMs
+	}
+	return 0
+}
+
+type BackupScheduleListRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupScheduleListRequest) Reset() {
+	*x = BackupScheduleListRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupScheduleListRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupScheduleListRequest) ProtoMessage() {}
+
+func (x *BackupScheduleListRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupScheduleListRequest.ProtoReflect.Descriptor instead.
+func (*BackupScheduleListRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{114}
+}
+
+type BackupScheduleListResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Schedules     []*BackupScheduleInfo  `protobuf:"bytes,1,rep,name=schedules,proto3" json:"schedules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupScheduleListResponse) Reset() {
+	*x = BackupScheduleListResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupScheduleListResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupScheduleListResponse) ProtoMessage() {}
+
+func (x *BackupScheduleListResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupScheduleListResponse.ProtoReflect.Descriptor instead.
+func (*BackupScheduleListResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{115}
+}
+
+func (x *BackupScheduleListResponse) GetSchedules() []*BackupScheduleInfo {
+	if x != nil {
+		return x.Schedules
+	}
+	return nil
+}
+
+type BackupScheduleSetRequest struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Name            string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`     // empty: default
+	Target          string                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"` // empty: as it is, or the only one
+	Machines        []string               `protobuf:"bytes,3,rep,name=machines,proto3" json:"machines,omitempty"`
+	Except          []string               `protobuf:"bytes,4,rep,name=except,proto3" json:"except,omitempty"`
+	All             bool                   `protobuf:"varint,5,opt,name=all,proto3" json:"all,omitempty"`                                                  // all machines, but for those of except
+	Every           *string                `protobuf:"bytes,6,opt,name=every,proto3,oneof" json:"every,omitempty"`                                         // as in 1d
+	Window          *string                `protobuf:"bytes,7,opt,name=window,proto3,oneof" json:"window,omitempty"`                                       // as in 22:00-05:00
+	Keep            *string                `protobuf:"bytes,8,opt,name=keep,proto3,oneof" json:"keep,omitempty"`                                           // as in 7d,4w,12m
+	TimeZone        *string                `protobuf:"bytes,9,opt,name=time_zone,json=timeZone,proto3,oneof" json:"time_zone,omitempty"`                   // as in Europe/Berlin
+	CallersTimeZone string                 `protobuf:"bytes,10,opt,name=callers_time_zone,json=callersTimeZone,proto3" json:"callers_time_zone,omitempty"` // for a new schedule without time_zone; empty or unknown: UTC
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *BackupScheduleSetRequest) Reset() {
+	*x = BackupScheduleSetRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupScheduleSetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupScheduleSetRequest) ProtoMessage() {}
+
+func (x *BackupScheduleSetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupScheduleSetRequest.ProtoReflect.Descriptor instead.
+func (*BackupScheduleSetRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{116}
+}
+
+func (x *BackupScheduleSetRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BackupScheduleSetRequest) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *BackupScheduleSetRequest) GetMachines() []string {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+func (x *BackupScheduleSetRequest) GetExcept() []string {
+	if x != nil {
+		return x.Except
+	}
+	return nil
+}
+
+func (x *BackupScheduleSetRequest) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *BackupScheduleSetRequest) GetEvery() string {
+	if x != nil && x.Every != nil {
+		return *x.Every
+	}
+	return ""
+}
+
+func (x *BackupScheduleSetRequest) GetWindow() string {
+	if x != nil && x.Window != nil {
+		return *x.Window
+	}
+	return ""
+}
+
+func (x *BackupScheduleSetRequest) GetKeep() string {
+	if x != nil && x.Keep != nil {
+		return *x.Keep
+	}
+	return ""
+}
+
+func (x *BackupScheduleSetRequest) GetTimeZone() string {
+	if x != nil && x.TimeZone != nil {
+		return *x.TimeZone
+	}
+	return ""
+}
+
+func (x *BackupScheduleSetRequest) GetCallersTimeZone() string {
+	if x != nil {
+		return x.CallersTimeZone
+	}
+	return ""
+}
+
+type BackupScheduleRemoveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupScheduleRemoveRequest) Reset() {
+	*x = BackupScheduleRemoveRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupScheduleRemoveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupScheduleRemoveRequest) ProtoMessage() {}
+
+func (x *BackupScheduleRemoveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupScheduleRemoveRequest.ProtoReflect.Descriptor instead.
+func (*BackupScheduleRemoveRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{117}
+}
+
+func (x *BackupScheduleRemoveRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type BackupScheduleRemoveResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupScheduleRemoveResponse) Reset() {
+	*x = BackupScheduleRemoveResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupScheduleRemoveResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupScheduleRemoveResponse) ProtoMessage() {}
+
+func (x *BackupScheduleRemoveResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupScheduleRemoveResponse.ProtoReflect.Descriptor instead.
+func (*BackupScheduleRemoveResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{118}
+}
+
+// BackupStanding is how well a machine is backed up.
+type BackupStanding struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
+	Schedules     []string               `protobuf:"bytes,2,rep,name=schedules,proto3" json:"schedules,omitempty"`
+	Point         string                 `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"` // its latest in any target; empty: the cluster knows none
+	Target        string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
+	AtMs          int64                  `protobuf:"varint,5,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	Overdue       string                 `protobuf:"bytes,6,opt,name=overdue,proto3" json:"overdue,omitempty"` // a schedule that should have made a later point by now; empty: none
+	Failed        string                 `protobuf:"bytes,7,opt,name=failed,proto3" json:"failed,omitempty"`   // why its last job for a target made no point; empty: it did
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupStanding) Reset() {
+	*x = BackupStanding{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupStanding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupStanding) ProtoMessage() {}
+
+func (x *BackupStanding) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupStanding.ProtoReflect.Descriptor instead.
+func (*BackupStanding) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{119}
+}
+
+func (x *BackupStanding) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *BackupStanding) GetSchedules() []string {
+	if x != nil {
+		return x.Schedules
+	}
+	return nil
+}
+
+func (x *BackupStanding) GetPoint() string {
+	if x != nil {
+		return x.Point
+	}
+	return ""
+}
+
+func (x *BackupStanding) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *BackupStanding) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *BackupStanding) GetOverdue() string {
+	if x != nil {
+		return x.Overdue
+	}
+	return ""
+}
+
+func (x *BackupStanding) GetFailed() string {
+	if x != nil {
+		return x.Failed
+	}
+	return ""
+}
+
+type BackupStatusRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupStatusRequest) Reset() {
+	*x = BackupStatusRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupStatusRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupStatusRequest) ProtoMessage() {}
+
+func (x *BackupStatusRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupStatusRequest.ProtoReflect.Descriptor instead.
+func (*BackupStatusRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{120}
+}
+
+type BackupStatusResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machines      []*BackupStanding      `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupStatusResponse) Reset() {
+	*x = BackupStatusResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupStatusResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupStatusResponse) ProtoMessage() {}
+
+func (x *BackupStatusResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupStatusResponse.ProtoReflect.Descriptor instead.
+func (*BackupStatusResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{121}
+}
+
+func (x *BackupStatusResponse) GetMachines() []*BackupStanding {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+// BackupJobInfo is a job that is to make one point of one machine.
+type BackupJobInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Machine       string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
+	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	Schedule      string                 `protobuf:"bytes,4,opt,name=schedule,proto3" json:"schedule,omitempty"` // empty: somebody asked for it
+	State         string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`       // waiting, running, done, failed, missed, cancelled
+	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`     // why it waits, or made no point; of one that is done, a warning
+	Node          string                 `protobuf:"bytes,7,opt,name=node,proto3" json:"node,omitempty"`         // of its last attempt
+	Attempts      uint32                 `protobuf:"varint,8,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	QueuedMs      int64                  `protobuf:"varint,9,opt,name=queued_ms,json=queuedMs,proto3" json:"queued_ms,omitempty"`
+	BegunMs       int64                  `protobuf:"varint,10,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"` // its last attempt
+	EndedMs       int64                  `protobuf:"varint,11,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
+	Read          int64                  `protobuf:"varint,12,opt,name=read,proto3" json:"read,omitempty"` // bytes of total, while it runs
+	Total         int64                  `protobuf:"varint,13,opt,name=total,proto3" json:"total,omitempty"`
+	Stored        int64                  `protobuf:"varint,14,opt,name=stored,proto3" json:"stored,omitempty"` // bytes in the target
+	Point         string                 `protobuf:"bytes,15,opt,name=point,proto3" json:"point,omitempty"`    // that it has made
+	Full          bool                   `protobuf:"varint,16,opt,name=full,proto3" json:"full,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupJobInfo) Reset() {
+	*x = BackupJobInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupJobInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupJobInfo) ProtoMessage() {}
+
+func (x *BackupJobInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupJobInfo.ProtoReflect.Descriptor instead.
+func (*BackupJobInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{122}
+}
+
+func (x *BackupJobInfo) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *BackupJobInfo) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *BackupJobInfo) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *BackupJobInfo) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *BackupJobInfo) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *BackupJobInfo) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *BackupJobInfo) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *BackupJobInfo) GetAttempts() uint32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
+}
+
+func (x *BackupJobInfo) GetQueuedMs() int64 {
+	if x != nil {
+		return x.QueuedMs
+	}
+	return 0
+}
+
+func (x *BackupJobInfo) GetBegunMs() int64 {
+	if x != nil {
+		return x.BegunMs
+	}
+	return 0
+}
+
+func (x *BackupJobInfo) GetEndedMs() int64 {
+	if x != nil {
+		return x.EndedMs
+	}
+	return 0
+}
+
+func (x *BackupJobInfo) GetRead() int64 {
+	if x != nil {
+		return x.Read
+	}
+	return 0
+}
+
+func (x *BackupJobInfo) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *BackupJobInfo) GetStored() int64 {
+	if x != nil {
+		return x.Stored
+	}
+	return 0
+}
+
+func (x *BackupJobInfo) GetPoint() string {
+	if x != nil {
+		return x.Point
+	}
+	return ""
+}
+
+func (x *BackupJobInfo) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
+type BackupRunRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machines      []string               `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`
+	All           bool                   `protobuf:"varint,2,opt,name=all,proto3" json:"all,omitempty"`
+	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"` // empty: the only one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupRunRequest) Reset() {
+	*x = BackupRunRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupRunRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupRunRequest) ProtoMessage() {}
+
+func (x *BackupRunRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupRunRequest.ProtoReflect.Descriptor instead.
+func (*BackupRunRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{123}
+}
+
+func (x *BackupRunRequest) GetMachines() []string {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+func (x *BackupRunRequest) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *BackupRunRequest) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+type BackupJobsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"` // empty: all
+	Ids           []uint64               `protobuf:"varint,2,rep,packed,name=ids,proto3" json:"ids,omitempty"` // none: all
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupJobsRequest) Reset() {
+	*x = BackupJobsRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupJobsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupJobsRequest) ProtoMessage() {}
+
+func (x *BackupJobsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupJobsRequest.ProtoReflect.Descriptor instead.
+func (*BackupJobsRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{124}
+}
+
+func (x *BackupJobsRequest) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *BackupJobsRequest) GetIds() []uint64 {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+// BackupJobsResponse has jobs by their numbers: those that have not ended, and the last 500 that have.
+type BackupJobsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Jobs          []*BackupJobInfo       `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupJobsResponse) Reset() {
+	*x = BackupJobsResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupJobsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupJobsResponse) ProtoMessage() {}
+
+func (x *BackupJobsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupJobsResponse.ProtoReflect.Descriptor instead.
+func (*BackupJobsResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{125}
+}
+
+func (x *BackupJobsResponse) GetJobs() []*BackupJobInfo {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+type BackupCancelRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"` // or
+	Job           uint64                 `protobuf:"varint,2,opt,name=job,proto3" json:"job,omitempty"`        // or
+	All           bool                   `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupCancelRequest) Reset() {
+	*x = BackupCancelRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupCancelRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupCancelRequest) ProtoMessage() {}
+
+func (x *BackupCancelRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupCancelRequest.ProtoReflect.Descriptor instead.
+func (*BackupCancelRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{126}
+}
+
+func (x *BackupCancelRequest) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *BackupCancelRequest) GetJob() uint64 {
+	if x != nil {
+		return x.Job
+	}
+	return 0
+}
+
+func (x *BackupCancelRequest) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+type BackupCancelResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cancelled     uint32                 `protobuf:"varint,1,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupCancelResponse) Reset() {
+	*x = BackupCancelResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupCancelResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupCancelResponse) ProtoMessage() {}
+
+func (x *BackupCancelResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupCancelResponse.ProtoReflect.Descriptor instead.
+func (*BackupCancelResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{127}
+}
+
+func (x *BackupCancelResponse) GetCancelled() uint32 {
+	if x != nil {
+		return x.Cancelled
+	}
+	return 0
+}
+
+type BackupProgressRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupProgressRequest) Reset() {
+	*x = BackupProgressRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupProgressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupProgressRequest) ProtoMessage() {}
+
+func (x *BackupProgressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupProgressRequest.ProtoReflect.Descriptor instead.
+func (*BackupProgressRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{128}
+}
+
+type BackupProgressResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Jobs          []*BackupJobInfo       `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupProgressResponse) Reset() {
+	*x = BackupProgressResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupProgressResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupProgressResponse) ProtoMessage() {}
+
+func (x *BackupProgressResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupProgressResponse.ProtoReflect.Descriptor instead.
+func (*BackupProgressResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{129}
+}
+
+func (x *BackupProgressResponse) GetJobs() []*BackupJobInfo {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+// BackupPointInfo is a machine as it was at one moment, in a target.
+type BackupPointInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	AtMs          int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	Full          bool                   `protobuf:"varint,5,opt,name=full,proto3" json:"full,omitempty"`
+	Size          int64                  `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`              // of its disks, in bytes
+	Stored        int64                  `protobuf:"varint,7,opt,name=stored,proto3" json:"stored,omitempty"`          // bytes in the target
+	Consistency   string                 `protobuf:"bytes,8,opt,name=consistency,proto3" json:"consistency,omitempty"` // frozen, crash, off
+	Warning       string                 `protobuf:"bytes,9,opt,name=warning,proto3" json:"warning,omitempty"`
+	Schedule      string                 `protobuf:"bytes,10,opt,name=schedule,proto3" json:"schedule,omitempty"` // empty: somebody asked for it, and no schedule removes it
+	Encrypted     bool                   `protobuf:"varint,11,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	HeldUntilMs   int64                  `protobuf:"varint,12,opt,name=held_until_ms,json=heldUntilMs,proto3" json:"held_until_ms,omitempty"`
+	VerifiedMs    int64                  `protobuf:"varint,13,opt,name=verified_ms,json=verifiedMs,proto3" json:"verified_ms,omitempty"` // when it was last read back; 0: never
+	Damage        string                 `protobuf:"bytes,14,opt,name=damage,proto3" json:"damage,omitempty"`                            // what was found then; empty: nothing
+	Disks         []*BackupDiskInfo      `protobuf:"bytes,15,rep,name=disks,proto3" json:"disks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupPointInfo) Reset() {
+	*x = BackupPointInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupPointInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupPointInfo) ProtoMessage() {}
+
+func (x *BackupPointInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupPointInfo.ProtoReflect.Descriptor instead.
+func (*BackupPointInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{130}
+}
+
+func (x *BackupPointInfo) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *BackupPointInfo) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *BackupPointInfo) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *BackupPointInfo) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *BackupPointInfo) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
+func (x *BackupPointInfo) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *BackupPointInfo) GetStored() int64 {
+	if x != nil {
+		return x.Stored
+	}
+	return 0
+}
+
+func (x *BackupPointInfo) GetConsistency() string {
+	if x != nil {
+		return x.Consistency
+	}
+	return ""
+}
+
+func (x *BackupPointInfo) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
+func (x *BackupPointInfo) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *BackupPointInfo) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
+}
+
+func (x *BackupPointInfo) GetHeldUntilMs() int64 {
+	if x != nil {
+		return x.HeldUntilMs
+	}
+	return 0
+}
+
+func (x *BackupPointInfo) GetVerifiedMs() int64 {
+	if x != nil {
+		return x.VerifiedMs
+	}
+	return 0
+}
+
+func (x *BackupPointInfo) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
+}
+
+func (x *BackupPointInfo) GetDisks() []*BackupDiskInfo {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+type BackupDiskInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Method        string                 `protobuf:"bytes,3,opt,name=method,proto3" json:"method,omitempty"` // full, bitmap, compare
+	Read          int64                  `protobuf:"varint,4,opt,name=read,proto3" json:"read,omitempty"`
+	Stored        int64                  `protobuf:"varint,5,opt,name=stored,proto3" json:"stored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupDiskInfo) Reset() {
+	*x = BackupDiskInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupDiskInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupDiskInfo) ProtoMessage() {}
+
+func (x *BackupDiskInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupDiskInfo.ProtoReflect.Descriptor instead.
+func (*BackupDiskInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{131}
+}
+
+func (x *BackupDiskInfo) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BackupDiskInfo) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *BackupDiskInfo) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *BackupDiskInfo) GetRead() int64 {
+	if x != nil {
+		return x.Read
+	}
+	return 0
+}
+
+func (x *BackupDiskInfo) GetStored() int64 {
+	if x != nil {
+		return x.Stored
+	}
+	return 0
+}
+
+type BackupListRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"` // empty: all
+	Target        string                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`   // empty: all
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupListRequest) Reset() {
+	*x = BackupListRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupListRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupListRequest) ProtoMessage() {}
+
+func (x *BackupListRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupListRequest.ProtoReflect.Descriptor instead.
+func (*BackupListRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{132}
+}
+
+func (x *BackupListRequest) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *BackupListRequest) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+type BackupListResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Points        []*BackupPointInfo     `protobuf:"bytes,1,rep,name=points,proto3" json:"points,omitempty"` // by machine, the oldest first
+	Faults        []string               `protobuf:"bytes,2,rep,name=faults,proto3" json:"faults,omitempty"` // what could not be read
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupListResponse) Reset() {
+	*x = BackupListResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupListResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupListResponse) ProtoMessage() {}
+
+func (x *BackupListResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupListResponse.ProtoReflect.Descriptor instead.
+func (*BackupListResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{133}
+}
+
+func (x *BackupListResponse) GetPoints() []*BackupPointInfo {
+	if x != nil {
+		return x.Points
+	}
+	return nil
+}
+
+func (x *BackupListResponse) GetFaults() []string {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
+}
+
+// BackupChoice names a point.
+type BackupChoice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
+	Point         string                 `protobuf:"bytes,2,opt,name=point,proto3" json:"point,omitempty"`   // its id, or a beginning that no other has; empty or latest: the latest
+	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"` // empty: any
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupChoice) Reset() {
+	*x = BackupChoice{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupChoice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupChoice) ProtoMessage() {}
+
+func (x *BackupChoice) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupChoice.ProtoReflect.Descriptor instead.
+func (*BackupChoice) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{134}
+}
+
+func (x *BackupChoice) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *BackupChoice) GetPoint() string {
+	if x != nil {
+		return x.Point
+	}
+	return ""
+}
+
+func (x *BackupChoice) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+type BackupShowRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Point         *BackupChoice          `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupShowRequest) Reset() {
+	*x = BackupShowRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupShowRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupShowRequest) ProtoMessage() {}
+
+func (x *BackupShowRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupShowRequest.ProtoReflect.Descriptor instead.
+func (*BackupShowRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{135}
+}
+
+func (x *BackupShowRequest) GetPoint() *BackupChoice {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+type BackupRemoveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Point         *BackupChoice          `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupRemoveRequest) Reset() {
+	*x = BackupRemoveRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupRemoveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupRemoveRequest) ProtoMessage() {}
+
+func (x *BackupRemoveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupRemoveRequest.ProtoReflect.Descriptor instead.
+func (*BackupRemoveRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{136}
+}
+
+func (x *BackupRemoveRequest) GetPoint() *BackupChoice {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+type BackupVerifyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Point         *BackupChoice          `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`                                    // the text of a file with private keys of age
+	Boot          bool                   `protobuf:"varint,3,opt,name=boot,proto3" json:"boot,omitempty"`                                 // also restore it to a scratch folder, and start it without networks
+	ConsoleText   string                 `protobuf:"bytes,4,opt,name=console_text,json=consoleText,proto3" json:"console_text,omitempty"` // that it prints when it has booted; empty: its guest agent answers
+	BootMs        int64                  `protobuf:"varint,5,opt,name=boot_ms,json=bootMs,proto3" json:"boot_ms,omitempty"`               // how long it may take; 0: 5 minutes
+	Volume        string                 `protobuf:"bytes,6,opt,name=volume,proto3" json:"volume,omitempty"`                              // for the scratch folder; empty: the machine's, or the only one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupVerifyRequest) Reset() {
+	*x = BackupVerifyRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupVerifyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupVerifyRequest) ProtoMessage() {}
+
+func (x *BackupVerifyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupVerifyRequest.ProtoReflect.Descriptor instead.
+func (*BackupVerifyRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{137}
+}
+
+func (x *BackupVerifyRequest) GetPoint() *BackupChoice {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+func (x *BackupVerifyRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *BackupVerifyRequest) GetBoot() bool {
+	if x != nil {
+		return x.Boot
+	}
+	return false
+}
+
+func (x *BackupVerifyRequest) GetConsoleText() string {
+	if x != nil {
+		return x.ConsoleText
+	}
+	return ""
+}
+
+func (x *BackupVerifyRequest) GetBootMs() int64 {
+	if x != nil {
+		return x.BootMs
+	}
+	return 0
+}
+
+func (x *BackupVerifyRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+type BackupRestoreRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Point         *BackupChoice          `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	NewName       string                 `protobuf:"bytes,3,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"`                 // empty: its own. With another name it gets a UUID and addresses of its own
+	Volume        string                 `protobuf:"bytes,4,opt,name=volume,proto3" json:"volume,omitempty"`                                  // empty: the machine's, or the only one
+	Replace       bool                   `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`                               // delete the machine of that name, which must be off
+	KeepIdentity  bool                   `protobuf:"varint,6,opt,name=keep_identity,json=keepIdentity,proto3" json:"keep_identity,omitempty"` // also with another name
+	Check         bool                   `protobuf:"varint,7,opt,name=check,proto3" json:"check,omitempty"`                                   // only find the point and refuse what would be refused
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupRestoreRequest) Reset() {
+	*x = BackupRestoreRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupRestoreRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupRestoreRequest) ProtoMessage() {}
+
+func (x *BackupRestoreRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupRestoreRequest.ProtoReflect.Descriptor instead.
+func (*BackupRestoreRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{138}
+}
+
+func (x *BackupRestoreRequest) GetPoint() *BackupChoice {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+func (x *BackupRestoreRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *BackupRestoreRequest) GetNewName() string {
+	if x != nil {
+		return x.NewName
+	}
+	return ""
+}
+
+func (x *BackupRestoreRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *BackupRestoreRequest) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
+func (x *BackupRestoreRequest) GetKeepIdentity() bool {
+	if x != nil {
+		return x.KeepIdentity
+	}
+	return false
+}
+
+func (x *BackupRestoreRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
+}
+
+// BackupUpdate is how far a verification or a restore is.
+type BackupUpdate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Phase         string                 `protobuf:"bytes,1,opt,name=phase,proto3" json:"phase,omitempty"` // verifying, restoring, booting, done
+	Point         *BackupPointInfo       `protobuf:"bytes,2,opt,name=point,proto3" json:"point,omitempty"`
+	Read          int64                  `protobuf:"varint,3,opt,name=read,proto3" json:"read,omitempty"` // bytes of total
+	Total         int64                  `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
+	Done          bool                   `protobuf:"varint,5,opt,name=done,proto3" json:"done,omitempty"` // the last one
+	Name          string                 `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`  // of the restored machine
+	Volume        string                 `protobuf:"bytes,7,opt,name=volume,proto3" json:"volume,omitempty"`
+	Replaces      bool                   `protobuf:"varint,8,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	Warning       string                 `protobuf:"bytes,9,opt,name=warning,proto3" json:"warning,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupUpdate) Reset() {
+	*x = BackupUpdate{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupUpdate) ProtoMessage() {}
+
+func (x *BackupUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupUpdate.ProtoReflect.Descriptor instead.
+func (*BackupUpdate) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{139}
+}
+
+func (x *BackupUpdate) GetPhase() string {
+	if x != nil {
+		return x.Phase
+	}
+	return ""
+}
+
+func (x *BackupUpdate) GetPoint() *BackupPointInfo {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+func (x *BackupUpdate) GetRead() int64 {
+	if x != nil {
+		return x.Read
+	}
+	return 0
+}
+
+func (x *BackupUpdate) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *BackupUpdate) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+func (x *BackupUpdate) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BackupUpdate) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *BackupUpdate) GetReplaces() bool {
+	if x != nil {
+		return x.Replaces
+	}
+	return false
+}
+
+func (x *BackupUpdate) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
 type FenceNowRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -6555,7 +8936,7 @@ type FenceNowRequest struct {
 
 func (x *FenceNowRequest) Reset() {
 	*x = FenceNowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6567,7 +8948,7 @@ func (x *FenceNowRequest) String() string {
 func (*FenceNowRequest) ProtoMessage() {}
 
 func (x *FenceNowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[103]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6580,7 +8961,7 @@ func (x *FenceNowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceNowRequest.ProtoReflect.Descriptor instead.
 func (*FenceNowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{103}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *FenceNowRequest) GetNode() string {
@@ -6600,7 +8981,7 @@ type FenceNowResponse struct {
 
 func (x *FenceNowResponse) Reset() {
 	*x = FenceNowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6612,7 +8993,7 @@ func (x *FenceNowResponse) String() string {
 func (*FenceNowResponse) ProtoMessage() {}
 
 func (x *FenceNowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6625,7 +9006,7 @@ func (x *FenceNowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceNowResponse.ProtoReflect.Descriptor instead.
 func (*FenceNowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{104}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *FenceNowResponse) GetNode() string {
@@ -6651,7 +9032,7 @@ type TestPowerRequest struct {
 
 func (x *TestPowerRequest) Reset() {
 	*x = TestPowerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6663,7 +9044,7 @@ func (x *TestPowerRequest) String() string {
 func (*TestPowerRequest) ProtoMessage() {}
 
 func (x *TestPowerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6676,7 +9057,7 @@ func (x *TestPowerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPowerRequest.ProtoReflect.Descriptor instead.
 func (*TestPowerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{105}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *TestPowerRequest) GetNodes() []uint64 {
@@ -6695,7 +9076,7 @@ type TestPowerResponse struct {
 
 func (x *TestPowerResponse) Reset() {
 	*x = TestPowerResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6707,7 +9088,7 @@ func (x *TestPowerResponse) String() string {
 func (*TestPowerResponse) ProtoMessage() {}
 
 func (x *TestPowerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6720,7 +9101,7 @@ func (x *TestPowerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPowerResponse.ProtoReflect.Descriptor instead.
 func (*TestPowerResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{106}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *TestPowerResponse) GetResults() []*PowerState {
@@ -6739,7 +9120,7 @@ type QuarantineClearRequest struct {
 
 func (x *QuarantineClearRequest) Reset() {
 	*x = QuarantineClearRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6751,7 +9132,7 @@ func (x *QuarantineClearRequest) String() string {
 func (*QuarantineClearRequest) ProtoMessage() {}
 
 func (x *QuarantineClearRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6764,7 +9145,7 @@ func (x *QuarantineClearRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineClearRequest.ProtoReflect.Descriptor instead.
 func (*QuarantineClearRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{107}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *QuarantineClearRequest) GetNode() string {
@@ -6783,7 +9164,7 @@ type QuarantineClearResponse struct {
 
 func (x *QuarantineClearResponse) Reset() {
 	*x = QuarantineClearResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6795,7 +9176,7 @@ func (x *QuarantineClearResponse) String() string {
 func (*QuarantineClearResponse) ProtoMessage() {}
 
 func (x *QuarantineClearResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6808,7 +9189,7 @@ func (x *QuarantineClearResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineClearResponse.ProtoReflect.Descriptor instead.
 func (*QuarantineClearResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{108}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *QuarantineClearResponse) GetNode() string {
@@ -6828,7 +9209,7 @@ type DisarmRequest struct {
 
 func (x *DisarmRequest) Reset() {
 	*x = DisarmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6840,7 +9221,7 @@ func (x *DisarmRequest) String() string {
 func (*DisarmRequest) ProtoMessage() {}
 
 func (x *DisarmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6853,7 +9234,7 @@ func (x *DisarmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmRequest.ProtoReflect.Descriptor instead.
 func (*DisarmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{109}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *DisarmRequest) GetForMs() int64 {
@@ -6879,7 +9260,7 @@ type DisarmResponse struct {
 
 func (x *DisarmResponse) Reset() {
 	*x = DisarmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6891,7 +9272,7 @@ func (x *DisarmResponse) String() string {
 func (*DisarmResponse) ProtoMessage() {}
 
 func (x *DisarmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6904,7 +9285,7 @@ func (x *DisarmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmResponse.ProtoReflect.Descriptor instead.
 func (*DisarmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{110}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DisarmResponse) GetDisarmed() *DisarmInfo {
@@ -6925,7 +9306,7 @@ type DisarmInfo struct {
 
 func (x *DisarmInfo) Reset() {
 	*x = DisarmInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6937,7 +9318,7 @@ func (x *DisarmInfo) String() string {
 func (*DisarmInfo) ProtoMessage() {}
 
 func (x *DisarmInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6950,7 +9331,7 @@ func (x *DisarmInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmInfo.ProtoReflect.Descriptor instead.
 func (*DisarmInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{111}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *DisarmInfo) GetLeftMs() int64 {
@@ -6982,7 +9363,7 @@ type ArmRequest struct {
 
 func (x *ArmRequest) Reset() {
 	*x = ArmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6994,7 +9375,7 @@ func (x *ArmRequest) String() string {
 func (*ArmRequest) ProtoMessage() {}
 
 func (x *ArmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7007,7 +9388,7 @@ func (x *ArmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArmRequest.ProtoReflect.Descriptor instead.
 func (*ArmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{149}
 }
 
 type ArmResponse struct {
@@ -7018,7 +9399,7 @@ type ArmResponse struct {
 
 func (x *ArmResponse) Reset() {
 	*x = ArmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7030,7 +9411,7 @@ func (x *ArmResponse) String() string {
 func (*ArmResponse) ProtoMessage() {}
 
 func (x *ArmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7043,7 +9424,7 @@ func (x *ArmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArmResponse.ProtoReflect.Descriptor instead.
 func (*ArmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{150}
 }
 
 type StatusRequest struct {
@@ -7054,7 +9435,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7066,7 +9447,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7079,7 +9460,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{151}
 }
 
 type StatusResponse struct {
@@ -7100,6 +9481,7 @@ type StatusResponse struct {
 	Rules           []*RuleInfo            `protobuf:"bytes,200,rep,name=rules,proto3" json:"rules,omitempty"`
 	Shortages       []*ShortageInfo        `protobuf:"bytes,210,rep,name=shortages,proto3" json:"shortages,omitempty"` // as the leader saw last
 	Update          *UpdateInfo            `protobuf:"bytes,240,opt,name=update,proto3" json:"update,omitempty"`       // unset: none goes on, nor has one stopped
+	Backups         []*BackupStanding      `protobuf:"bytes,1020,rep,name=backups,proto3" json:"backups,omitempty"`    // machines without a recent point, or whose last backup made none
 	Problems        []*ProblemInfo         `protobuf:"bytes,800,rep,name=problems,proto3" json:"problems,omitempty"`   // the worst first
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -7107,7 +9489,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7119,7 +9501,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7132,7 +9514,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *StatusResponse) GetCluster() *ClusterInfo {
@@ -7247,6 +9629,13 @@ func (x *StatusResponse) GetUpdate() *UpdateInfo {
 	return nil
 }
 
+func (x *StatusResponse) GetBackups() []*BackupStanding {
+	if x != nil {
+		return x.Backups
+	}
+	return nil
+}
+
 func (x *StatusResponse) GetProblems() []*ProblemInfo {
 	if x != nil {
 		return x.Problems
@@ -7269,7 +9658,7 @@ type ProblemInfo struct {
 
 func (x *ProblemInfo) Reset() {
 	*x = ProblemInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7281,7 +9670,7 @@ func (x *ProblemInfo) String() string {
 func (*ProblemInfo) ProtoMessage() {}
 
 func (x *ProblemInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7294,7 +9683,7 @@ func (x *ProblemInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemInfo.ProtoReflect.Descriptor instead.
 func (*ProblemInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ProblemInfo) GetSeverity() string {
@@ -7364,7 +9753,7 @@ type GroupSetRequest struct {
 
 func (x *GroupSetRequest) Reset() {
 	*x = GroupSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7376,7 +9765,7 @@ func (x *GroupSetRequest) String() string {
 func (*GroupSetRequest) ProtoMessage() {}
 
 func (x *GroupSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7389,7 +9778,7 @@ func (x *GroupSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSetRequest.ProtoReflect.Descriptor instead.
 func (*GroupSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *GroupSetRequest) GetName() string {
@@ -7513,7 +9902,7 @@ type GroupNames struct {
 
 func (x *GroupNames) Reset() {
 	*x = GroupNames{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7525,7 +9914,7 @@ func (x *GroupNames) String() string {
 func (*GroupNames) ProtoMessage() {}
 
 func (x *GroupNames) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7538,7 +9927,7 @@ func (x *GroupNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupNames.ProtoReflect.Descriptor instead.
 func (*GroupNames) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *GroupNames) GetNames() []string {
@@ -7557,7 +9946,7 @@ type NodeNames struct {
 
 func (x *NodeNames) Reset() {
 	*x = NodeNames{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7569,7 +9958,7 @@ func (x *NodeNames) String() string {
 func (*NodeNames) ProtoMessage() {}
 
 func (x *NodeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7582,7 +9971,7 @@ func (x *NodeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNames.ProtoReflect.Descriptor instead.
 func (*NodeNames) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *NodeNames) GetNames() []string {
@@ -7601,7 +9990,7 @@ type GroupSetResponse struct {
 
 func (x *GroupSetResponse) Reset() {
 	*x = GroupSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7613,7 +10002,7 @@ func (x *GroupSetResponse) String() string {
 func (*GroupSetResponse) ProtoMessage() {}
 
 func (x *GroupSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7626,7 +10015,7 @@ func (x *GroupSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSetResponse.ProtoReflect.Descriptor instead.
 func (*GroupSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *GroupSetResponse) GetGroup() *GroupInfo {
@@ -7645,7 +10034,7 @@ type RuleSetRequest struct {
 
 func (x *RuleSetRequest) Reset() {
 	*x = RuleSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7657,7 +10046,7 @@ func (x *RuleSetRequest) String() string {
 func (*RuleSetRequest) ProtoMessage() {}
 
 func (x *RuleSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7670,7 +10059,7 @@ func (x *RuleSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSetRequest.ProtoReflect.Descriptor instead.
 func (*RuleSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *RuleSetRequest) GetRule() *RuleInfo {
@@ -7689,7 +10078,7 @@ type RuleSetResponse struct {
 
 func (x *RuleSetResponse) Reset() {
 	*x = RuleSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7701,7 +10090,7 @@ func (x *RuleSetResponse) String() string {
 func (*RuleSetResponse) ProtoMessage() {}
 
 func (x *RuleSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7714,7 +10103,7 @@ func (x *RuleSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSetResponse.ProtoReflect.Descriptor instead.
 func (*RuleSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *RuleSetResponse) GetRule() *RuleInfo {
@@ -7733,7 +10122,7 @@ type RuleRemoveRequest struct {
 
 func (x *RuleRemoveRequest) Reset() {
 	*x = RuleRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7745,7 +10134,7 @@ func (x *RuleRemoveRequest) String() string {
 func (*RuleRemoveRequest) ProtoMessage() {}
 
 func (x *RuleRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7758,7 +10147,7 @@ func (x *RuleRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleRemoveRequest.ProtoReflect.Descriptor instead.
 func (*RuleRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *RuleRemoveRequest) GetName() string {
@@ -7776,7 +10165,7 @@ type RuleRemoveResponse struct {
 
 func (x *RuleRemoveResponse) Reset() {
 	*x = RuleRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7788,7 +10177,7 @@ func (x *RuleRemoveResponse) String() string {
 func (*RuleRemoveResponse) ProtoMessage() {}
 
 func (x *RuleRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7801,7 +10190,7 @@ func (x *RuleRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleRemoveResponse.ProtoReflect.Descriptor instead.
 func (*RuleRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{161}
 }
 
 type ExplainRequest struct {
@@ -7813,7 +10202,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7825,7 +10214,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7838,7 +10227,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ExplainRequest) GetGroup() string {
@@ -7861,7 +10250,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7873,7 +10262,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7886,7 +10275,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ExplainResponse) GetGroup() *GroupInfo {
@@ -7934,7 +10323,7 @@ type NodeVerdict struct {
 
 func (x *NodeVerdict) Reset() {
 	*x = NodeVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7946,7 +10335,7 @@ func (x *NodeVerdict) String() string {
 func (*NodeVerdict) ProtoMessage() {}
 
 func (x *NodeVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7959,7 +10348,7 @@ func (x *NodeVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVerdict.ProtoReflect.Descriptor instead.
 func (*NodeVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *NodeVerdict) GetNode() string {
@@ -7985,7 +10374,7 @@ type PlanRequest struct {
 
 func (x *PlanRequest) Reset() {
 	*x = PlanRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7997,7 +10386,7 @@ func (x *PlanRequest) String() string {
 func (*PlanRequest) ProtoMessage() {}
 
 func (x *PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8010,7 +10399,7 @@ func (x *PlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanRequest.ProtoReflect.Descriptor instead.
 func (*PlanRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *PlanRequest) GetLost() []string {
@@ -8030,7 +10419,7 @@ type PlanResponse struct {
 
 func (x *PlanResponse) Reset() {
 	*x = PlanResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8042,7 +10431,7 @@ func (x *PlanResponse) String() string {
 func (*PlanResponse) ProtoMessage() {}
 
 func (x *PlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8055,7 +10444,7 @@ func (x *PlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanResponse.ProtoReflect.Descriptor instead.
 func (*PlanResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *PlanResponse) GetItems() []*PlanItem {
@@ -8086,7 +10475,7 @@ type PlanItem struct {
 
 func (x *PlanItem) Reset() {
 	*x = PlanItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8098,7 +10487,7 @@ func (x *PlanItem) String() string {
 func (*PlanItem) ProtoMessage() {}
 
 func (x *PlanItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8111,7 +10500,7 @@ func (x *PlanItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanItem.ProtoReflect.Descriptor instead.
 func (*PlanItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *PlanItem) GetName() string {
@@ -8169,7 +10558,7 @@ type VirtualNetworkInfo struct {
 
 func (x *VirtualNetworkInfo) Reset() {
 	*x = VirtualNetworkInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8181,7 +10570,7 @@ func (x *VirtualNetworkInfo) String() string {
 func (*VirtualNetworkInfo) ProtoMessage() {}
 
 func (x *VirtualNetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8194,7 +10583,7 @@ func (x *VirtualNetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkInfo.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *VirtualNetworkInfo) GetName() string {
@@ -8237,7 +10626,7 @@ type VirtualNetworkNode struct {
 
 func (x *VirtualNetworkNode) Reset() {
 	*x = VirtualNetworkNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8249,7 +10638,7 @@ func (x *VirtualNetworkNode) String() string {
 func (*VirtualNetworkNode) ProtoMessage() {}
 
 func (x *VirtualNetworkNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8262,7 +10651,7 @@ func (x *VirtualNetworkNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkNode.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *VirtualNetworkNode) GetNode() string {
@@ -8305,7 +10694,7 @@ type VirtualNetworkSetRequest struct {
 
 func (x *VirtualNetworkSetRequest) Reset() {
 	*x = VirtualNetworkSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8317,7 +10706,7 @@ func (x *VirtualNetworkSetRequest) String() string {
 func (*VirtualNetworkSetRequest) ProtoMessage() {}
 
 func (x *VirtualNetworkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8330,7 +10719,7 @@ func (x *VirtualNetworkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSetRequest.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *VirtualNetworkSetRequest) GetName() string {
@@ -8370,7 +10759,7 @@ type VirtualNetworkSetResponse struct {
 
 func (x *VirtualNetworkSetResponse) Reset() {
 	*x = VirtualNetworkSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8382,7 +10771,7 @@ func (x *VirtualNetworkSetResponse) String() string {
 func (*VirtualNetworkSetResponse) ProtoMessage() {}
 
 func (x *VirtualNetworkSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8395,7 +10784,7 @@ func (x *VirtualNetworkSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSetResponse.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *VirtualNetworkSetResponse) GetNetwork() *VirtualNetworkInfo {
@@ -8414,7 +10803,7 @@ type VirtualNetworkRemoveRequest struct {
 
 func (x *VirtualNetworkRemoveRequest) Reset() {
 	*x = VirtualNetworkRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8426,7 +10815,7 @@ func (x *VirtualNetworkRemoveRequest) String() string {
 func (*VirtualNetworkRemoveRequest) ProtoMessage() {}
 
 func (x *VirtualNetworkRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8439,7 +10828,7 @@ func (x *VirtualNetworkRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *VirtualNetworkRemoveRequest) GetName() string {
@@ -8457,7 +10846,7 @@ type VirtualNetworkRemoveResponse struct {
 
 func (x *VirtualNetworkRemoveResponse) Reset() {
 	*x = VirtualNetworkRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8469,7 +10858,7 @@ func (x *VirtualNetworkRemoveResponse) String() string {
 func (*VirtualNetworkRemoveResponse) ProtoMessage() {}
 
 func (x *VirtualNetworkRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8482,7 +10871,7 @@ func (x *VirtualNetworkRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{173}
 }
 
 type NetworkInfo struct {
@@ -8501,7 +10890,7 @@ type NetworkInfo struct {
 
 func (x *NetworkInfo) Reset() {
 	*x = NetworkInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8513,7 +10902,7 @@ func (x *NetworkInfo) String() string {
 func (*NetworkInfo) ProtoMessage() {}
 
 func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8526,7 +10915,7 @@ func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkInfo.ProtoReflect.Descriptor instead.
 func (*NetworkInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *NetworkInfo) GetName() string {
@@ -8595,7 +10984,7 @@ type NetworkAddress struct {
 
 func (x *NetworkAddress) Reset() {
 	*x = NetworkAddress{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8607,7 +10996,7 @@ func (x *NetworkAddress) String() string {
 func (*NetworkAddress) ProtoMessage() {}
 
 func (x *NetworkAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8620,7 +11009,7 @@ func (x *NetworkAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkAddress.ProtoReflect.Descriptor instead.
 func (*NetworkAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *NetworkAddress) GetNode() string {
@@ -8648,7 +11037,7 @@ type ClusterSetRequest struct {
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8660,7 +11049,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8673,7 +11062,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ClusterSetRequest) GetIp() string {
@@ -8706,7 +11095,7 @@ type ClusterSetResponse struct {
 
 func (x *ClusterSetResponse) Reset() {
 	*x = ClusterSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8718,7 +11107,7 @@ func (x *ClusterSetResponse) String() string {
 func (*ClusterSetResponse) ProtoMessage() {}
 
 func (x *ClusterSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8731,7 +11120,7 @@ func (x *ClusterSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetResponse.ProtoReflect.Descriptor instead.
 func (*ClusterSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ClusterSetResponse) GetCluster() *ClusterInfo {
@@ -8749,7 +11138,7 @@ type ClusterCpuRequest struct {
 
 func (x *ClusterCpuRequest) Reset() {
 	*x = ClusterCpuRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8761,7 +11150,7 @@ func (x *ClusterCpuRequest) String() string {
 func (*ClusterCpuRequest) ProtoMessage() {}
 
 func (x *ClusterCpuRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8774,7 +11163,7 @@ func (x *ClusterCpuRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuRequest.ProtoReflect.Descriptor instead.
 func (*ClusterCpuRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{178}
 }
 
 type ClusterCpuSetRequest struct {
@@ -8787,7 +11176,7 @@ type ClusterCpuSetRequest struct {
 
 func (x *ClusterCpuSetRequest) Reset() {
 	*x = ClusterCpuSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8799,7 +11188,7 @@ func (x *ClusterCpuSetRequest) String() string {
 func (*ClusterCpuSetRequest) ProtoMessage() {}
 
 func (x *ClusterCpuSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8812,7 +11201,7 @@ func (x *ClusterCpuSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterCpuSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ClusterCpuSetRequest) GetModel() string {
@@ -8845,7 +11234,7 @@ type ClusterCpuResponse struct {
 
 func (x *ClusterCpuResponse) Reset() {
 	*x = ClusterCpuResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8857,7 +11246,7 @@ func (x *ClusterCpuResponse) String() string {
 func (*ClusterCpuResponse) ProtoMessage() {}
 
 func (x *ClusterCpuResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8870,7 +11259,7 @@ func (x *ClusterCpuResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuResponse.ProtoReflect.Descriptor instead.
 func (*ClusterCpuResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ClusterCpuResponse) GetModel() string {
@@ -8946,7 +11335,7 @@ type CpuNode struct {
 
 func (x *CpuNode) Reset() {
 	*x = CpuNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8958,7 +11347,7 @@ func (x *CpuNode) String() string {
 func (*CpuNode) ProtoMessage() {}
 
 func (x *CpuNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8971,7 +11360,7 @@ func (x *CpuNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuNode.ProtoReflect.Descriptor instead.
 func (*CpuNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *CpuNode) GetName() string {
@@ -9051,7 +11440,7 @@ type CpuMachine struct {
 
 func (x *CpuMachine) Reset() {
 	*x = CpuMachine{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9063,7 +11452,7 @@ func (x *CpuMachine) String() string {
 func (*CpuMachine) ProtoMessage() {}
 
 func (x *CpuMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9076,7 +11465,7 @@ func (x *CpuMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuMachine.ProtoReflect.Descriptor instead.
 func (*CpuMachine) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *CpuMachine) GetName() string {
@@ -9129,7 +11518,7 @@ type ClusterUpgradeRequest struct {
 
 func (x *ClusterUpgradeRequest) Reset() {
 	*x = ClusterUpgradeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9141,7 +11530,7 @@ func (x *ClusterUpgradeRequest) String() string {
 func (*ClusterUpgradeRequest) ProtoMessage() {}
 
 func (x *ClusterUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9154,7 +11543,7 @@ func (x *ClusterUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*ClusterUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{183}
 }
 
 type ClusterUpgradeResponse struct {
@@ -9167,7 +11556,7 @@ type ClusterUpgradeResponse struct {
 
 func (x *ClusterUpgradeResponse) Reset() {
 	*x = ClusterUpgradeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9179,7 +11568,7 @@ func (x *ClusterUpgradeResponse) String() string {
 func (*ClusterUpgradeResponse) ProtoMessage() {}
 
 func (x *ClusterUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9192,7 +11581,7 @@ func (x *ClusterUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*ClusterUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ClusterUpgradeResponse) GetFrom() uint32 {
@@ -9218,7 +11607,7 @@ type ClusterBackupRequest struct {
 
 func (x *ClusterBackupRequest) Reset() {
 	*x = ClusterBackupRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9230,7 +11619,7 @@ func (x *ClusterBackupRequest) String() string {
 func (*ClusterBackupRequest) ProtoMessage() {}
 
 func (x *ClusterBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9243,7 +11632,7 @@ func (x *ClusterBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBackupRequest.ProtoReflect.Descriptor instead.
 func (*ClusterBackupRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *ClusterBackupRequest) GetPassphrase() string {
@@ -9262,7 +11651,7 @@ type ClusterBackupResponse struct {
 
 func (x *ClusterBackupResponse) Reset() {
 	*x = ClusterBackupResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9274,7 +11663,7 @@ func (x *ClusterBackupResponse) String() string {
 func (*ClusterBackupResponse) ProtoMessage() {}
 
 func (x *ClusterBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9287,7 +11676,7 @@ func (x *ClusterBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBackupResponse.ProtoReflect.Descriptor instead.
 func (*ClusterBackupResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *ClusterBackupResponse) GetFile() []byte {
@@ -9310,7 +11699,7 @@ type ClusterRestoreRequest struct {
 
 func (x *ClusterRestoreRequest) Reset() {
 	*x = ClusterRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9322,7 +11711,7 @@ func (x *ClusterRestoreRequest) String() string {
 func (*ClusterRestoreRequest) ProtoMessage() {}
 
 func (x *ClusterRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9335,7 +11724,7 @@ func (x *ClusterRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRestoreRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ClusterRestoreRequest) GetFile() []byte {
@@ -9382,7 +11771,7 @@ type ClusterDestroyRequest struct {
 
 func (x *ClusterDestroyRequest) Reset() {
 	*x = ClusterDestroyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9394,7 +11783,7 @@ func (x *ClusterDestroyRequest) String() string {
 func (*ClusterDestroyRequest) ProtoMessage() {}
 
 func (x *ClusterDestroyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9407,7 +11796,7 @@ func (x *ClusterDestroyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterDestroyRequest.ProtoReflect.Descriptor instead.
 func (*ClusterDestroyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ClusterDestroyRequest) GetName() string {
@@ -9426,7 +11815,7 @@ type ConfigExportRequest struct {
 
 func (x *ConfigExportRequest) Reset() {
 	*x = ConfigExportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9438,7 +11827,7 @@ func (x *ConfigExportRequest) String() string {
 func (*ConfigExportRequest) ProtoMessage() {}
 
 func (x *ConfigExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9451,7 +11840,7 @@ func (x *ConfigExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigExportRequest.ProtoReflect.Descriptor instead.
 func (*ConfigExportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ConfigExportRequest) GetUser() string {
@@ -9475,7 +11864,7 @@ type ConfigExportResponse struct {
 
 func (x *ConfigExportResponse) Reset() {
 	*x = ConfigExportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9487,7 +11876,7 @@ func (x *ConfigExportResponse) String() string {
 func (*ConfigExportResponse) ProtoMessage() {}
 
 func (x *ConfigExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9500,7 +11889,7 @@ func (x *ConfigExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigExportResponse.ProtoReflect.Descriptor instead.
 func (*ConfigExportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ConfigExportResponse) GetCluster() string {
@@ -9555,7 +11944,7 @@ type UserAddRequest struct {
 
 func (x *UserAddRequest) Reset() {
 	*x = UserAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9567,7 +11956,7 @@ func (x *UserAddRequest) String() string {
 func (*UserAddRequest) ProtoMessage() {}
 
 func (x *UserAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9580,7 +11969,7 @@ func (x *UserAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserAddRequest.ProtoReflect.Descriptor instead.
 func (*UserAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *UserAddRequest) GetUser() string {
@@ -9606,7 +11995,7 @@ type UserRenewRequest struct {
 
 func (x *UserRenewRequest) Reset() {
 	*x = UserRenewRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9618,7 +12007,7 @@ func (x *UserRenewRequest) String() string {
 func (*UserRenewRequest) ProtoMessage() {}
 
 func (x *UserRenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9631,7 +12020,7 @@ func (x *UserRenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRenewRequest.ProtoReflect.Descriptor instead.
 func (*UserRenewRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *UserRenewRequest) GetSigningRequest() []byte {
@@ -9651,7 +12040,7 @@ type UserRenewResponse struct {
 
 func (x *UserRenewResponse) Reset() {
 	*x = UserRenewResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9663,7 +12052,7 @@ func (x *UserRenewResponse) String() string {
 func (*UserRenewResponse) ProtoMessage() {}
 
 func (x *UserRenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9676,7 +12065,7 @@ func (x *UserRenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRenewResponse.ProtoReflect.Descriptor instead.
 func (*UserRenewResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *UserRenewResponse) GetCertificate() []byte {
@@ -9701,7 +12090,7 @@ type ConsoleLoginRequest struct {
 
 func (x *ConsoleLoginRequest) Reset() {
 	*x = ConsoleLoginRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9713,7 +12102,7 @@ func (x *ConsoleLoginRequest) String() string {
 func (*ConsoleLoginRequest) ProtoMessage() {}
 
 func (x *ConsoleLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9726,7 +12115,7 @@ func (x *ConsoleLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleLoginRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleLoginRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{194}
 }
 
 type ConsoleLoginResponse struct {
@@ -9742,7 +12131,7 @@ type ConsoleLoginResponse struct {
 
 func (x *ConsoleLoginResponse) Reset() {
 	*x = ConsoleLoginResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9754,7 +12143,7 @@ func (x *ConsoleLoginResponse) String() string {
 func (*ConsoleLoginResponse) ProtoMessage() {}
 
 func (x *ConsoleLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9767,7 +12156,7 @@ func (x *ConsoleLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleLoginResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleLoginResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ConsoleLoginResponse) GetUrl() string {
@@ -9814,7 +12203,7 @@ type ConsoleRedeemRequest struct {
 
 func (x *ConsoleRedeemRequest) Reset() {
 	*x = ConsoleRedeemRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9826,7 +12215,7 @@ func (x *ConsoleRedeemRequest) String() string {
 func (*ConsoleRedeemRequest) ProtoMessage() {}
 
 func (x *ConsoleRedeemRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9839,7 +12228,7 @@ func (x *ConsoleRedeemRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleRedeemRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleRedeemRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *ConsoleRedeemRequest) GetCode() string {
@@ -9859,7 +12248,7 @@ type ConsoleRedeemResponse struct {
 
 func (x *ConsoleRedeemResponse) Reset() {
 	*x = ConsoleRedeemResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9871,7 +12260,7 @@ func (x *ConsoleRedeemResponse) String() string {
 func (*ConsoleRedeemResponse) ProtoMessage() {}
 
 func (x *ConsoleRedeemResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9884,7 +12273,7 @@ func (x *ConsoleRedeemResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleRedeemResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleRedeemResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *ConsoleRedeemResponse) GetUser() string {
@@ -9911,7 +12300,7 @@ type ConsoleSignOutRequest struct {
 
 func (x *ConsoleSignOutRequest) Reset() {
 	*x = ConsoleSignOutRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9923,7 +12312,7 @@ func (x *ConsoleSignOutRequest) String() string {
 func (*ConsoleSignOutRequest) ProtoMessage() {}
 
 func (x *ConsoleSignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9936,7 +12325,7 @@ func (x *ConsoleSignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleSignOutRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleSignOutRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ConsoleSignOutRequest) GetSession() string {
@@ -9961,7 +12350,7 @@ type ConsoleSignOutResponse struct {
 
 func (x *ConsoleSignOutResponse) Reset() {
 	*x = ConsoleSignOutResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9973,7 +12362,7 @@ func (x *ConsoleSignOutResponse) String() string {
 func (*ConsoleSignOutResponse) ProtoMessage() {}
 
 func (x *ConsoleSignOutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9986,7 +12375,7 @@ func (x *ConsoleSignOutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleSignOutResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleSignOutResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{199}
 }
 
 type ConfigListRequest struct {
@@ -9998,7 +12387,7 @@ type ConfigListRequest struct {
 
 func (x *ConfigListRequest) Reset() {
 	*x = ConfigListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10010,7 +12399,7 @@ func (x *ConfigListRequest) String() string {
 func (*ConfigListRequest) ProtoMessage() {}
 
 func (x *ConfigListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10023,7 +12412,7 @@ func (x *ConfigListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigListRequest.ProtoReflect.Descriptor instead.
 func (*ConfigListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ConfigListRequest) GetRevoked() bool {
@@ -10043,7 +12432,7 @@ type ConfigListResponse struct {
 
 func (x *ConfigListResponse) Reset() {
 	*x = ConfigListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10055,7 +12444,7 @@ func (x *ConfigListResponse) String() string {
 func (*ConfigListResponse) ProtoMessage() {}
 
 func (x *ConfigListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10068,7 +12457,7 @@ func (x *ConfigListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigListResponse.ProtoReflect.Descriptor instead.
 func (*ConfigListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ConfigListResponse) GetAdministrators() []*AdministratorInfo {
@@ -10099,7 +12488,7 @@ type AdministratorInfo struct {
 
 func (x *AdministratorInfo) Reset() {
 	*x = AdministratorInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10111,7 +12500,7 @@ func (x *AdministratorInfo) String() string {
 func (*AdministratorInfo) ProtoMessage() {}
 
 func (x *AdministratorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10124,7 +12513,7 @@ func (x *AdministratorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorInfo.ProtoReflect.Descriptor instead.
 func (*AdministratorInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *AdministratorInfo) GetUser() string {
@@ -10178,7 +12567,7 @@ type ConfigRevokeRequest struct {
 
 func (x *ConfigRevokeRequest) Reset() {
 	*x = ConfigRevokeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10190,7 +12579,7 @@ func (x *ConfigRevokeRequest) String() string {
 func (*ConfigRevokeRequest) ProtoMessage() {}
 
 func (x *ConfigRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10203,7 +12592,7 @@ func (x *ConfigRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRevokeRequest.ProtoReflect.Descriptor instead.
 func (*ConfigRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ConfigRevokeRequest) GetUser() string {
@@ -10222,7 +12611,7 @@ type ConfigRevokeResponse struct {
 
 func (x *ConfigRevokeResponse) Reset() {
 	*x = ConfigRevokeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10234,7 +12623,7 @@ func (x *ConfigRevokeResponse) String() string {
 func (*ConfigRevokeResponse) ProtoMessage() {}
 
 func (x *ConfigRevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10247,7 +12636,7 @@ func (x *ConfigRevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRevokeResponse.ProtoReflect.Descriptor instead.
 func (*ConfigRevokeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ConfigRevokeResponse) GetCertificates() uint32 {
@@ -10268,7 +12657,7 @@ type CertifyRequest struct {
 
 func (x *CertifyRequest) Reset() {
 	*x = CertifyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10280,7 +12669,7 @@ func (x *CertifyRequest) String() string {
 func (*CertifyRequest) ProtoMessage() {}
 
 func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10293,7 +12682,7 @@ func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifyRequest.ProtoReflect.Descriptor instead.
 func (*CertifyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *CertifyRequest) GetSigningRequest() []byte {
@@ -10327,7 +12716,7 @@ type CertifyResponse struct {
 
 func (x *CertifyResponse) Reset() {
 	*x = CertifyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10339,7 +12728,7 @@ func (x *CertifyResponse) String() string {
 func (*CertifyResponse) ProtoMessage() {}
 
 func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10352,7 +12741,7 @@ func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifyResponse.ProtoReflect.Descriptor instead.
 func (*CertifyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *CertifyResponse) GetCertificate() []byte {
@@ -10379,7 +12768,7 @@ type SecretRequest struct {
 
 func (x *SecretRequest) Reset() {
 	*x = SecretRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10391,7 +12780,7 @@ func (x *SecretRequest) String() string {
 func (*SecretRequest) ProtoMessage() {}
 
 func (x *SecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10404,7 +12793,7 @@ func (x *SecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRequest.ProtoReflect.Descriptor instead.
 func (*SecretRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *SecretRequest) GetAuthority() uint64 {
@@ -10430,7 +12819,7 @@ type SecretResponse struct {
 
 func (x *SecretResponse) Reset() {
 	*x = SecretResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10442,7 +12831,7 @@ func (x *SecretResponse) String() string {
 func (*SecretResponse) ProtoMessage() {}
 
 func (x *SecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10455,7 +12844,7 @@ func (x *SecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretResponse.ProtoReflect.Descriptor instead.
 func (*SecretResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *SecretResponse) GetKey() []byte {
@@ -10473,7 +12862,7 @@ type TrustShowRequest struct {
 
 func (x *TrustShowRequest) Reset() {
 	*x = TrustShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10485,7 +12874,7 @@ func (x *TrustShowRequest) String() string {
 func (*TrustShowRequest) ProtoMessage() {}
 
 func (x *TrustShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10498,7 +12887,7 @@ func (x *TrustShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustShowRequest.ProtoReflect.Descriptor instead.
 func (*TrustShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{209}
 }
 
 type TrustInfo struct {
@@ -10513,7 +12902,7 @@ type TrustInfo struct {
 
 func (x *TrustInfo) Reset() {
 	*x = TrustInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10525,7 +12914,7 @@ func (x *TrustInfo) String() string {
 func (*TrustInfo) ProtoMessage() {}
 
 func (x *TrustInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10538,7 +12927,7 @@ func (x *TrustInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustInfo.ProtoReflect.Descriptor instead.
 func (*TrustInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *TrustInfo) GetAuthorities() []*AuthorityInfo {
@@ -10581,7 +12970,7 @@ type AuthorityInfo struct {
 
 func (x *AuthorityInfo) Reset() {
 	*x = AuthorityInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10593,7 +12982,7 @@ func (x *AuthorityInfo) String() string {
 func (*AuthorityInfo) ProtoMessage() {}
 
 func (x *AuthorityInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10606,7 +12995,7 @@ func (x *AuthorityInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityInfo.ProtoReflect.Descriptor instead.
 func (*AuthorityInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *AuthorityInfo) GetId() uint64 {
@@ -10649,7 +13038,7 @@ type TrustNode struct {
 
 func (x *TrustNode) Reset() {
 	*x = TrustNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10661,7 +13050,7 @@ func (x *TrustNode) String() string {
 func (*TrustNode) ProtoMessage() {}
 
 func (x *TrustNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10674,7 +13063,7 @@ func (x *TrustNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustNode.ProtoReflect.Descriptor instead.
 func (*TrustNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *TrustNode) GetName() string {
@@ -10714,7 +13103,7 @@ type TrustRotateRequest struct {
 
 func (x *TrustRotateRequest) Reset() {
 	*x = TrustRotateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10726,7 +13115,7 @@ func (x *TrustRotateRequest) String() string {
 func (*TrustRotateRequest) ProtoMessage() {}
 
 func (x *TrustRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10739,7 +13128,7 @@ func (x *TrustRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustRotateRequest.ProtoReflect.Descriptor instead.
 func (*TrustRotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *TrustRotateRequest) GetPrepare() bool {
@@ -10762,7 +13151,7 @@ type NetworkSetRequest struct {
 
 func (x *NetworkSetRequest) Reset() {
 	*x = NetworkSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10774,7 +13163,7 @@ func (x *NetworkSetRequest) String() string {
 func (*NetworkSetRequest) ProtoMessage() {}
 
 func (x *NetworkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10787,7 +13176,7 @@ func (x *NetworkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSetRequest.ProtoReflect.Descriptor instead.
 func (*NetworkSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *NetworkSetRequest) GetNetwork() string {
@@ -10834,7 +13223,7 @@ type NetworkSetResponse struct {
 
 func (x *NetworkSetResponse) Reset() {
 	*x = NetworkSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10846,7 +13235,7 @@ func (x *NetworkSetResponse) String() string {
 func (*NetworkSetResponse) ProtoMessage() {}
 
 func (x *NetworkSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10859,7 +13248,7 @@ func (x *NetworkSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSetResponse.ProtoReflect.Descriptor instead.
 func (*NetworkSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *NetworkSetResponse) GetNetwork() *NetworkInfo {
@@ -10884,7 +13273,7 @@ type ClusterInfo struct {
 
 func (x *ClusterInfo) Reset() {
 	*x = ClusterInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10896,7 +13285,7 @@ func (x *ClusterInfo) String() string {
 func (*ClusterInfo) ProtoMessage() {}
 
 func (x *ClusterInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10909,7 +13298,7 @@ func (x *ClusterInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterInfo.ProtoReflect.Descriptor instead.
 func (*ClusterInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *ClusterInfo) GetName() string {
@@ -10980,7 +13369,7 @@ type QuorumInfo struct {
 
 func (x *QuorumInfo) Reset() {
 	*x = QuorumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10992,7 +13381,7 @@ func (x *QuorumInfo) String() string {
 func (*QuorumInfo) ProtoMessage() {}
 
 func (x *QuorumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11005,7 +13394,7 @@ func (x *QuorumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumInfo.ProtoReflect.Descriptor instead.
 func (*QuorumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *QuorumInfo) GetMode() string {
@@ -11099,7 +13488,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11111,7 +13500,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11124,7 +13513,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *Vote) GetName() string {
@@ -11181,7 +13570,7 @@ type Witness struct {
 
 func (x *Witness) Reset() {
 	*x = Witness{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11193,7 +13582,7 @@ func (x *Witness) String() string {
 func (*Witness) ProtoMessage() {}
 
 func (x *Witness) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11206,7 +13595,7 @@ func (x *Witness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witness.ProtoReflect.Descriptor instead.
 func (*Witness) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *Witness) GetDisk() string {
@@ -11271,7 +13660,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11283,7 +13672,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11296,7 +13685,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *NodeInfo) GetName() string {
@@ -11494,7 +13883,7 @@ type WatchdogInfo struct {
 
 func (x *WatchdogInfo) Reset() {
 	*x = WatchdogInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11506,7 +13895,7 @@ func (x *WatchdogInfo) String() string {
 func (*WatchdogInfo) ProtoMessage() {}
 
 func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11519,7 +13908,7 @@ func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchdogInfo.ProtoReflect.Descriptor instead.
 func (*WatchdogInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *WatchdogInfo) GetDevice() string {
@@ -11566,7 +13955,7 @@ type DiskInfo struct {
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11578,7 +13967,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11591,7 +13980,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *DiskInfo) GetName() string {
@@ -11673,7 +14062,7 @@ type VolumeInfo struct {
 
 func (x *VolumeInfo) Reset() {
 	*x = VolumeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11685,7 +14074,7 @@ func (x *VolumeInfo) String() string {
 func (*VolumeInfo) ProtoMessage() {}
 
 func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11698,7 +14087,7 @@ func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeInfo.ProtoReflect.Descriptor instead.
 func (*VolumeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *VolumeInfo) GetName() string {
@@ -11822,7 +14211,7 @@ type VolumeOnNode struct {
 
 func (x *VolumeOnNode) Reset() {
 	*x = VolumeOnNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11834,7 +14223,7 @@ func (x *VolumeOnNode) String() string {
 func (*VolumeOnNode) ProtoMessage() {}
 
 func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11847,7 +14236,7 @@ func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOnNode.ProtoReflect.Descriptor instead.
 func (*VolumeOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *VolumeOnNode) GetNode() string {
@@ -11911,7 +14300,7 @@ type PauseCount struct {
 
 func (x *PauseCount) Reset() {
 	*x = PauseCount{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11923,7 +14312,7 @@ func (x *PauseCount) String() string {
 func (*PauseCount) ProtoMessage() {}
 
 func (x *PauseCount) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11936,7 +14325,7 @@ func (x *PauseCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCount.ProtoReflect.Descriptor instead.
 func (*PauseCount) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *PauseCount) GetUpToMs() int64 {
@@ -11982,7 +14371,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11994,7 +14383,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12007,7 +14396,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *GroupInfo) GetName() string {
@@ -12173,7 +14562,7 @@ type WatchInfo struct {
 
 func (x *WatchInfo) Reset() {
 	*x = WatchInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12185,7 +14574,7 @@ func (x *WatchInfo) String() string {
 func (*WatchInfo) ProtoMessage() {}
 
 func (x *WatchInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12198,7 +14587,7 @@ func (x *WatchInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInfo.ProtoReflect.Descriptor instead.
 func (*WatchInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *WatchInfo) GetItems() []*WatchItem {
@@ -12260,7 +14649,7 @@ type WatchItem struct {
 
 func (x *WatchItem) Reset() {
 	*x = WatchItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12272,7 +14661,7 @@ func (x *WatchItem) String() string {
 func (*WatchItem) ProtoMessage() {}
 
 func (x *WatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12285,7 +14674,7 @@ func (x *WatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchItem.ProtoReflect.Descriptor instead.
 func (*WatchItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *WatchItem) GetWhat() string {
@@ -12327,7 +14716,7 @@ type ResourceInfo struct {
 
 func (x *ResourceInfo) Reset() {
 	*x = ResourceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12339,7 +14728,7 @@ func (x *ResourceInfo) String() string {
 func (*ResourceInfo) ProtoMessage() {}
 
 func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12352,7 +14741,7 @@ func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceInfo.ProtoReflect.Descriptor instead.
 func (*ResourceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ResourceInfo) GetName() string {
@@ -12470,7 +14859,7 @@ type GroupCreateRequest struct {
 
 func (x *GroupCreateRequest) Reset() {
 	*x = GroupCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12482,7 +14871,7 @@ func (x *GroupCreateRequest) String() string {
 func (*GroupCreateRequest) ProtoMessage() {}
 
 func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12495,7 +14884,7 @@ func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateRequest.ProtoReflect.Descriptor instead.
 func (*GroupCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *GroupCreateRequest) GetName() string {
@@ -12521,7 +14910,7 @@ type GroupCreateResponse struct {
 
 func (x *GroupCreateResponse) Reset() {
 	*x = GroupCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12533,7 +14922,7 @@ func (x *GroupCreateResponse) String() string {
 func (*GroupCreateResponse) ProtoMessage() {}
 
 func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12546,7 +14935,7 @@ func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateResponse.ProtoReflect.Descriptor instead.
 func (*GroupCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{194}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *GroupCreateResponse) GetGroup() *GroupInfo {
@@ -12566,7 +14955,7 @@ type GroupMoveRequest struct {
 
 func (x *GroupMoveRequest) Reset() {
 	*x = GroupMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12578,7 +14967,7 @@ func (x *GroupMoveRequest) String() string {
 func (*GroupMoveRequest) ProtoMessage() {}
 
 func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12591,7 +14980,7 @@ func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveRequest.ProtoReflect.Descriptor instead.
 func (*GroupMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{195}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *GroupMoveRequest) GetName() string {
@@ -12617,7 +15006,7 @@ type GroupMoveResponse struct {
 
 func (x *GroupMoveResponse) Reset() {
 	*x = GroupMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12629,7 +15018,7 @@ func (x *GroupMoveResponse) String() string {
 func (*GroupMoveResponse) ProtoMessage() {}
 
 func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12642,7 +15031,7 @@ func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveResponse.ProtoReflect.Descriptor instead.
 func (*GroupMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{196}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *GroupMoveResponse) GetGroup() *GroupInfo {
@@ -12676,7 +15065,7 @@ type ResourceSetRequest struct {
 
 func (x *ResourceSetRequest) Reset() {
 	*x = ResourceSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12688,7 +15077,7 @@ func (x *ResourceSetRequest) String() string {
 func (*ResourceSetRequest) ProtoMessage() {}
 
 func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12701,7 +15090,7 @@ func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetRequest.ProtoReflect.Descriptor instead.
 func (*ResourceSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{197}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ResourceSetRequest) GetGroup() string {
@@ -12819,7 +15208,7 @@ type Needs struct {
 
 func (x *Needs) Reset() {
 	*x = Needs{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12831,7 +15220,7 @@ func (x *Needs) String() string {
 func (*Needs) ProtoMessage() {}
 
 func (x *Needs) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12844,7 +15233,7 @@ func (x *Needs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Needs.ProtoReflect.Descriptor instead.
 func (*Needs) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{198}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *Needs) GetAll() []string {
@@ -12864,7 +15253,7 @@ type ResourceSetResponse struct {
 
 func (x *ResourceSetResponse) Reset() {
 	*x = ResourceSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12876,7 +15265,7 @@ func (x *ResourceSetResponse) String() string {
 func (*ResourceSetResponse) ProtoMessage() {}
 
 func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12889,7 +15278,7 @@ func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetResponse.ProtoReflect.Descriptor instead.
 func (*ResourceSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{199}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *ResourceSetResponse) GetGroup() *GroupInfo {
@@ -12916,7 +15305,7 @@ type ResourceRemoveRequest struct {
 
 func (x *ResourceRemoveRequest) Reset() {
 	*x = ResourceRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12928,7 +15317,7 @@ func (x *ResourceRemoveRequest) String() string {
 func (*ResourceRemoveRequest) ProtoMessage() {}
 
 func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12941,7 +15330,7 @@ func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveRequest.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{200}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ResourceRemoveRequest) GetGroup() string {
@@ -12966,7 +15355,7 @@ type ResourceRemoveResponse struct {
 
 func (x *ResourceRemoveResponse) Reset() {
 	*x = ResourceRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12978,7 +15367,7 @@ func (x *ResourceRemoveResponse) String() string {
 func (*ResourceRemoveResponse) ProtoMessage() {}
 
 func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12991,7 +15380,7 @@ func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveResponse.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{201}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{238}
 }
 
 // PolicyInfo is where a group is to run, and how much is used up of what limits that.
@@ -13014,7 +15403,7 @@ type PolicyInfo struct {
 
 func (x *PolicyInfo) Reset() {
 	*x = PolicyInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13026,7 +15415,7 @@ func (x *PolicyInfo) String() string {
 func (*PolicyInfo) ProtoMessage() {}
 
 func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13039,7 +15428,7 @@ func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyInfo.ProtoReflect.Descriptor instead.
 func (*PolicyInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{202}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *PolicyInfo) GetPriority() string {
@@ -13132,7 +15521,7 @@ type PlacementSetRequest struct {
 
 func (x *PlacementSetRequest) Reset() {
 	*x = PlacementSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13144,7 +15533,7 @@ func (x *PlacementSetRequest) String() string {
 func (*PlacementSetRequest) ProtoMessage() {}
 
 func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13157,7 +15546,7 @@ func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSetRequest.ProtoReflect.Descriptor instead.
 func (*PlacementSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{203}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *PlacementSetRequest) GetMemoryPercent() uint32 {
@@ -13196,7 +15585,7 @@ type PlacementShowRequest struct {
 
 func (x *PlacementShowRequest) Reset() {
 	*x = PlacementShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13208,7 +15597,7 @@ func (x *PlacementShowRequest) String() string {
 func (*PlacementShowRequest) ProtoMessage() {}
 
 func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13221,7 +15610,7 @@ func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementShowRequest.ProtoReflect.Descriptor instead.
 func (*PlacementShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{204}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
 }
 
 type PlacementInfo struct {
@@ -13238,7 +15627,7 @@ type PlacementInfo struct {
 
 func (x *PlacementInfo) Reset() {
 	*x = PlacementInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13250,7 +15639,7 @@ func (x *PlacementInfo) String() string {
 func (*PlacementInfo) ProtoMessage() {}
 
 func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13263,7 +15652,7 @@ func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementInfo.ProtoReflect.Descriptor instead.
 func (*PlacementInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{205}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *PlacementInfo) GetMemoryPercent() uint32 {
@@ -13323,7 +15712,7 @@ type RoomInfo struct {
 
 func (x *RoomInfo) Reset() {
 	*x = RoomInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13335,7 +15724,7 @@ func (x *RoomInfo) String() string {
 func (*RoomInfo) ProtoMessage() {}
 
 func (x *RoomInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13348,7 +15737,7 @@ func (x *RoomInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomInfo.ProtoReflect.Descriptor instead.
 func (*RoomInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{206}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *RoomInfo) GetNode() string {
@@ -13413,7 +15802,7 @@ type ShortageInfo struct {
 
 func (x *ShortageInfo) Reset() {
 	*x = ShortageInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13425,7 +15814,7 @@ func (x *ShortageInfo) String() string {
 func (*ShortageInfo) ProtoMessage() {}
 
 func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13438,7 +15827,7 @@ func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortageInfo.ProtoReflect.Descriptor instead.
 func (*ShortageInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{207}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ShortageInfo) GetLost() []string {
@@ -13485,7 +15874,7 @@ type FailoverListRequest struct {
 
 func (x *FailoverListRequest) Reset() {
 	*x = FailoverListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13497,7 +15886,7 @@ func (x *FailoverListRequest) String() string {
 func (*FailoverListRequest) ProtoMessage() {}
 
 func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13510,7 +15899,7 @@ func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListRequest.ProtoReflect.Descriptor instead.
 func (*FailoverListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{208}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *FailoverListRequest) GetId() uint64 {
@@ -13529,7 +15918,7 @@ type FailoverListResponse struct {
 
 func (x *FailoverListResponse) Reset() {
 	*x = FailoverListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13541,7 +15930,7 @@ func (x *FailoverListResponse) String() string {
 func (*FailoverListResponse) ProtoMessage() {}
 
 func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13554,7 +15943,7 @@ func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListResponse.ProtoReflect.Descriptor instead.
 func (*FailoverListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{209}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *FailoverListResponse) GetFailovers() []*FailoverInfo {
@@ -13585,7 +15974,7 @@ type FailoverInfo struct {
 
 func (x *FailoverInfo) Reset() {
 	*x = FailoverInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13597,7 +15986,7 @@ func (x *FailoverInfo) String() string {
 func (*FailoverInfo) ProtoMessage() {}
 
 func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13610,7 +15999,7 @@ func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverInfo.ProtoReflect.Descriptor instead.
 func (*FailoverInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{210}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *FailoverInfo) GetId() uint64 {
@@ -13700,7 +16089,7 @@ type FailoverProofInfo struct {
 
 func (x *FailoverProofInfo) Reset() {
 	*x = FailoverProofInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13712,7 +16101,7 @@ func (x *FailoverProofInfo) String() string {
 func (*FailoverProofInfo) ProtoMessage() {}
 
 func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13725,7 +16114,7 @@ func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverProofInfo.ProtoReflect.Descriptor instead.
 func (*FailoverProofInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{211}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *FailoverProofInfo) GetAtMs() int64 {
@@ -13756,7 +16145,7 @@ type FailoverGroupInfo struct {
 
 func (x *FailoverGroupInfo) Reset() {
 	*x = FailoverGroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13768,7 +16157,7 @@ func (x *FailoverGroupInfo) String() string {
 func (*FailoverGroupInfo) ProtoMessage() {}
 
 func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13781,7 +16170,7 @@ func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverGroupInfo.ProtoReflect.Descriptor instead.
 func (*FailoverGroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{212}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *FailoverGroupInfo) GetName() string {
@@ -13839,7 +16228,7 @@ type FailoverPartInfo struct {
 
 func (x *FailoverPartInfo) Reset() {
 	*x = FailoverPartInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13851,7 +16240,7 @@ func (x *FailoverPartInfo) String() string {
 func (*FailoverPartInfo) ProtoMessage() {}
 
 func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13864,7 +16253,7 @@ func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverPartInfo.ProtoReflect.Descriptor instead.
 func (*FailoverPartInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{213}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *FailoverPartInfo) GetPart() string {
@@ -13915,7 +16304,7 @@ type RuleInfo struct {
 
 func (x *RuleInfo) Reset() {
 	*x = RuleInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13927,7 +16316,7 @@ func (x *RuleInfo) String() string {
 func (*RuleInfo) ProtoMessage() {}
 
 func (x *RuleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13940,7 +16329,7 @@ func (x *RuleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleInfo.ProtoReflect.Descriptor instead.
 func (*RuleInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{214}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *RuleInfo) GetName() string {
@@ -13994,7 +16383,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14006,7 +16395,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14019,7 +16408,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{215}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *Profile) GetName() string {
@@ -14090,7 +16479,7 @@ type QuorumSetRequest struct {
 
 func (x *QuorumSetRequest) Reset() {
 	*x = QuorumSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14102,7 +16491,7 @@ func (x *QuorumSetRequest) String() string {
 func (*QuorumSetRequest) ProtoMessage() {}
 
 func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14115,7 +16504,7 @@ func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetRequest.ProtoReflect.Descriptor instead.
 func (*QuorumSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{216}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *QuorumSetRequest) GetMode() string {
@@ -14155,7 +16544,7 @@ type QuorumForceRequest struct {
 
 func (x *QuorumForceRequest) Reset() {
 	*x = QuorumForceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14167,7 +16556,7 @@ func (x *QuorumForceRequest) String() string {
 func (*QuorumForceRequest) ProtoMessage() {}
 
 func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14180,7 +16569,7 @@ func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceRequest.ProtoReflect.Descriptor instead.
 func (*QuorumForceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{217}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *QuorumForceRequest) GetClusterName() string {
@@ -14201,7 +16590,7 @@ type QuorumForceResponse struct {
 
 func (x *QuorumForceResponse) Reset() {
 	*x = QuorumForceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14213,7 +16602,7 @@ func (x *QuorumForceResponse) String() string {
 func (*QuorumForceResponse) ProtoMessage() {}
 
 func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14226,7 +16615,7 @@ func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceResponse.ProtoReflect.Descriptor instead.
 func (*QuorumForceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{218}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *QuorumForceResponse) GetClusterName() string {
@@ -14260,7 +16649,7 @@ type QuorumSetResponse struct {
 
 func (x *QuorumSetResponse) Reset() {
 	*x = QuorumSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14272,7 +16661,7 @@ func (x *QuorumSetResponse) String() string {
 func (*QuorumSetResponse) ProtoMessage() {}
 
 func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14285,7 +16674,7 @@ func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetResponse.ProtoReflect.Descriptor instead.
 func (*QuorumSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{219}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *QuorumSetResponse) GetQuorum() *QuorumInfo {
@@ -14311,7 +16700,7 @@ type DiskAddRequest struct {
 
 func (x *DiskAddRequest) Reset() {
 	*x = DiskAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14323,7 +16712,7 @@ func (x *DiskAddRequest) String() string {
 func (*DiskAddRequest) ProtoMessage() {}
 
 func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14336,7 +16725,7 @@ func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddRequest.ProtoReflect.Descriptor instead.
 func (*DiskAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{220}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *DiskAddRequest) GetDisk() string {
@@ -14356,7 +16745,7 @@ type DiskAddResponse struct {
 
 func (x *DiskAddResponse) Reset() {
 	*x = DiskAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14368,7 +16757,7 @@ func (x *DiskAddResponse) String() string {
 func (*DiskAddResponse) ProtoMessage() {}
 
 func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14381,7 +16770,7 @@ func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddResponse.ProtoReflect.Descriptor instead.
 func (*DiskAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{221}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *DiskAddResponse) GetAdded() []*DiskInfo {
@@ -14407,7 +16796,7 @@ type CsvEnableRequest struct {
 
 func (x *CsvEnableRequest) Reset() {
 	*x = CsvEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14419,7 +16808,7 @@ func (x *CsvEnableRequest) String() string {
 func (*CsvEnableRequest) ProtoMessage() {}
 
 func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14432,7 +16821,7 @@ func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableRequest.ProtoReflect.Descriptor instead.
 func (*CsvEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{222}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *CsvEnableRequest) GetEnabled() bool {
@@ -14450,7 +16839,7 @@ type CsvEnableResponse struct {
 
 func (x *CsvEnableResponse) Reset() {
 	*x = CsvEnableResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14462,7 +16851,7 @@ func (x *CsvEnableResponse) String() string {
 func (*CsvEnableResponse) ProtoMessage() {}
 
 func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14475,7 +16864,7 @@ func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableResponse.ProtoReflect.Descriptor instead.
 func (*CsvEnableResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{223}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
 }
 
 type CsvAddRequest struct {
@@ -14491,7 +16880,7 @@ type CsvAddRequest struct {
 
 func (x *CsvAddRequest) Reset() {
 	*x = CsvAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14503,7 +16892,7 @@ func (x *CsvAddRequest) String() string {
 func (*CsvAddRequest) ProtoMessage() {}
 
 func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14516,7 +16905,7 @@ func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddRequest.ProtoReflect.Descriptor instead.
 func (*CsvAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{224}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *CsvAddRequest) GetDisk() string {
@@ -14563,7 +16952,7 @@ type CsvAddResponse struct {
 
 func (x *CsvAddResponse) Reset() {
 	*x = CsvAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14575,7 +16964,7 @@ func (x *CsvAddResponse) String() string {
 func (*CsvAddResponse) ProtoMessage() {}
 
 func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14588,7 +16977,7 @@ func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddResponse.ProtoReflect.Descriptor instead.
 func (*CsvAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{225}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *CsvAddResponse) GetVolume() *VolumeInfo {
@@ -14608,7 +16997,7 @@ type CsvCheckRequest struct {
 
 func (x *CsvCheckRequest) Reset() {
 	*x = CsvCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14620,7 +17009,7 @@ func (x *CsvCheckRequest) String() string {
 func (*CsvCheckRequest) ProtoMessage() {}
 
 func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14633,7 +17022,7 @@ func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckRequest.ProtoReflect.Descriptor instead.
 func (*CsvCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{226}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *CsvCheckRequest) GetVolume() string {
@@ -14663,7 +17052,7 @@ type CsvCheckResponse struct {
 
 func (x *CsvCheckResponse) Reset() {
 	*x = CsvCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14675,7 +17064,7 @@ func (x *CsvCheckResponse) String() string {
 func (*CsvCheckResponse) ProtoMessage() {}
 
 func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14688,7 +17077,7 @@ func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckResponse.ProtoReflect.Descriptor instead.
 func (*CsvCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{227}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *CsvCheckResponse) GetNode() string {
@@ -14736,7 +17125,7 @@ type VolumeFinding struct {
 
 func (x *VolumeFinding) Reset() {
 	*x = VolumeFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14748,7 +17137,7 @@ func (x *VolumeFinding) String() string {
 func (*VolumeFinding) ProtoMessage() {}
 
 func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14761,7 +17150,7 @@ func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFinding.ProtoReflect.Descriptor instead.
 func (*VolumeFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{228}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *VolumeFinding) GetWhat() string {
@@ -14790,7 +17179,7 @@ type CsvMaintenanceRequest struct {
 
 func (x *CsvMaintenanceRequest) Reset() {
 	*x = CsvMaintenanceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14802,7 +17191,7 @@ func (x *CsvMaintenanceRequest) String() string {
 func (*CsvMaintenanceRequest) ProtoMessage() {}
 
 func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14815,7 +17204,7 @@ func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{229}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *CsvMaintenanceRequest) GetVolume() string {
@@ -14855,7 +17244,7 @@ type CsvMaintenanceResponse struct {
 
 func (x *CsvMaintenanceResponse) Reset() {
 	*x = CsvMaintenanceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14867,7 +17256,7 @@ func (x *CsvMaintenanceResponse) String() string {
 func (*CsvMaintenanceResponse) ProtoMessage() {}
 
 func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14880,7 +17269,7 @@ func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{230}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *CsvMaintenanceResponse) GetVolume() *VolumeInfo {
@@ -14900,7 +17289,7 @@ type CsvSetRequest struct {
 
 func (x *CsvSetRequest) Reset() {
 	*x = CsvSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14912,7 +17301,7 @@ func (x *CsvSetRequest) String() string {
 func (*CsvSetRequest) ProtoMessage() {}
 
 func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14925,7 +17314,7 @@ func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetRequest.ProtoReflect.Descriptor instead.
 func (*CsvSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{231}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *CsvSetRequest) GetVolume() string {
@@ -14951,7 +17340,7 @@ type CsvSetResponse struct {
 
 func (x *CsvSetResponse) Reset() {
 	*x = CsvSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14963,7 +17352,7 @@ func (x *CsvSetResponse) String() string {
 func (*CsvSetResponse) ProtoMessage() {}
 
 func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14976,7 +17365,7 @@ func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetResponse.ProtoReflect.Descriptor instead.
 func (*CsvSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{232}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *CsvSetResponse) GetVolume() *VolumeInfo {
@@ -14995,7 +17384,7 @@ type CsvRemoveRequest struct {
 
 func (x *CsvRemoveRequest) Reset() {
 	*x = CsvRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15007,7 +17396,7 @@ func (x *CsvRemoveRequest) String() string {
 func (*CsvRemoveRequest) ProtoMessage() {}
 
 func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15020,7 +17409,7 @@ func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{233}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *CsvRemoveRequest) GetVolume() string {
@@ -15039,7 +17428,7 @@ type CsvRemoveResponse struct {
 
 func (x *CsvRemoveResponse) Reset() {
 	*x = CsvRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15051,7 +17440,7 @@ func (x *CsvRemoveResponse) String() string {
 func (*CsvRemoveResponse) ProtoMessage() {}
 
 func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15064,7 +17453,7 @@ func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{234}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *CsvRemoveResponse) GetDisk() string {
@@ -15086,7 +17475,7 @@ type AnswerDirectoryRequest struct {
 
 func (x *AnswerDirectoryRequest) Reset() {
 	*x = AnswerDirectoryRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15098,7 +17487,7 @@ func (x *AnswerDirectoryRequest) String() string {
 func (*AnswerDirectoryRequest) ProtoMessage() {}
 
 func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15111,7 +17500,7 @@ func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryRequest.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{235}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *AnswerDirectoryRequest) GetPath() string {
@@ -15152,7 +17541,7 @@ type AnswerDirectoryResponse struct {
 
 func (x *AnswerDirectoryResponse) Reset() {
 	*x = AnswerDirectoryResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15164,7 +17553,7 @@ func (x *AnswerDirectoryResponse) String() string {
 func (*AnswerDirectoryResponse) ProtoMessage() {}
 
 func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15177,7 +17566,7 @@ func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryResponse.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{236}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *AnswerDirectoryResponse) GetKind() string {
@@ -15204,7 +17593,7 @@ type GrowVolumeRequest struct {
 
 func (x *GrowVolumeRequest) Reset() {
 	*x = GrowVolumeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15216,7 +17605,7 @@ func (x *GrowVolumeRequest) String() string {
 func (*GrowVolumeRequest) ProtoMessage() {}
 
 func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15229,7 +17618,7 @@ func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*GrowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{237}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *GrowVolumeRequest) GetVolume() string {
@@ -15257,7 +17646,7 @@ type GrowVolumeResponse struct {
 
 func (x *GrowVolumeResponse) Reset() {
 	*x = GrowVolumeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15269,7 +17658,7 @@ func (x *GrowVolumeResponse) String() string {
 func (*GrowVolumeResponse) ProtoMessage() {}
 
 func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15282,7 +17671,7 @@ func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*GrowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{238}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *GrowVolumeResponse) GetLunSize() int64 {
@@ -15315,7 +17704,7 @@ type CsvGrowRequest struct {
 
 func (x *CsvGrowRequest) Reset() {
 	*x = CsvGrowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15327,7 +17716,7 @@ func (x *CsvGrowRequest) String() string {
 func (*CsvGrowRequest) ProtoMessage() {}
 
 func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15340,7 +17729,7 @@ func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowRequest.ProtoReflect.Descriptor instead.
 func (*CsvGrowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *CsvGrowRequest) GetVolume() string {
@@ -15362,7 +17751,7 @@ type CsvGrowResponse struct {
 
 func (x *CsvGrowResponse) Reset() {
 	*x = CsvGrowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15374,7 +17763,7 @@ func (x *CsvGrowResponse) String() string {
 func (*CsvGrowResponse) ProtoMessage() {}
 
 func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15387,7 +17776,7 @@ func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowResponse.ProtoReflect.Descriptor instead.
 func (*CsvGrowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *CsvGrowResponse) GetVolume() *VolumeInfo {
@@ -15428,7 +17817,7 @@ type CsvMoveRequest struct {
 
 func (x *CsvMoveRequest) Reset() {
 	*x = CsvMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15440,7 +17829,7 @@ func (x *CsvMoveRequest) String() string {
 func (*CsvMoveRequest) ProtoMessage() {}
 
 func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15453,7 +17842,7 @@ func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *CsvMoveRequest) GetVolume() string {
@@ -15479,7 +17868,7 @@ type CsvMoveResponse struct {
 
 func (x *CsvMoveResponse) Reset() {
 	*x = CsvMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15491,7 +17880,7 @@ func (x *CsvMoveResponse) String() string {
 func (*CsvMoveResponse) ProtoMessage() {}
 
 func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15504,7 +17893,7 @@ func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *CsvMoveResponse) GetVolume() *VolumeInfo {
@@ -15533,7 +17922,7 @@ type VmCreateRequest struct {
 
 func (x *VmCreateRequest) Reset() {
 	*x = VmCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15545,7 +17934,7 @@ func (x *VmCreateRequest) String() string {
 func (*VmCreateRequest) ProtoMessage() {}
 
 func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15558,7 +17947,7 @@ func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *VmCreateRequest) GetName() string {
@@ -15653,7 +18042,7 @@ type CloudInit struct {
 
 func (x *CloudInit) Reset() {
 	*x = CloudInit{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15665,7 +18054,7 @@ func (x *CloudInit) String() string {
 func (*CloudInit) ProtoMessage() {}
 
 func (x *CloudInit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15678,7 +18067,7 @@ func (x *CloudInit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudInit.ProtoReflect.Descriptor instead.
 func (*CloudInit) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *CloudInit) GetUserData() []byte {
@@ -15746,7 +18135,7 @@ type VmHardware struct {
 
 func (x *VmHardware) Reset() {
 	*x = VmHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15758,7 +18147,7 @@ func (x *VmHardware) String() string {
 func (*VmHardware) ProtoMessage() {}
 
 func (x *VmHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15771,7 +18160,7 @@ func (x *VmHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmHardware.ProtoReflect.Descriptor instead.
 func (*VmHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *VmHardware) GetOs() string {
@@ -15876,7 +18265,7 @@ type VmCreateResponse struct {
 
 func (x *VmCreateResponse) Reset() {
 	*x = VmCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15888,7 +18277,7 @@ func (x *VmCreateResponse) String() string {
 func (*VmCreateResponse) ProtoMessage() {}
 
 func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15901,7 +18290,7 @@ func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *VmCreateResponse) GetFolder() string {
@@ -15943,7 +18332,7 @@ type VmImportRequest struct {
 
 func (x *VmImportRequest) Reset() {
 	*x = VmImportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15955,7 +18344,7 @@ func (x *VmImportRequest) String() string {
 func (*VmImportRequest) ProtoMessage() {}
 
 func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15968,7 +18357,7 @@ func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportRequest.ProtoReflect.Descriptor instead.
 func (*VmImportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *VmImportRequest) GetName() string {
@@ -16045,7 +18434,7 @@ type ImportNetwork struct {
 
 func (x *ImportNetwork) Reset() {
 	*x = ImportNetwork{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16057,7 +18446,7 @@ func (x *ImportNetwork) String() string {
 func (*ImportNetwork) ProtoMessage() {}
 
 func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16070,7 +18459,7 @@ func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportNetwork.ProtoReflect.Descriptor instead.
 func (*ImportNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *ImportNetwork) GetFrom() string {
@@ -16109,7 +18498,7 @@ type VmImportResponse struct {
 
 func (x *VmImportResponse) Reset() {
 	*x = VmImportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16121,7 +18510,7 @@ func (x *VmImportResponse) String() string {
 func (*VmImportResponse) ProtoMessage() {}
 
 func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16134,7 +18523,7 @@ func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportResponse.ProtoReflect.Descriptor instead.
 func (*VmImportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *VmImportResponse) GetName() string {
@@ -16246,7 +18635,7 @@ type ImportedDisk struct {
 
 func (x *ImportedDisk) Reset() {
 	*x = ImportedDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16258,7 +18647,7 @@ func (x *ImportedDisk) String() string {
 func (*ImportedDisk) ProtoMessage() {}
 
 func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16271,7 +18660,7 @@ func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedDisk.ProtoReflect.Descriptor instead.
 func (*ImportedDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *ImportedDisk) GetFile() string {
@@ -16307,7 +18696,7 @@ type ImportedCard struct {
 
 func (x *ImportedCard) Reset() {
 	*x = ImportedCard{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16319,7 +18708,7 @@ func (x *ImportedCard) String() string {
 func (*ImportedCard) ProtoMessage() {}
 
 func (x *ImportedCard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16332,7 +18721,7 @@ func (x *ImportedCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedCard.ProtoReflect.Descriptor instead.
 func (*ImportedCard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *ImportedCard) GetFrom() string {
@@ -16372,7 +18761,7 @@ type VmCreateProgressRequest struct {
 
 func (x *VmCreateProgressRequest) Reset() {
 	*x = VmCreateProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16384,7 +18773,7 @@ func (x *VmCreateProgressRequest) String() string {
 func (*VmCreateProgressRequest) ProtoMessage() {}
 
 func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16397,7 +18786,7 @@ func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *VmCreateProgressRequest) GetName() string {
@@ -16417,7 +18806,7 @@ type VmCreateProgressResponse struct {
 
 func (x *VmCreateProgressResponse) Reset() {
 	*x = VmCreateProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16429,7 +18818,7 @@ func (x *VmCreateProgressResponse) String() string {
 func (*VmCreateProgressResponse) ProtoMessage() {}
 
 func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16442,7 +18831,7 @@ func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *VmCreateProgressResponse) GetCopied() int64 {
@@ -16470,7 +18859,7 @@ type VmAddRequest struct {
 
 func (x *VmAddRequest) Reset() {
 	*x = VmAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16482,7 +18871,7 @@ func (x *VmAddRequest) String() string {
 func (*VmAddRequest) ProtoMessage() {}
 
 func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16495,7 +18884,7 @@ func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddRequest.ProtoReflect.Descriptor instead.
 func (*VmAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *VmAddRequest) GetName() string {
@@ -16528,7 +18917,7 @@ type VmAddResponse struct {
 
 func (x *VmAddResponse) Reset() {
 	*x = VmAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16540,7 +18929,7 @@ func (x *VmAddResponse) String() string {
 func (*VmAddResponse) ProtoMessage() {}
 
 func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16553,7 +18942,7 @@ func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddResponse.ProtoReflect.Descriptor instead.
 func (*VmAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *VmAddResponse) GetGroup() *GroupInfo {
@@ -16573,7 +18962,7 @@ type VmRemoveRequest struct {
 
 func (x *VmRemoveRequest) Reset() {
 	*x = VmRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16585,7 +18974,7 @@ func (x *VmRemoveRequest) String() string {
 func (*VmRemoveRequest) ProtoMessage() {}
 
 func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16598,7 +18987,7 @@ func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VmRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *VmRemoveRequest) GetName() string {
@@ -16623,7 +19012,7 @@ type VmRemoveResponse struct {
 
 func (x *VmRemoveResponse) Reset() {
 	*x = VmRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16635,7 +19024,7 @@ func (x *VmRemoveResponse) String() string {
 func (*VmRemoveResponse) ProtoMessage() {}
 
 func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16648,7 +19037,7 @@ func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VmRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
 }
 
 type VmDeleteRequest struct {
@@ -16662,7 +19051,7 @@ type VmDeleteRequest struct {
 
 func (x *VmDeleteRequest) Reset() {
 	*x = VmDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16674,7 +19063,7 @@ func (x *VmDeleteRequest) String() string {
 func (*VmDeleteRequest) ProtoMessage() {}
 
 func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16687,7 +19076,7 @@ func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteRequest.ProtoReflect.Descriptor instead.
 func (*VmDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *VmDeleteRequest) GetName() string {
@@ -16724,7 +19113,7 @@ type VmDeleteResponse struct {
 
 func (x *VmDeleteResponse) Reset() {
 	*x = VmDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16736,7 +19125,7 @@ func (x *VmDeleteResponse) String() string {
 func (*VmDeleteResponse) ProtoMessage() {}
 
 func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16749,7 +19138,7 @@ func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteResponse.ProtoReflect.Descriptor instead.
 func (*VmDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *VmDeleteResponse) GetFolder() string {
@@ -16799,7 +19188,7 @@ type VmCloneRequest struct {
 
 func (x *VmCloneRequest) Reset() {
 	*x = VmCloneRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16811,7 +19200,7 @@ func (x *VmCloneRequest) String() string {
 func (*VmCloneRequest) ProtoMessage() {}
 
 func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16824,7 +19213,7 @@ func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneRequest.ProtoReflect.Descriptor instead.
 func (*VmCloneRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *VmCloneRequest) GetName() string {
@@ -16865,7 +19254,7 @@ type VmCloneResponse struct {
 
 func (x *VmCloneResponse) Reset() {
 	*x = VmCloneResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16877,7 +19266,7 @@ func (x *VmCloneResponse) String() string {
 func (*VmCloneResponse) ProtoMessage() {}
 
 func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16890,7 +19279,7 @@ func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneResponse.ProtoReflect.Descriptor instead.
 func (*VmCloneResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *VmCloneResponse) GetFolder() string {
@@ -16917,7 +19306,7 @@ type VmTemplateRequest struct {
 
 func (x *VmTemplateRequest) Reset() {
 	*x = VmTemplateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16929,7 +19318,7 @@ func (x *VmTemplateRequest) String() string {
 func (*VmTemplateRequest) ProtoMessage() {}
 
 func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16942,7 +19331,7 @@ func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateRequest.ProtoReflect.Descriptor instead.
 func (*VmTemplateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *VmTemplateRequest) GetName() string {
@@ -16968,7 +19357,7 @@ type VmTemplateResponse struct {
 
 func (x *VmTemplateResponse) Reset() {
 	*x = VmTemplateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16980,7 +19369,7 @@ func (x *VmTemplateResponse) String() string {
 func (*VmTemplateResponse) ProtoMessage() {}
 
 func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16993,7 +19382,7 @@ func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateResponse.ProtoReflect.Descriptor instead.
 func (*VmTemplateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *VmTemplateResponse) GetFolder() string {
@@ -17013,7 +19402,7 @@ type VmRenameRequest struct {
 
 func (x *VmRenameRequest) Reset() {
 	*x = VmRenameRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17025,7 +19414,7 @@ func (x *VmRenameRequest) String() string {
 func (*VmRenameRequest) ProtoMessage() {}
 
 func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17038,7 +19427,7 @@ func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameRequest.ProtoReflect.Descriptor instead.
 func (*VmRenameRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *VmRenameRequest) GetName() string {
@@ -17064,7 +19453,7 @@ type VmRenameResponse struct {
 
 func (x *VmRenameResponse) Reset() {
 	*x = VmRenameResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17076,7 +19465,7 @@ func (x *VmRenameResponse) String() string {
 func (*VmRenameResponse) ProtoMessage() {}
 
 func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17089,7 +19478,7 @@ func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameResponse.ProtoReflect.Descriptor instead.
 func (*VmRenameResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *VmRenameResponse) GetFolder() string {
@@ -17109,7 +19498,7 @@ type VmStartRequest struct {
 
 func (x *VmStartRequest) Reset() {
 	*x = VmStartRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17121,7 +19510,7 @@ func (x *VmStartRequest) String() string {
 func (*VmStartRequest) ProtoMessage() {}
 
 func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17134,7 +19523,7 @@ func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartRequest.ProtoReflect.Descriptor instead.
 func (*VmStartRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *VmStartRequest) GetName() string {
@@ -17160,7 +19549,7 @@ type VmStartResponse struct {
 
 func (x *VmStartResponse) Reset() {
 	*x = VmStartResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17172,7 +19561,7 @@ func (x *VmStartResponse) String() string {
 func (*VmStartResponse) ProtoMessage() {}
 
 func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17185,7 +19574,7 @@ func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartResponse.ProtoReflect.Descriptor instead.
 func (*VmStartResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *VmStartResponse) GetGroup() *GroupInfo {
@@ -17209,7 +19598,7 @@ type VmStopRequest struct {
 
 func (x *VmStopRequest) Reset() {
 	*x = VmStopRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17221,7 +19610,7 @@ func (x *VmStopRequest) String() string {
 func (*VmStopRequest) ProtoMessage() {}
 
 func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17234,7 +19623,7 @@ func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopRequest.ProtoReflect.Descriptor instead.
 func (*VmStopRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *VmStopRequest) GetName() string {
@@ -17289,7 +19678,7 @@ type VmStopResponse struct {
 
 func (x *VmStopResponse) Reset() {
 	*x = VmStopResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17301,7 +19690,7 @@ func (x *VmStopResponse) String() string {
 func (*VmStopResponse) ProtoMessage() {}
 
 func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17314,7 +19703,7 @@ func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopResponse.ProtoReflect.Descriptor instead.
 func (*VmStopResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *VmStopResponse) GetGroup() *GroupInfo {
@@ -17341,7 +19730,7 @@ type VmSaveRequest struct {
 
 func (x *VmSaveRequest) Reset() {
 	*x = VmSaveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17353,7 +19742,7 @@ func (x *VmSaveRequest) String() string {
 func (*VmSaveRequest) ProtoMessage() {}
 
 func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17366,7 +19755,7 @@ func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveRequest.ProtoReflect.Descriptor instead.
 func (*VmSaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *VmSaveRequest) GetName() string {
@@ -17392,7 +19781,7 @@ type VmSaveResponse struct {
 
 func (x *VmSaveResponse) Reset() {
 	*x = VmSaveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17404,7 +19793,7 @@ func (x *VmSaveResponse) String() string {
 func (*VmSaveResponse) ProtoMessage() {}
 
 func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17417,7 +19806,7 @@ func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveResponse.ProtoReflect.Descriptor instead.
 func (*VmSaveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *VmSaveResponse) GetGroup() *GroupInfo {
@@ -17436,7 +19825,7 @@ type VmDiscardStateRequest struct {
 
 func (x *VmDiscardStateRequest) Reset() {
 	*x = VmDiscardStateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17448,7 +19837,7 @@ func (x *VmDiscardStateRequest) String() string {
 func (*VmDiscardStateRequest) ProtoMessage() {}
 
 func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17461,7 +19850,7 @@ func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateRequest.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *VmDiscardStateRequest) GetName() string {
@@ -17480,7 +19869,7 @@ type VmDiscardStateResponse struct {
 
 func (x *VmDiscardStateResponse) Reset() {
 	*x = VmDiscardStateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17492,7 +19881,7 @@ func (x *VmDiscardStateResponse) String() string {
 func (*VmDiscardStateResponse) ProtoMessage() {}
 
 func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17505,7 +19894,7 @@ func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateResponse.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *VmDiscardStateResponse) GetGroup() *GroupInfo {
@@ -17525,7 +19914,7 @@ type VmMoveRequest struct {
 
 func (x *VmMoveRequest) Reset() {
 	*x = VmMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17537,7 +19926,7 @@ func (x *VmMoveRequest) String() string {
 func (*VmMoveRequest) ProtoMessage() {}
 
 func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17550,7 +19939,7 @@ func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *VmMoveRequest) GetName() string {
@@ -17576,7 +19965,7 @@ type VmMoveResponse struct {
 
 func (x *VmMoveResponse) Reset() {
 	*x = VmMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17588,7 +19977,7 @@ func (x *VmMoveResponse) String() string {
 func (*VmMoveResponse) ProtoMessage() {}
 
 func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17601,7 +19990,7 @@ func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveResponse.ProtoReflect.Descriptor instead.
 func (*VmMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *VmMoveResponse) GetGroup() *GroupInfo {
@@ -17623,7 +20012,7 @@ type VmMediumRequest struct {
 
 func (x *VmMediumRequest) Reset() {
 	*x = VmMediumRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17635,7 +20024,7 @@ func (x *VmMediumRequest) String() string {
 func (*VmMediumRequest) ProtoMessage() {}
 
 func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17648,7 +20037,7 @@ func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumRequest.ProtoReflect.Descriptor instead.
 func (*VmMediumRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *VmMediumRequest) GetName() string {
@@ -17689,7 +20078,7 @@ type VmMediumResponse struct {
 
 func (x *VmMediumResponse) Reset() {
 	*x = VmMediumResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17701,7 +20090,7 @@ func (x *VmMediumResponse) String() string {
 func (*VmMediumResponse) ProtoMessage() {}
 
 func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17714,7 +20103,7 @@ func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumResponse.ProtoReflect.Descriptor instead.
 func (*VmMediumResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *VmMediumResponse) GetRunning() bool {
@@ -17751,7 +20140,7 @@ type VmChangeRequest struct {
 
 func (x *VmChangeRequest) Reset() {
 	*x = VmChangeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17763,7 +20152,7 @@ func (x *VmChangeRequest) String() string {
 func (*VmChangeRequest) ProtoMessage() {}
 
 func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17776,7 +20165,7 @@ func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeRequest.ProtoReflect.Descriptor instead.
 func (*VmChangeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *VmChangeRequest) GetName() string {
@@ -17935,7 +20324,7 @@ type VmSet struct {
 
 func (x *VmSet) Reset() {
 	*x = VmSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17947,7 +20336,7 @@ func (x *VmSet) String() string {
 func (*VmSet) ProtoMessage() {}
 
 func (x *VmSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17960,7 +20349,7 @@ func (x *VmSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSet.ProtoReflect.Descriptor instead.
 func (*VmSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *VmSet) GetMemoryMib() int64 {
@@ -18035,7 +20424,7 @@ type VmTags struct {
 
 func (x *VmTags) Reset() {
 	*x = VmTags{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18047,7 +20436,7 @@ func (x *VmTags) String() string {
 func (*VmTags) ProtoMessage() {}
 
 func (x *VmTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18060,7 +20449,7 @@ func (x *VmTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTags.ProtoReflect.Descriptor instead.
 func (*VmTags) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *VmTags) GetAll() []string {
@@ -18082,7 +20471,7 @@ type VmDiskAdd struct {
 
 func (x *VmDiskAdd) Reset() {
 	*x = VmDiskAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18094,7 +20483,7 @@ func (x *VmDiskAdd) String() string {
 func (*VmDiskAdd) ProtoMessage() {}
 
 func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18107,7 +20496,7 @@ func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskAdd.ProtoReflect.Descriptor instead.
 func (*VmDiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *VmDiskAdd) GetPath() string {
@@ -18148,7 +20537,7 @@ type VmDiskSet struct {
 
 func (x *VmDiskSet) Reset() {
 	*x = VmDiskSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18160,7 +20549,7 @@ func (x *VmDiskSet) String() string {
 func (*VmDiskSet) ProtoMessage() {}
 
 func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18173,7 +20562,7 @@ func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskSet.ProtoReflect.Descriptor instead.
 func (*VmDiskSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *VmDiskSet) GetDisk() string {
@@ -18200,7 +20589,7 @@ type VmDiskGrow struct {
 
 func (x *VmDiskGrow) Reset() {
 	*x = VmDiskGrow{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18212,7 +20601,7 @@ func (x *VmDiskGrow) String() string {
 func (*VmDiskGrow) ProtoMessage() {}
 
 func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18225,7 +20614,7 @@ func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskGrow.ProtoReflect.Descriptor instead.
 func (*VmDiskGrow) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *VmDiskGrow) GetDisk() string {
@@ -18252,7 +20641,7 @@ type VmDiskRemove struct {
 
 func (x *VmDiskRemove) Reset() {
 	*x = VmDiskRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18264,7 +20653,7 @@ func (x *VmDiskRemove) String() string {
 func (*VmDiskRemove) ProtoMessage() {}
 
 func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18277,7 +20666,7 @@ func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskRemove.ProtoReflect.Descriptor instead.
 func (*VmDiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *VmDiskRemove) GetDisk() string {
@@ -18306,7 +20695,7 @@ type VmCardAdd struct {
 
 func (x *VmCardAdd) Reset() {
 	*x = VmCardAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18318,7 +20707,7 @@ func (x *VmCardAdd) String() string {
 func (*VmCardAdd) ProtoMessage() {}
 
 func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18331,7 +20720,7 @@ func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardAdd.ProtoReflect.Descriptor instead.
 func (*VmCardAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *VmCardAdd) GetNetwork() string {
@@ -18374,7 +20763,7 @@ type VmCardSet struct {
 
 func (x *VmCardSet) Reset() {
 	*x = VmCardSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18386,7 +20775,7 @@ func (x *VmCardSet) String() string {
 func (*VmCardSet) ProtoMessage() {}
 
 func (x *VmCardSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18399,7 +20788,7 @@ func (x *VmCardSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardSet.ProtoReflect.Descriptor instead.
 func (*VmCardSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *VmCardSet) GetCard() string {
@@ -18439,7 +20828,7 @@ type VmCardRemove struct {
 
 func (x *VmCardRemove) Reset() {
 	*x = VmCardRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18451,7 +20840,7 @@ func (x *VmCardRemove) String() string {
 func (*VmCardRemove) ProtoMessage() {}
 
 func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18464,7 +20853,7 @@ func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardRemove.ProtoReflect.Descriptor instead.
 func (*VmCardRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *VmCardRemove) GetCard() string {
@@ -18487,7 +20876,7 @@ type VmChangeResponse struct {
 
 func (x *VmChangeResponse) Reset() {
 	*x = VmChangeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18499,7 +20888,7 @@ func (x *VmChangeResponse) String() string {
 func (*VmChangeResponse) ProtoMessage() {}
 
 func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18512,7 +20901,7 @@ func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeResponse.ProtoReflect.Descriptor instead.
 func (*VmChangeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *VmChangeResponse) GetRunning() bool {
@@ -18562,7 +20951,7 @@ type VmDifference struct {
 
 func (x *VmDifference) Reset() {
 	*x = VmDifference{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18574,7 +20963,7 @@ func (x *VmDifference) String() string {
 func (*VmDifference) ProtoMessage() {}
 
 func (x *VmDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18587,7 +20976,7 @@ func (x *VmDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDifference.ProtoReflect.Descriptor instead.
 func (*VmDifference) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *VmDifference) GetSetting() string {
@@ -18623,7 +21012,7 @@ type VmDiskInfo struct {
 
 func (x *VmDiskInfo) Reset() {
 	*x = VmDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18635,7 +21024,7 @@ func (x *VmDiskInfo) String() string {
 func (*VmDiskInfo) ProtoMessage() {}
 
 func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18648,7 +21037,7 @@ func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskInfo.ProtoReflect.Descriptor instead.
 func (*VmDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *VmDiskInfo) GetPath() string {
@@ -18691,7 +21080,7 @@ type VmCardInfo struct {
 
 func (x *VmCardInfo) Reset() {
 	*x = VmCardInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18703,7 +21092,7 @@ func (x *VmCardInfo) String() string {
 func (*VmCardInfo) ProtoMessage() {}
 
 func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18716,7 +21105,7 @@ func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardInfo.ProtoReflect.Descriptor instead.
 func (*VmCardInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *VmCardInfo) GetMac() string {
@@ -18763,7 +21152,7 @@ type MediumInfo struct {
 
 func (x *MediumInfo) Reset() {
 	*x = MediumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18775,7 +21164,7 @@ func (x *MediumInfo) String() string {
 func (*MediumInfo) ProtoMessage() {}
 
 func (x *MediumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18788,7 +21177,7 @@ func (x *MediumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumInfo.ProtoReflect.Descriptor instead.
 func (*MediumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *MediumInfo) GetName() string {
@@ -18851,7 +21240,7 @@ type MediaAddRequest struct {
 
 func (x *MediaAddRequest) Reset() {
 	*x = MediaAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18863,7 +21252,7 @@ func (x *MediaAddRequest) String() string {
 func (*MediaAddRequest) ProtoMessage() {}
 
 func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18876,7 +21265,7 @@ func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddRequest.ProtoReflect.Descriptor instead.
 func (*MediaAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *MediaAddRequest) GetStart() *MediumStart {
@@ -18912,7 +21301,7 @@ type MediumStart struct {
 
 func (x *MediumStart) Reset() {
 	*x = MediumStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18924,7 +21313,7 @@ func (x *MediumStart) String() string {
 func (*MediumStart) ProtoMessage() {}
 
 func (x *MediumStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18937,7 +21326,7 @@ func (x *MediumStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumStart.ProtoReflect.Descriptor instead.
 func (*MediumStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *MediumStart) GetName() string {
@@ -18978,7 +21367,7 @@ type MediumEnd struct {
 
 func (x *MediumEnd) Reset() {
 	*x = MediumEnd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18990,7 +21379,7 @@ func (x *MediumEnd) String() string {
 func (*MediumEnd) ProtoMessage() {}
 
 func (x *MediumEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19003,7 +21392,7 @@ func (x *MediumEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumEnd.ProtoReflect.Descriptor instead.
 func (*MediumEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *MediumEnd) GetSize() int64 {
@@ -19029,7 +21418,7 @@ type MediaAddResponse struct {
 
 func (x *MediaAddResponse) Reset() {
 	*x = MediaAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19041,7 +21430,7 @@ func (x *MediaAddResponse) String() string {
 func (*MediaAddResponse) ProtoMessage() {}
 
 func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19054,7 +21443,7 @@ func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddResponse.ProtoReflect.Descriptor instead.
 func (*MediaAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *MediaAddResponse) GetMedium() *MediumInfo {
@@ -19072,7 +21461,7 @@ type MediaListRequest struct {
 
 func (x *MediaListRequest) Reset() {
 	*x = MediaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19084,7 +21473,7 @@ func (x *MediaListRequest) String() string {
 func (*MediaListRequest) ProtoMessage() {}
 
 func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19097,7 +21486,7 @@ func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListRequest.ProtoReflect.Descriptor instead.
 func (*MediaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
 }
 
 type MediaListResponse struct {
@@ -19110,7 +21499,7 @@ type MediaListResponse struct {
 
 func (x *MediaListResponse) Reset() {
 	*x = MediaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19122,7 +21511,7 @@ func (x *MediaListResponse) String() string {
 func (*MediaListResponse) ProtoMessage() {}
 
 func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19135,7 +21524,7 @@ func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListResponse.ProtoReflect.Descriptor instead.
 func (*MediaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *MediaListResponse) GetMedia() []*MediumInfo {
@@ -19162,7 +21551,7 @@ type MediaRemoveRequest struct {
 
 func (x *MediaRemoveRequest) Reset() {
 	*x = MediaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19174,7 +21563,7 @@ func (x *MediaRemoveRequest) String() string {
 func (*MediaRemoveRequest) ProtoMessage() {}
 
 func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19187,7 +21576,7 @@ func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MediaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
 }
 
 func (x *MediaRemoveRequest) GetName() string {
@@ -19213,7 +21602,7 @@ type MediaRemoveResponse struct {
 
 func (x *MediaRemoveResponse) Reset() {
 	*x = MediaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19225,7 +21614,7 @@ func (x *MediaRemoveResponse) String() string {
 func (*MediaRemoveResponse) ProtoMessage() {}
 
 func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19238,7 +21627,7 @@ func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*MediaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *MediaRemoveResponse) GetMedium() *MediumInfo {
@@ -19257,7 +21646,7 @@ type VmScreenshotRequest struct {
 
 func (x *VmScreenshotRequest) Reset() {
 	*x = VmScreenshotRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19269,7 +21658,7 @@ func (x *VmScreenshotRequest) String() string {
 func (*VmScreenshotRequest) ProtoMessage() {}
 
 func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19282,7 +21671,7 @@ func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotRequest.ProtoReflect.Descriptor instead.
 func (*VmScreenshotRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *VmScreenshotRequest) GetName() string {
@@ -19301,7 +21690,7 @@ type VmScreenshotResponse struct {
 
 func (x *VmScreenshotResponse) Reset() {
 	*x = VmScreenshotResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19313,7 +21702,7 @@ func (x *VmScreenshotResponse) String() string {
 func (*VmScreenshotResponse) ProtoMessage() {}
 
 func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19326,7 +21715,7 @@ func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotResponse.ProtoReflect.Descriptor instead.
 func (*VmScreenshotResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *VmScreenshotResponse) GetPng() []byte {
@@ -19346,7 +21735,7 @@ type VmSendKeysRequest struct {
 
 func (x *VmSendKeysRequest) Reset() {
 	*x = VmSendKeysRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19358,7 +21747,7 @@ func (x *VmSendKeysRequest) String() string {
 func (*VmSendKeysRequest) ProtoMessage() {}
 
 func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19371,7 +21760,7 @@ func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysRequest.ProtoReflect.Descriptor instead.
 func (*VmSendKeysRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *VmSendKeysRequest) GetName() string {
@@ -19396,7 +21785,7 @@ type VmSendKeysResponse struct {
 
 func (x *VmSendKeysResponse) Reset() {
 	*x = VmSendKeysResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19408,7 +21797,7 @@ func (x *VmSendKeysResponse) String() string {
 func (*VmSendKeysResponse) ProtoMessage() {}
 
 func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19421,7 +21810,7 @@ func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysResponse.ProtoReflect.Descriptor instead.
 func (*VmSendKeysResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
 }
 
 type VmShowRequest struct {
@@ -19435,7 +21824,7 @@ type VmShowRequest struct {
 
 func (x *VmShowRequest) Reset() {
 	*x = VmShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19447,7 +21836,7 @@ func (x *VmShowRequest) String() string {
 func (*VmShowRequest) ProtoMessage() {}
 
 func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19460,7 +21849,7 @@ func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowRequest.ProtoReflect.Descriptor instead.
 func (*VmShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *VmShowRequest) GetName() string {
@@ -19503,7 +21892,7 @@ type VmShowResponse struct {
 
 func (x *VmShowResponse) Reset() {
 	*x = VmShowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19515,7 +21904,7 @@ func (x *VmShowResponse) String() string {
 func (*VmShowResponse) ProtoMessage() {}
 
 func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19528,7 +21917,7 @@ func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowResponse.ProtoReflect.Descriptor instead.
 func (*VmShowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *VmShowResponse) GetGroup() *GroupInfo {
@@ -19619,7 +22008,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19631,7 +22020,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19644,7 +22033,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *Chunk) GetName() string {
@@ -19678,7 +22067,7 @@ type QuickMigrateRequest struct {
 
 func (x *QuickMigrateRequest) Reset() {
 	*x = QuickMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19690,7 +22079,7 @@ func (x *QuickMigrateRequest) String() string {
 func (*QuickMigrateRequest) ProtoMessage() {}
 
 func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19703,7 +22092,7 @@ func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuickMigrateRequest.ProtoReflect.Descriptor instead.
 func (*QuickMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *QuickMigrateRequest) GetVm() string {
@@ -19732,7 +22121,7 @@ type LiveMigrateRequest struct {
 
 func (x *LiveMigrateRequest) Reset() {
 	*x = LiveMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19744,7 +22133,7 @@ func (x *LiveMigrateRequest) String() string {
 func (*LiveMigrateRequest) ProtoMessage() {}
 
 func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19757,7 +22146,7 @@ func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveMigrateRequest.ProtoReflect.Descriptor instead.
 func (*LiveMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *LiveMigrateRequest) GetVm() string {
@@ -19804,7 +22193,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19816,7 +22205,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19829,7 +22218,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -19885,7 +22274,7 @@ type MigrationFactsRequest struct {
 
 func (x *MigrationFactsRequest) Reset() {
 	*x = MigrationFactsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19897,7 +22286,7 @@ func (x *MigrationFactsRequest) String() string {
 func (*MigrationFactsRequest) ProtoMessage() {}
 
 func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19910,7 +22299,7 @@ func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationFactsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *MigrationFactsRequest) GetNetworks() []string {
@@ -19955,7 +22344,7 @@ type MigrationFactsResponse struct {
 
 func (x *MigrationFactsResponse) Reset() {
 	*x = MigrationFactsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19967,7 +22356,7 @@ func (x *MigrationFactsResponse) String() string {
 func (*MigrationFactsResponse) ProtoMessage() {}
 
 func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19980,7 +22369,7 @@ func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationFactsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *MigrationFactsResponse) GetName() string {
@@ -20086,7 +22475,7 @@ type CpuVerdict struct {
 
 func (x *CpuVerdict) Reset() {
 	*x = CpuVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20098,7 +22487,7 @@ func (x *CpuVerdict) String() string {
 func (*CpuVerdict) ProtoMessage() {}
 
 func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20111,7 +22500,7 @@ func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuVerdict.ProtoReflect.Descriptor instead.
 func (*CpuVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *CpuVerdict) GetKnown() bool {
@@ -20146,7 +22535,7 @@ type MigrationCheckRequest struct {
 
 func (x *MigrationCheckRequest) Reset() {
 	*x = MigrationCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20158,7 +22547,7 @@ func (x *MigrationCheckRequest) String() string {
 func (*MigrationCheckRequest) ProtoMessage() {}
 
 func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20171,7 +22560,7 @@ func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *MigrationCheckRequest) GetVm() string {
@@ -20214,7 +22603,7 @@ type MigrationCheckResponse struct {
 
 func (x *MigrationCheckResponse) Reset() {
 	*x = MigrationCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20226,7 +22615,7 @@ func (x *MigrationCheckResponse) String() string {
 func (*MigrationCheckResponse) ProtoMessage() {}
 
 func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20239,7 +22628,7 @@ func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
 }
 
 func (x *MigrationCheckResponse) GetVm() string {
@@ -20330,7 +22719,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20342,7 +22731,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20355,7 +22744,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *MigrationFinding) GetSeverity() string {
@@ -20387,7 +22776,7 @@ type MigrationListRequest struct {
 
 func (x *MigrationListRequest) Reset() {
 	*x = MigrationListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20399,7 +22788,7 @@ func (x *MigrationListRequest) String() string {
 func (*MigrationListRequest) ProtoMessage() {}
 
 func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20412,7 +22801,7 @@ func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListRequest.ProtoReflect.Descriptor instead.
 func (*MigrationListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
 }
 
 type MigrationListResponse struct {
@@ -20424,7 +22813,7 @@ type MigrationListResponse struct {
 
 func (x *MigrationListResponse) Reset() {
 	*x = MigrationListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20436,7 +22825,7 @@ func (x *MigrationListResponse) String() string {
 func (*MigrationListResponse) ProtoMessage() {}
 
 func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20449,7 +22838,7 @@ func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListResponse.ProtoReflect.Descriptor instead.
 func (*MigrationListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *MigrationListResponse) GetMoves() []*MigrationUpdate {
@@ -20468,7 +22857,7 @@ type MigrationCancelRequest struct {
 
 func (x *MigrationCancelRequest) Reset() {
 	*x = MigrationCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20480,7 +22869,7 @@ func (x *MigrationCancelRequest) String() string {
 func (*MigrationCancelRequest) ProtoMessage() {}
 
 func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20493,7 +22882,7 @@ func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *MigrationCancelRequest) GetVm() string {
@@ -20511,7 +22900,7 @@ type MigrationCancelResponse struct {
 
 func (x *MigrationCancelResponse) Reset() {
 	*x = MigrationCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20523,7 +22912,7 @@ func (x *MigrationCancelResponse) String() string {
 func (*MigrationCancelResponse) ProtoMessage() {}
 
 func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20536,7 +22925,7 @@ func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
 }
 
 type MigrationSettings struct {
@@ -20551,7 +22940,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20563,7 +22952,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20576,7 +22965,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -20619,7 +23008,7 @@ type MigrationSetRequest struct {
 
 func (x *MigrationSetRequest) Reset() {
 	*x = MigrationSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20631,7 +23020,7 @@ func (x *MigrationSetRequest) String() string {
 func (*MigrationSetRequest) ProtoMessage() {}
 
 func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20644,7 +23033,7 @@ func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetRequest.ProtoReflect.Descriptor instead.
 func (*MigrationSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *MigrationSetRequest) GetOut() uint32 {
@@ -20684,7 +23073,7 @@ type MigrationSetResponse struct {
 
 func (x *MigrationSetResponse) Reset() {
 	*x = MigrationSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20696,7 +23085,7 @@ func (x *MigrationSetResponse) String() string {
 func (*MigrationSetResponse) ProtoMessage() {}
 
 func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20709,7 +23098,7 @@ func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetResponse.ProtoReflect.Descriptor instead.
 func (*MigrationSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *MigrationSetResponse) GetSettings() *MigrationSettings {
@@ -20751,7 +23140,7 @@ type MigrationUpdate struct {
 
 func (x *MigrationUpdate) Reset() {
 	*x = MigrationUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20763,7 +23152,7 @@ func (x *MigrationUpdate) String() string {
 func (*MigrationUpdate) ProtoMessage() {}
 
 func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20776,7 +23165,7 @@ func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationUpdate.ProtoReflect.Descriptor instead.
 func (*MigrationUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
 }
 
 func (x *MigrationUpdate) GetId() uint64 {
@@ -20957,7 +23346,7 @@ type EventAddRequest struct {
 
 func (x *EventAddRequest) Reset() {
 	*x = EventAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20969,7 +23358,7 @@ func (x *EventAddRequest) String() string {
 func (*EventAddRequest) ProtoMessage() {}
 
 func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20982,7 +23371,7 @@ func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddRequest.ProtoReflect.Descriptor instead.
 func (*EventAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *EventAddRequest) GetText() string {
@@ -21007,7 +23396,7 @@ type EventAddResponse struct {
 
 func (x *EventAddResponse) Reset() {
 	*x = EventAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21019,7 +23408,7 @@ func (x *EventAddResponse) String() string {
 func (*EventAddResponse) ProtoMessage() {}
 
 func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21032,7 +23421,7 @@ func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddResponse.ProtoReflect.Descriptor instead.
 func (*EventAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
 }
 
 type LogCollectRequest struct {
@@ -21046,7 +23435,7 @@ type LogCollectRequest struct {
 
 func (x *LogCollectRequest) Reset() {
 	*x = LogCollectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21058,7 +23447,7 @@ func (x *LogCollectRequest) String() string {
 func (*LogCollectRequest) ProtoMessage() {}
 
 func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21071,7 +23460,7 @@ func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCollectRequest.ProtoReflect.Descriptor instead.
 func (*LogCollectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
 }
 
 func (x *LogCollectRequest) GetNode() string {
@@ -21106,7 +23495,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21118,7 +23507,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21131,7 +23520,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *LogPiece) GetFile() string {
@@ -21171,7 +23560,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21183,7 +23572,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21196,7 +23585,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *EventsRequest) GetFollow() bool {
@@ -21263,7 +23652,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21275,7 +23664,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21288,7 +23677,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *Event) GetId() uint64 {
@@ -21899,7 +24288,195 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\tR\x05error\",\n" +
 	"\x0fSendTestRequest\x12\x19\n" +
 	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\x98\aR\x04name\"\x12\n" +
-	"\x10SendTestResponse\"+\n" +
+	"\x10SendTestResponse\"\x92\x02\n" +
+	"\x10BackupTargetInfo\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
+	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x1c\n" +
+	"\tbandwidth\x18\x03 \x01(\x04R\tbandwidth\x12\x17\n" +
+	"\aat_once\x18\x04 \x01(\rR\x06atOnce\x12\x1d\n" +
+	"\n" +
+	"encrypt_to\x18\x05 \x03(\tR\tencryptTo\x12\x17\n" +
+	"\ahold_ms\x18\x06 \x01(\x03R\x06holdMs\x12\x1f\n" +
+	"\vappend_only\x18\a \x01(\bR\n" +
+	"appendOnly\x12\x12\n" +
+	"\x04size\x18\b \x01(\x03R\x04size\x12\x12\n" +
+	"\x04free\x18\t \x01(\x03R\x04free\x12\x14\n" +
+	"\x05fault\x18\n" +
+	" \x01(\tR\x05fault\"\xf0\x01\n" +
+	"\x14BackupTargetSettings\x12!\n" +
+	"\tbandwidth\x18\x01 \x01(\x04H\x00R\tbandwidth\x88\x01\x01\x12\x1c\n" +
+	"\aat_once\x18\x02 \x01(\rH\x01R\x06atOnce\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"encrypt_to\x18\x03 \x03(\tR\tencryptTo\x12\x1c\n" +
+	"\ahold_ms\x18\x04 \x01(\x03H\x02R\x06holdMs\x88\x01\x01\x12$\n" +
+	"\vappend_only\x18\x05 \x01(\bH\x03R\n" +
+	"appendOnly\x88\x01\x01B\f\n" +
+	"\n" +
+	"_bandwidthB\n" +
+	"\n" +
+	"\b_at_onceB\n" +
+	"\n" +
+	"\b_hold_msB\x0e\n" +
+	"\f_append_only\"\x19\n" +
+	"\x17BackupTargetListRequest\"V\n" +
+	"\x18BackupTargetListResponse\x12:\n" +
+	"\atargets\x18\x01 \x03(\v2 .quorate.api.v1.BackupTargetInfoR\atargets\"\x93\x01\n" +
+	"\x16BackupTargetAddRequest\x12\x19\n" +
+	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x04name\x12\x1c\n" +
+	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12@\n" +
+	"\bsettings\x18\x03 \x01(\v2$.quorate.api.v1.BackupTargetSettingsR\bsettings\"u\n" +
+	"\x16BackupTargetSetRequest\x12\x19\n" +
+	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x04name\x12@\n" +
+	"\bsettings\x18\x02 \x01(\v2$.quorate.api.v1.BackupTargetSettingsR\bsettings\"6\n" +
+	"\x19BackupTargetRemoveRequest\x12\x19\n" +
+	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x04name\"\x1c\n" +
+	"\x1aBackupTargetRemoveResponse\"2\n" +
+	"\x12BackupReachRequest\x12\x1c\n" +
+	"\tdirectory\x18\x01 \x01(\tR\tdirectory\"\x15\n" +
+	"\x13BackupReachResponse\"\xec\x01\n" +
+	"\x12BackupScheduleInfo\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
+	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
+	"\x06except\x18\x04 \x03(\tR\x06except\x12\x14\n" +
+	"\x05every\x18\x05 \x01(\tR\x05every\x12\x16\n" +
+	"\x06window\x18\x06 \x01(\tR\x06window\x12\x1b\n" +
+	"\ttime_zone\x18\a \x01(\tR\btimeZone\x12\x12\n" +
+	"\x04keep\x18\b \x01(\tR\x04keep\x12\x17\n" +
+	"\anext_ms\x18\t \x01(\x03R\x06nextMs\"\x1b\n" +
+	"\x19BackupScheduleListRequest\"^\n" +
+	"\x1aBackupScheduleListResponse\x12@\n" +
+	"\tschedules\x18\x01 \x03(\v2\".quorate.api.v1.BackupScheduleInfoR\tschedules\"\xf1\x02\n" +
+	"\x18BackupScheduleSetRequest\x12\x19\n" +
+	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\xfd\aR\x04name\x12\x1d\n" +
+	"\x06target\x18\x02 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x06target\x12 \n" +
+	"\bmachines\x18\x03 \x03(\tB\x04\x80\xb5\x18\x03R\bmachines\x12\x1c\n" +
+	"\x06except\x18\x04 \x03(\tB\x04\x80\xb5\x18\x03R\x06except\x12\x10\n" +
+	"\x03all\x18\x05 \x01(\bR\x03all\x12\x19\n" +
+	"\x05every\x18\x06 \x01(\tH\x00R\x05every\x88\x01\x01\x12\x1b\n" +
+	"\x06window\x18\a \x01(\tH\x01R\x06window\x88\x01\x01\x12\x17\n" +
+	"\x04keep\x18\b \x01(\tH\x02R\x04keep\x88\x01\x01\x12 \n" +
+	"\ttime_zone\x18\t \x01(\tH\x03R\btimeZone\x88\x01\x01\x12*\n" +
+	"\x11callers_time_zone\x18\n" +
+	" \x01(\tR\x0fcallersTimeZoneB\b\n" +
+	"\x06_everyB\t\n" +
+	"\a_windowB\a\n" +
+	"\x05_keepB\f\n" +
+	"\n" +
+	"_time_zone\"8\n" +
+	"\x1bBackupScheduleRemoveRequest\x12\x19\n" +
+	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\xfd\aR\x04name\"\x1e\n" +
+	"\x1cBackupScheduleRemoveResponse\"\xbd\x01\n" +
+	"\x0eBackupStanding\x12\x18\n" +
+	"\amachine\x18\x01 \x01(\tR\amachine\x12\x1c\n" +
+	"\tschedules\x18\x02 \x03(\tR\tschedules\x12\x14\n" +
+	"\x05point\x18\x03 \x01(\tR\x05point\x12\x16\n" +
+	"\x06target\x18\x04 \x01(\tR\x06target\x12\x13\n" +
+	"\x05at_ms\x18\x05 \x01(\x03R\x04atMs\x12\x18\n" +
+	"\aoverdue\x18\x06 \x01(\tR\aoverdue\x12\x16\n" +
+	"\x06failed\x18\a \x01(\tR\x06failed\"\x15\n" +
+	"\x13BackupStatusRequest\"R\n" +
+	"\x14BackupStatusResponse\x12:\n" +
+	"\bmachines\x18\x01 \x03(\v2\x1e.quorate.api.v1.BackupStandingR\bmachines\"\x8a\x03\n" +
+	"\rBackupJobInfo\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
+	"\amachine\x18\x02 \x01(\tR\amachine\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x12\x1a\n" +
+	"\bschedule\x18\x04 \x01(\tR\bschedule\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\tR\x05state\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x12\n" +
+	"\x04node\x18\a \x01(\tR\x04node\x12\x1a\n" +
+	"\battempts\x18\b \x01(\rR\battempts\x12\x1b\n" +
+	"\tqueued_ms\x18\t \x01(\x03R\bqueuedMs\x12\x19\n" +
+	"\bbegun_ms\x18\n" +
+	" \x01(\x03R\abegunMs\x12\x19\n" +
+	"\bended_ms\x18\v \x01(\x03R\aendedMs\x12\x12\n" +
+	"\x04read\x18\f \x01(\x03R\x04read\x12\x14\n" +
+	"\x05total\x18\r \x01(\x03R\x05total\x12\x16\n" +
+	"\x06stored\x18\x0e \x01(\x03R\x06stored\x12\x14\n" +
+	"\x05point\x18\x0f \x01(\tR\x05point\x12\x12\n" +
+	"\x04full\x18\x10 \x01(\bR\x04full\"e\n" +
+	"\x10BackupRunRequest\x12 \n" +
+	"\bmachines\x18\x01 \x03(\tB\x04\x80\xb5\x18\x03R\bmachines\x12\x10\n" +
+	"\x03all\x18\x02 \x01(\bR\x03all\x12\x1d\n" +
+	"\x06target\x18\x03 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x06target\"E\n" +
+	"\x11BackupJobsRequest\x12\x1e\n" +
+	"\amachine\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\amachine\x12\x10\n" +
+	"\x03ids\x18\x02 \x03(\x04R\x03ids\"G\n" +
+	"\x12BackupJobsResponse\x121\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.api.v1.BackupJobInfoR\x04jobs\"Y\n" +
+	"\x13BackupCancelRequest\x12\x1e\n" +
+	"\amachine\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\amachine\x12\x10\n" +
+	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x10\n" +
+	"\x03all\x18\x03 \x01(\bR\x03all\"4\n" +
+	"\x14BackupCancelResponse\x12\x1c\n" +
+	"\tcancelled\x18\x01 \x01(\rR\tcancelled\"\x17\n" +
+	"\x15BackupProgressRequest\"K\n" +
+	"\x16BackupProgressResponse\x121\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.api.v1.BackupJobInfoR\x04jobs\"\xb1\x03\n" +
+	"\x0fBackupPointInfo\x12\x18\n" +
+	"\amachine\x18\x01 \x01(\tR\amachine\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x12\x13\n" +
+	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\x12\x12\n" +
+	"\x04full\x18\x05 \x01(\bR\x04full\x12\x12\n" +
+	"\x04size\x18\x06 \x01(\x03R\x04size\x12\x16\n" +
+	"\x06stored\x18\a \x01(\x03R\x06stored\x12 \n" +
+	"\vconsistency\x18\b \x01(\tR\vconsistency\x12\x18\n" +
+	"\awarning\x18\t \x01(\tR\awarning\x12\x1a\n" +
+	"\bschedule\x18\n" +
+	" \x01(\tR\bschedule\x12\x1c\n" +
+	"\tencrypted\x18\v \x01(\bR\tencrypted\x12\"\n" +
+	"\rheld_until_ms\x18\f \x01(\x03R\vheldUntilMs\x12\x1f\n" +
+	"\vverified_ms\x18\r \x01(\x03R\n" +
+	"verifiedMs\x12\x16\n" +
+	"\x06damage\x18\x0e \x01(\tR\x06damage\x124\n" +
+	"\x05disks\x18\x0f \x03(\v2\x1e.quorate.api.v1.BackupDiskInfoR\x05disks\"|\n" +
+	"\x0eBackupDiskInfo\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +
+	"\x06method\x18\x03 \x01(\tR\x06method\x12\x12\n" +
+	"\x04read\x18\x04 \x01(\x03R\x04read\x12\x16\n" +
+	"\x06stored\x18\x05 \x01(\x03R\x06stored\"R\n" +
+	"\x11BackupListRequest\x12\x1e\n" +
+	"\amachine\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\amachine\x12\x1d\n" +
+	"\x06target\x18\x02 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x06target\"e\n" +
+	"\x12BackupListResponse\x127\n" +
+	"\x06points\x18\x01 \x03(\v2\x1f.quorate.api.v1.BackupPointInfoR\x06points\x12\x16\n" +
+	"\x06faults\x18\x02 \x03(\tR\x06faults\"c\n" +
+	"\fBackupChoice\x12\x1e\n" +
+	"\amachine\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\amachine\x12\x14\n" +
+	"\x05point\x18\x02 \x01(\tR\x05point\x12\x1d\n" +
+	"\x06target\x18\x03 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x06target\"G\n" +
+	"\x11BackupShowRequest\x122\n" +
+	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\"I\n" +
+	"\x13BackupRemoveRequest\x122\n" +
+	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\"\xc9\x01\n" +
+	"\x13BackupVerifyRequest\x122\n" +
+	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
+	"\x04boot\x18\x03 \x01(\bR\x04boot\x12!\n" +
+	"\fconsole_text\x18\x04 \x01(\tR\vconsoleText\x12\x17\n" +
+	"\aboot_ms\x18\x05 \x01(\x03R\x06bootMs\x12\x1c\n" +
+	"\x06volume\x18\x06 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\"\xea\x01\n" +
+	"\x14BackupRestoreRequest\x122\n" +
+	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x19\n" +
+	"\bnew_name\x18\x03 \x01(\tR\anewName\x12\x1c\n" +
+	"\x06volume\x18\x04 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\x12\x18\n" +
+	"\areplace\x18\x05 \x01(\bR\areplace\x12#\n" +
+	"\rkeep_identity\x18\x06 \x01(\bR\fkeepIdentity\x12\x14\n" +
+	"\x05check\x18\a \x01(\bR\x05check\"\xfb\x01\n" +
+	"\fBackupUpdate\x12\x14\n" +
+	"\x05phase\x18\x01 \x01(\tR\x05phase\x125\n" +
+	"\x05point\x18\x02 \x01(\v2\x1f.quorate.api.v1.BackupPointInfoR\x05point\x12\x12\n" +
+	"\x04read\x18\x03 \x01(\x03R\x04read\x12\x14\n" +
+	"\x05total\x18\x04 \x01(\x03R\x05total\x12\x12\n" +
+	"\x04done\x18\x05 \x01(\bR\x04done\x12\x12\n" +
+	"\x04name\x18\x06 \x01(\tR\x04name\x12\x16\n" +
+	"\x06volume\x18\a \x01(\tR\x06volume\x12\x1a\n" +
+	"\breplaces\x18\b \x01(\bR\breplaces\x12\x18\n" +
+	"\awarning\x18\t \x01(\tR\awarning\"+\n" +
 	"\x0fFenceNowRequest\x12\x18\n" +
 	"\x04node\x18\x01 \x01(\tB\x04\x80\xb5\x18\x02R\x04node\"<\n" +
 	"\x10FenceNowResponse\x12\x12\n" +
@@ -21926,7 +24503,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"ArmRequest\"\r\n" +
 	"\vArmResponse\"\x0f\n" +
-	"\rStatusRequest\"\xcb\a\n" +
+	"\rStatusRequest\"\x8f\b\n" +
 	"\x0eStatusResponse\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.api.v1.ClusterInfoR\acluster\x122\n" +
 	"\x06quorum\x18\x02 \x01(\v2\x1a.quorate.api.v1.QuorumInfoR\x06quorum\x12.\n" +
@@ -21945,8 +24522,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bdisarmed\x18\xbe\x01 \x01(\v2\x1a.quorate.api.v1.DisarmInfoR\bdisarmed\x12/\n" +
 	"\x05rules\x18\xc8\x01 \x03(\v2\x18.quorate.api.v1.RuleInfoR\x05rules\x12;\n" +
 	"\tshortages\x18\xd2\x01 \x03(\v2\x1c.quorate.api.v1.ShortageInfoR\tshortages\x123\n" +
-	"\x06update\x18\xf0\x01 \x01(\v2\x1a.quorate.api.v1.UpdateInfoR\x06update\x128\n" +
-	"\bproblems\x18\xa0\x06 \x03(\v2\x1b.quorate.api.v1.ProblemInfoR\bproblems:bҵ\x18^cluster quorum nodes disks volumes groups stale networks disarmed? update? shortages? problems\"\x99\x01\n" +
+	"\x06update\x18\xf0\x01 \x01(\v2\x1a.quorate.api.v1.UpdateInfoR\x06update\x129\n" +
+	"\abackups\x18\xfc\a \x03(\v2\x1e.quorate.api.v1.BackupStandingR\abackups\x128\n" +
+	"\bproblems\x18\xa0\x06 \x03(\v2\x1b.quorate.api.v1.ProblemInfoR\bproblems:kҵ\x18gcluster quorum nodes disks volumes groups stale networks disarmed? update? shortages? problems backups?\"\x99\x01\n" +
 	"\vProblemInfo\x12\x1a\n" +
 	"\bseverity\x18\x01 \x01(\tR\bseverity\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x18\n" +
@@ -23089,7 +25667,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x02by\x18\a \x01(\tR\x02by2\xb7\x01\n" +
 	"\x10EnrolmentService\x12X\n" +
 	"\tChallenge\x12 .quorate.api.v1.ChallengeRequest\x1a!.quorate.api.v1.ChallengeResponse\"\x06\x82\xb5\x18\x02\b\x01\x12I\n" +
-	"\x04Open\x12\x1b.quorate.api.v1.OpenRequest\x1a\x1c.quorate.api.v1.OpenResponse\"\x06\x82\xb5\x18\x02\b\x012\x8e\x12\n" +
+	"\x04Open\x12\x1b.quorate.api.v1.OpenRequest\x1a\x1c.quorate.api.v1.OpenResponse\"\x06\x82\xb5\x18\x02\b\x012\xdb\x13\n" +
 	"\vNodeService\x12Z\n" +
 	"\bDescribe\x12\x1f.quorate.api.v1.DescribeRequest\x1a\x1f.quorate.api.v1.NodeDescription\"\f\x82\xb5\x18\b\x10\x01\x18\x01(\x01@\x01\x12\xb4\x01\n" +
 	"\x06Enroll\x12\x1d.quorate.api.v1.EnrollRequest\x1a\x1e.quorate.api.v1.EnrollResponse\"k\x82\xb5\x18g(\x012can enrolment line has a secret, and belongs to root on its node: run `clusterctl node enroll` there\x12K\n" +
@@ -23120,9 +25698,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"GrowVolume\x12!.quorate.api.v1.GrowVolumeRequest\x1a\".quorate.api.v1.GrowVolumeResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12Z\n" +
 	"\tTestPower\x12 .quorate.api.v1.TestPowerRequest\x1a!.quorate.api.v1.TestPowerResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12W\n" +
-	"\bSendTest\x12\x1f.quorate.api.v1.SendTestRequest\x1a .quorate.api.v1.SendTestResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12R\n" +
+	"\bSendTest\x12\x1f.quorate.api.v1.SendTestRequest\x1a .quorate.api.v1.SendTestResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12i\n" +
+	"\x0eBackupProgress\x12%.quorate.api.v1.BackupProgressRequest\x1a&.quorate.api.v1.BackupProgressResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12`\n" +
+	"\vBackupReach\x12\".quorate.api.v1.BackupReachRequest\x1a#.quorate.api.v1.BackupReachResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12R\n" +
 	"\aCertify\x12\x1e.quorate.api.v1.CertifyRequest\x1a\x1f.quorate.api.v1.CertifyResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12O\n" +
-	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xefU\n" +
+	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xe7c\n" +
 	"\x0eClusterService\x12T\n" +
 	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12W\n" +
 	"\bValidate\x12\x1f.quorate.api.v1.ValidateRequest\x1a\x1e.quorate.api.v1.ValidateUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12\xa2\x01\n" +
@@ -23221,7 +25801,26 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tNotifyAdd\x12 .quorate.api.v1.NotifyAddRequest\x1a\x1a.quorate.api.v1.NotifyInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12c\n" +
 	"\fNotifyRemove\x12#.quorate.api.v1.NotifyRemoveRequest\x1a$.quorate.api.v1.NotifyRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
 	"\n" +
-	"NotifyTest\x12!.quorate.api.v1.NotifyTestRequest\x1a\".quorate.api.v1.NotifyTestResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12J\n" +
+	"NotifyTest\x12!.quorate.api.v1.NotifyTestRequest\x1a\".quorate.api.v1.NotifyTestResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12o\n" +
+	"\x10BackupTargetList\x12'.quorate.api.v1.BackupTargetListRequest\x1a(.quorate.api.v1.BackupTargetListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12\xe4\x01\n" +
+	"\x0fBackupTargetAdd\x12&.quorate.api.v1.BackupTargetAddRequest\x1a .quorate.api.v1.BackupTargetInfo\"\x86\x01\x82\xb5\x18\x81\x01(\x012}the nodes write to a target's directory as root, so only root on a node can add one: run `clusterctl backup target add` there\x12e\n" +
+	"\x0fBackupTargetSet\x12&.quorate.api.v1.BackupTargetSetRequest\x1a .quorate.api.v1.BackupTargetInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12u\n" +
+	"\x12BackupTargetRemove\x12).quorate.api.v1.BackupTargetRemoveRequest\x1a*.quorate.api.v1.BackupTargetRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12u\n" +
+	"\x12BackupScheduleList\x12).quorate.api.v1.BackupScheduleListRequest\x1a*.quorate.api.v1.BackupScheduleListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12k\n" +
+	"\x11BackupScheduleSet\x12(.quorate.api.v1.BackupScheduleSetRequest\x1a\".quorate.api.v1.BackupScheduleInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12{\n" +
+	"\x14BackupScheduleRemove\x12+.quorate.api.v1.BackupScheduleRemoveRequest\x1a,.quorate.api.v1.BackupScheduleRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12c\n" +
+	"\fBackupStatus\x12#.quorate.api.v1.BackupStatusRequest\x1a$.quorate.api.v1.BackupStatusResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12[\n" +
+	"\tBackupRun\x12 .quorate.api.v1.BackupRunRequest\x1a\".quorate.api.v1.BackupJobsResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12]\n" +
+	"\n" +
+	"BackupJobs\x12!.quorate.api.v1.BackupJobsRequest\x1a\".quorate.api.v1.BackupJobsResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12c\n" +
+	"\fBackupCancel\x12#.quorate.api.v1.BackupCancelRequest\x1a$.quorate.api.v1.BackupCancelResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12]\n" +
+	"\n" +
+	"BackupList\x12!.quorate.api.v1.BackupListRequest\x1a\".quorate.api.v1.BackupListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12Z\n" +
+	"\n" +
+	"BackupShow\x12!.quorate.api.v1.BackupShowRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12^\n" +
+	"\fBackupRemove\x12#.quorate.api.v1.BackupRemoveRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
+	"\fBackupVerify\x12#.quorate.api.v1.BackupVerifyRequest\x1a\x1c.quorate.api.v1.BackupUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12_\n" +
+	"\rBackupRestore\x12$.quorate.api.v1.BackupRestoreRequest\x1a\x1c.quorate.api.v1.BackupUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12J\n" +
 	"\x06Events\x12\x1d.quorate.api.v1.EventsRequest\x1a\x15.quorate.api.v1.Event\"\b\x82\xb5\x18\x04(\x01@\x010\x01\x12W\n" +
 	"\bEventAdd\x12\x1f.quorate.api.v1.EventAddRequest\x1a .quorate.api.v1.EventAddResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12\xab\x01\n" +
 	"\n" +
@@ -23267,7 +25866,7 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 	return file_cluster_api_apipb_api_proto_rawDescData
 }
 
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 340)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 377)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*QuorumLost)(nil),                   // 0: quorate.api.v1.QuorumLost
 	(*ChallengeRequest)(nil),             // 1: quorate.api.v1.ChallengeRequest
@@ -23372,252 +25971,289 @@ var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*SentTest)(nil),                     // 100: quorate.api.v1.SentTest
 	(*SendTestRequest)(nil),              // 101: quorate.api.v1.SendTestRequest
 	(*SendTestResponse)(nil),             // 102: quorate.api.v1.SendTestResponse
-	(*FenceNowRequest)(nil),              // 103: quorate.api.v1.FenceNowRequest
-	(*FenceNowResponse)(nil),             // 104: quorate.api.v1.FenceNowResponse
-	(*TestPowerRequest)(nil),             // 105: quorate.api.v1.TestPowerRequest
-	(*TestPowerResponse)(nil),            // 106: quorate.api.v1.TestPowerResponse
-	(*QuarantineClearRequest)(nil),       // 107: quorate.api.v1.QuarantineClearRequest
-	(*QuarantineClearResponse)(nil),      // 108: quorate.api.v1.QuarantineClearResponse
-	(*DisarmRequest)(nil),                // 109: quorate.api.v1.DisarmRequest
-	(*DisarmResponse)(nil),               // 110: quorate.api.v1.DisarmResponse
-	(*DisarmInfo)(nil),                   // 111: quorate.api.v1.DisarmInfo
-	(*ArmRequest)(nil),                   // 112: quorate.api.v1.ArmRequest
-	(*ArmResponse)(nil),                  // 113: quorate.api.v1.ArmResponse
-	(*StatusRequest)(nil),                // 114: quorate.api.v1.StatusRequest
-	(*StatusResponse)(nil),               // 115: quorate.api.v1.StatusResponse
-	(*ProblemInfo)(nil),                  // 116: quorate.api.v1.ProblemInfo
-	(*GroupSetRequest)(nil),              // 117: quorate.api.v1.GroupSetRequest
-	(*GroupNames)(nil),                   // 118: quorate.api.v1.GroupNames
-	(*NodeNames)(nil),                    // 119: quorate.api.v1.NodeNames
-	(*GroupSetResponse)(nil),             // 120: quorate.api.v1.GroupSetResponse
-	(*RuleSetRequest)(nil),               // 121: quorate.api.v1.RuleSetRequest
-	(*RuleSetResponse)(nil),              // 122: quorate.api.v1.RuleSetResponse
-	(*RuleRemoveRequest)(nil),            // 123: quorate.api.v1.RuleRemoveRequest
-	(*RuleRemoveResponse)(nil),           // 124: quorate.api.v1.RuleRemoveResponse
-	(*ExplainRequest)(nil),               // 125: quorate.api.v1.ExplainRequest
-	(*ExplainResponse)(nil),              // 126: quorate.api.v1.ExplainResponse
-	(*NodeVerdict)(nil),                  // 127: quorate.api.v1.NodeVerdict
-	(*PlanRequest)(nil),                  // 128: quorate.api.v1.PlanRequest
-	(*PlanResponse)(nil),                 // 129: quorate.api.v1.PlanResponse
-	(*PlanItem)(nil),                     // 130: quorate.api.v1.PlanItem
-	(*VirtualNetworkInfo)(nil),           // 131: quorate.api.v1.VirtualNetworkInfo
-	(*VirtualNetworkNode)(nil),           // 132: quorate.api.v1.VirtualNetworkNode
-	(*VirtualNetworkSetRequest)(nil),     // 133: quorate.api.v1.VirtualNetworkSetRequest
-	(*VirtualNetworkSetResponse)(nil),    // 134: quorate.api.v1.VirtualNetworkSetResponse
-	(*VirtualNetworkRemoveRequest)(nil),  // 135: quorate.api.v1.VirtualNetworkRemoveRequest
-	(*VirtualNetworkRemoveResponse)(nil), // 136: quorate.api.v1.VirtualNetworkRemoveResponse
-	(*NetworkInfo)(nil),                  // 137: quorate.api.v1.NetworkInfo
-	(*NetworkAddress)(nil),               // 138: quorate.api.v1.NetworkAddress
-	(*ClusterSetRequest)(nil),            // 139: quorate.api.v1.ClusterSetRequest
-	(*ClusterSetResponse)(nil),           // 140: quorate.api.v1.ClusterSetResponse
-	(*ClusterCpuRequest)(nil),            // 141: quorate.api.v1.ClusterCpuRequest
-	(*ClusterCpuSetRequest)(nil),         // 142: quorate.api.v1.ClusterCpuSetRequest
-	(*ClusterCpuResponse)(nil),           // 143: quorate.api.v1.ClusterCpuResponse
-	(*CpuNode)(nil),                      // 144: quorate.api.v1.CpuNode
-	(*CpuMachine)(nil),                   // 145: quorate.api.v1.CpuMachine
-	(*ClusterUpgradeRequest)(nil),        // 146: quorate.api.v1.ClusterUpgradeRequest
-	(*ClusterUpgradeResponse)(nil),       // 147: quorate.api.v1.ClusterUpgradeResponse
-	(*ClusterBackupRequest)(nil),         // 148: quorate.api.v1.ClusterBackupRequest
-	(*ClusterBackupResponse)(nil),        // 149: quorate.api.v1.ClusterBackupResponse
-	(*ClusterRestoreRequest)(nil),        // 150: quorate.api.v1.ClusterRestoreRequest
-	(*ClusterDestroyRequest)(nil),        // 151: quorate.api.v1.ClusterDestroyRequest
-	(*ConfigExportRequest)(nil),          // 152: quorate.api.v1.ConfigExportRequest
-	(*ConfigExportResponse)(nil),         // 153: quorate.api.v1.ConfigExportResponse
-	(*UserAddRequest)(nil),               // 154: quorate.api.v1.UserAddRequest
-	(*UserRenewRequest)(nil),             // 155: quorate.api.v1.UserRenewRequest
-	(*UserRenewResponse)(nil),            // 156: quorate.api.v1.UserRenewResponse
-	(*ConsoleLoginRequest)(nil),          // 157: quorate.api.v1.ConsoleLoginRequest
-	(*ConsoleLoginResponse)(nil),         // 158: quorate.api.v1.ConsoleLoginResponse
-	(*ConsoleRedeemRequest)(nil),         // 159: quorate.api.v1.ConsoleRedeemRequest
-	(*ConsoleRedeemResponse)(nil),        // 160: quorate.api.v1.ConsoleRedeemResponse
-	(*ConsoleSignOutRequest)(nil),        // 161: quorate.api.v1.ConsoleSignOutRequest
-	(*ConsoleSignOutResponse)(nil),       // 162: quorate.api.v1.ConsoleSignOutResponse
-	(*ConfigListRequest)(nil),            // 163: quorate.api.v1.ConfigListRequest
-	(*ConfigListResponse)(nil),           // 164: quorate.api.v1.ConfigListResponse
-	(*AdministratorInfo)(nil),            // 165: quorate.api.v1.AdministratorInfo
-	(*ConfigRevokeRequest)(nil),          // 166: quorate.api.v1.ConfigRevokeRequest
-	(*ConfigRevokeResponse)(nil),         // 167: quorate.api.v1.ConfigRevokeResponse
-	(*CertifyRequest)(nil),               // 168: quorate.api.v1.CertifyRequest
-	(*CertifyResponse)(nil),              // 169: quorate.api.v1.CertifyResponse
-	(*SecretRequest)(nil),                // 170: quorate.api.v1.SecretRequest
-	(*SecretResponse)(nil),               // 171: quorate.api.v1.SecretResponse
-	(*TrustShowRequest)(nil),             // 172: quorate.api.v1.TrustShowRequest
-	(*TrustInfo)(nil),                    // 173: quorate.api.v1.TrustInfo
-	(*AuthorityInfo)(nil),                // 174: quorate.api.v1.AuthorityInfo
-	(*TrustNode)(nil),                    // 175: quorate.api.v1.TrustNode
-	(*TrustRotateRequest)(nil),           // 176: quorate.api.v1.TrustRotateRequest
-	(*NetworkSetRequest)(nil),            // 177: quorate.api.v1.NetworkSetRequest
-	(*NetworkSetResponse)(nil),           // 178: quorate.api.v1.NetworkSetResponse
-	(*ClusterInfo)(nil),                  // 179: quorate.api.v1.ClusterInfo
-	(*QuorumInfo)(nil),                   // 180: quorate.api.v1.QuorumInfo
-	(*Vote)(nil),                         // 181: quorate.api.v1.Vote
-	(*Witness)(nil),                      // 182: quorate.api.v1.Witness
-	(*NodeInfo)(nil),                     // 183: quorate.api.v1.NodeInfo
-	(*WatchdogInfo)(nil),                 // 184: quorate.api.v1.WatchdogInfo
-	(*DiskInfo)(nil),                     // 185: quorate.api.v1.DiskInfo
-	(*VolumeInfo)(nil),                   // 186: quorate.api.v1.VolumeInfo
-	(*VolumeOnNode)(nil),                 // 187: quorate.api.v1.VolumeOnNode
-	(*PauseCount)(nil),                   // 188: quorate.api.v1.PauseCount
-	(*GroupInfo)(nil),                    // 189: quorate.api.v1.GroupInfo
-	(*WatchInfo)(nil),                    // 190: quorate.api.v1.WatchInfo
-	(*WatchItem)(nil),                    // 191: quorate.api.v1.WatchItem
-	(*ResourceInfo)(nil),                 // 192: quorate.api.v1.ResourceInfo
-	(*GroupCreateRequest)(nil),           // 193: quorate.api.v1.GroupCreateRequest
-	(*GroupCreateResponse)(nil),          // 194: quorate.api.v1.GroupCreateResponse
-	(*GroupMoveRequest)(nil),             // 195: quorate.api.v1.GroupMoveRequest
-	(*GroupMoveResponse)(nil),            // 196: quorate.api.v1.GroupMoveResponse
-	(*ResourceSetRequest)(nil),           // 197: quorate.api.v1.ResourceSetRequest
-	(*Needs)(nil),                        // 198: quorate.api.v1.Needs
-	(*ResourceSetResponse)(nil),          // 199: quorate.api.v1.ResourceSetResponse
-	(*ResourceRemoveRequest)(nil),        // 200: quorate.api.v1.ResourceRemoveRequest
-	(*ResourceRemoveResponse)(nil),       // 201: quorate.api.v1.ResourceRemoveResponse
-	(*PolicyInfo)(nil),                   // 202: quorate.api.v1.PolicyInfo
-	(*PlacementSetRequest)(nil),          // 203: quorate.api.v1.PlacementSetRequest
-	(*PlacementShowRequest)(nil),         // 204: quorate.api.v1.PlacementShowRequest
-	(*PlacementInfo)(nil),                // 205: quorate.api.v1.PlacementInfo
-	(*RoomInfo)(nil),                     // 206: quorate.api.v1.RoomInfo
-	(*ShortageInfo)(nil),                 // 207: quorate.api.v1.ShortageInfo
-	(*FailoverListRequest)(nil),          // 208: quorate.api.v1.FailoverListRequest
-	(*FailoverListResponse)(nil),         // 209: quorate.api.v1.FailoverListResponse
-	(*FailoverInfo)(nil),                 // 210: quorate.api.v1.FailoverInfo
-	(*FailoverProofInfo)(nil),            // 211: quorate.api.v1.FailoverProofInfo
-	(*FailoverGroupInfo)(nil),            // 212: quorate.api.v1.FailoverGroupInfo
-	(*FailoverPartInfo)(nil),             // 213: quorate.api.v1.FailoverPartInfo
-	(*RuleInfo)(nil),                     // 214: quorate.api.v1.RuleInfo
-	(*Profile)(nil),                      // 215: quorate.api.v1.Profile
-	(*QuorumSetRequest)(nil),             // 216: quorate.api.v1.QuorumSetRequest
-	(*QuorumForceRequest)(nil),           // 217: quorate.api.v1.QuorumForceRequest
-	(*QuorumForceResponse)(nil),          // 218: quorate.api.v1.QuorumForceResponse
-	(*QuorumSetResponse)(nil),            // 219: quorate.api.v1.QuorumSetResponse
-	(*DiskAddRequest)(nil),               // 220: quorate.api.v1.DiskAddRequest
-	(*DiskAddResponse)(nil),              // 221: quorate.api.v1.DiskAddResponse
-	(*CsvEnableRequest)(nil),             // 222: quorate.api.v1.CsvEnableRequest
-	(*CsvEnableResponse)(nil),            // 223: quorate.api.v1.CsvEnableResponse
-	(*CsvAddRequest)(nil),                // 224: quorate.api.v1.CsvAddRequest
-	(*CsvAddResponse)(nil),               // 225: quorate.api.v1.CsvAddResponse
-	(*CsvCheckRequest)(nil),              // 226: quorate.api.v1.CsvCheckRequest
-	(*CsvCheckResponse)(nil),             // 227: quorate.api.v1.CsvCheckResponse
-	(*VolumeFinding)(nil),                // 228: quorate.api.v1.VolumeFinding
-	(*CsvMaintenanceRequest)(nil),        // 229: quorate.api.v1.CsvMaintenanceRequest
-	(*CsvMaintenanceResponse)(nil),       // 230: quorate.api.v1.CsvMaintenanceResponse
-	(*CsvSetRequest)(nil),                // 231: quorate.api.v1.CsvSetRequest
-	(*CsvSetResponse)(nil),               // 232: quorate.api.v1.CsvSetResponse
-	(*CsvRemoveRequest)(nil),             // 233: quorate.api.v1.CsvRemoveRequest
-	(*CsvRemoveResponse)(nil),            // 234: quorate.api.v1.CsvRemoveResponse
-	(*AnswerDirectoryRequest)(nil),       // 235: quorate.api.v1.AnswerDirectoryRequest
-	(*AnswerDirectoryResponse)(nil),      // 236: quorate.api.v1.AnswerDirectoryResponse
-	(*GrowVolumeRequest)(nil),            // 237: quorate.api.v1.GrowVolumeRequest
-	(*GrowVolumeResponse)(nil),           // 238: quorate.api.v1.GrowVolumeResponse
-	(*CsvGrowRequest)(nil),               // 239: quorate.api.v1.CsvGrowRequest
-	(*CsvGrowResponse)(nil),              // 240: quorate.api.v1.CsvGrowResponse
-	(*CsvMoveRequest)(nil),               // 241: quorate.api.v1.CsvMoveRequest
-	(*CsvMoveResponse)(nil),              // 242: quorate.api.v1.CsvMoveResponse
-	(*VmCreateRequest)(nil),              // 243: quorate.api.v1.VmCreateRequest
-	(*CloudInit)(nil),                    // 244: quorate.api.v1.CloudInit
-	(*VmHardware)(nil),                   // 245: quorate.api.v1.VmHardware
-	(*VmCreateResponse)(nil),             // 246: quorate.api.v1.VmCreateResponse
-	(*VmImportRequest)(nil),              // 247: quorate.api.v1.VmImportRequest
-	(*ImportNetwork)(nil),                // 248: quorate.api.v1.ImportNetwork
-	(*VmImportResponse)(nil),             // 249: quorate.api.v1.VmImportResponse
-	(*ImportedDisk)(nil),                 // 250: quorate.api.v1.ImportedDisk
-	(*ImportedCard)(nil),                 // 251: quorate.api.v1.ImportedCard
-	(*VmCreateProgressRequest)(nil),      // 252: quorate.api.v1.VmCreateProgressRequest
-	(*VmCreateProgressResponse)(nil),     // 253: quorate.api.v1.VmCreateProgressResponse
-	(*VmAddRequest)(nil),                 // 254: quorate.api.v1.VmAddRequest
-	(*VmAddResponse)(nil),                // 255: quorate.api.v1.VmAddResponse
-	(*VmRemoveRequest)(nil),              // 256: quorate.api.v1.VmRemoveRequest
-	(*VmRemoveResponse)(nil),             // 257: quorate.api.v1.VmRemoveResponse
-	(*VmDeleteRequest)(nil),              // 258: quorate.api.v1.VmDeleteRequest
-	(*VmDeleteResponse)(nil),             // 259: quorate.api.v1.VmDeleteResponse
-	(*VmCloneRequest)(nil),               // 260: quorate.api.v1.VmCloneRequest
-	(*VmCloneResponse)(nil),              // 261: quorate.api.v1.VmCloneResponse
-	(*VmTemplateRequest)(nil),            // 262: quorate.api.v1.VmTemplateRequest
-	(*VmTemplateResponse)(nil),           // 263: quorate.api.v1.VmTemplateResponse
-	(*VmRenameRequest)(nil),              // 264: quorate.api.v1.VmRenameRequest
-	(*VmRenameResponse)(nil),             // 265: quorate.api.v1.VmRenameResponse
-	(*VmStartRequest)(nil),               // 266: quorate.api.v1.VmStartRequest
-	(*VmStartResponse)(nil),              // 267: quorate.api.v1.VmStartResponse
-	(*VmStopRequest)(nil),                // 268: quorate.api.v1.VmStopRequest
-	(*VmStopResponse)(nil),               // 269: quorate.api.v1.VmStopResponse
-	(*VmSaveRequest)(nil),                // 270: quorate.api.v1.VmSaveRequest
-	(*VmSaveResponse)(nil),               // 271: quorate.api.v1.VmSaveResponse
-	(*VmDiscardStateRequest)(nil),        // 272: quorate.api.v1.VmDiscardStateRequest
-	(*VmDiscardStateResponse)(nil),       // 273: quorate.api.v1.VmDiscardStateResponse
-	(*VmMoveRequest)(nil),                // 274: quorate.api.v1.VmMoveRequest
-	(*VmMoveResponse)(nil),               // 275: quorate.api.v1.VmMoveResponse
-	(*VmMediumRequest)(nil),              // 276: quorate.api.v1.VmMediumRequest
-	(*VmMediumResponse)(nil),             // 277: quorate.api.v1.VmMediumResponse
-	(*VmChangeRequest)(nil),              // 278: quorate.api.v1.VmChangeRequest
-	(*VmSet)(nil),                        // 279: quorate.api.v1.VmSet
-	(*VmTags)(nil),                       // 280: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                    // 281: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                    // 282: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                   // 283: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                 // 284: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                    // 285: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                    // 286: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                 // 287: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),             // 288: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                 // 289: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                   // 290: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                   // 291: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                   // 292: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),              // 293: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                  // 294: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                    // 295: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),             // 296: quorate.api.v1.MediaAddResponse
-	(*MediaListRequest)(nil),             // 297: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),            // 298: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),           // 299: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),          // 300: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),          // 301: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),         // 302: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),            // 303: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),           // 304: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                // 305: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),               // 306: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                        // 307: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),          // 308: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),           // 309: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),             // 310: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),        // 311: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),       // 312: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                   // 313: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),        // 314: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),       // 315: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),             // 316: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),         // 317: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),        // 318: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),       // 319: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),      // 320: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),            // 321: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),          // 322: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),         // 323: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),              // 324: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),              // 325: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),             // 326: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),            // 327: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                     // 328: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                // 329: quorate.api.v1.EventsRequest
-	(*Event)(nil),                        // 330: quorate.api.v1.Event
-	nil,                                  // 331: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                  // 332: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                  // 333: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                  // 334: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                  // 335: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                  // 336: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                  // 337: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                  // 338: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                  // 339: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*descriptorpb.MessageOptions)(nil),  // 340: google.protobuf.MessageOptions
+	(*BackupTargetInfo)(nil),             // 103: quorate.api.v1.BackupTargetInfo
+	(*BackupTargetSettings)(nil),         // 104: quorate.api.v1.BackupTargetSettings
+	(*BackupTargetListRequest)(nil),      // 105: quorate.api.v1.BackupTargetListRequest
+	(*BackupTargetListResponse)(nil),     // 106: quorate.api.v1.BackupTargetListResponse
+	(*BackupTargetAddRequest)(nil),       // 107: quorate.api.v1.BackupTargetAddRequest
+	(*BackupTargetSetRequest)(nil),       // 108: quorate.api.v1.BackupTargetSetRequest
+	(*BackupTargetRemoveRequest)(nil),    // 109: quorate.api.v1.BackupTargetRemoveRequest
+	(*BackupTargetRemoveResponse)(nil),   // 110: quorate.api.v1.BackupTargetRemoveResponse
+	(*BackupReachRequest)(nil),           // 111: quorate.api.v1.BackupReachRequest
+	(*BackupReachResponse)(nil),          // 112: quorate.api.v1.BackupReachResponse
+	(*BackupScheduleInfo)(nil),           // 113: quorate.api.v1.BackupScheduleInfo
+	(*BackupScheduleListRequest)(nil),    // 114: quorate.api.v1.BackupScheduleListRequest
+	(*BackupScheduleListResponse)(nil),   // 115: quorate.api.v1.BackupScheduleListResponse
+	(*BackupScheduleSetRequest)(nil),     // 116: quorate.api.v1.BackupScheduleSetRequest
+	(*BackupScheduleRemoveRequest)(nil),  // 117: quorate.api.v1.BackupScheduleRemoveRequest
+	(*BackupScheduleRemoveResponse)(nil), // 118: quorate.api.v1.BackupScheduleRemoveResponse
+	(*BackupStanding)(nil),               // 119: quorate.api.v1.BackupStanding
+	(*BackupStatusRequest)(nil),          // 120: quorate.api.v1.BackupStatusRequest
+	(*BackupStatusResponse)(nil),         // 121: quorate.api.v1.BackupStatusResponse
+	(*BackupJobInfo)(nil),                // 122: quorate.api.v1.BackupJobInfo
+	(*BackupRunRequest)(nil),             // 123: quorate.api.v1.BackupRunRequest
+	(*BackupJobsRequest)(nil),            // 124: quorate.api.v1.BackupJobsRequest
+	(*BackupJobsResponse)(nil),           // 125: quorate.api.v1.BackupJobsResponse
+	(*BackupCancelRequest)(nil),          // 126: quorate.api.v1.BackupCancelRequest
+	(*BackupCancelResponse)(nil),         // 127: quorate.api.v1.BackupCancelResponse
+	(*BackupProgressRequest)(nil),        // 128: quorate.api.v1.BackupProgressRequest
+	(*BackupProgressResponse)(nil),       // 129: quorate.api.v1.BackupProgressResponse
+	(*BackupPointInfo)(nil),              // 130: quorate.api.v1.BackupPointInfo
+	(*BackupDiskInfo)(nil),               // 131: quorate.api.v1.BackupDiskInfo
+	(*BackupListRequest)(nil),            // 132: quorate.api.v1.BackupListRequest
+	(*BackupListResponse)(nil),           // 133: quorate.api.v1.BackupListResponse
+	(*BackupChoice)(nil),                 // 134: quorate.api.v1.BackupChoice
+	(*BackupShowRequest)(nil),            // 135: quorate.api.v1.BackupShowRequest
+	(*BackupRemoveRequest)(nil),          // 136: quorate.api.v1.BackupRemoveRequest
+	(*BackupVerifyRequest)(nil),          // 137: quorate.api.v1.BackupVerifyRequest
+	(*BackupRestoreRequest)(nil),         // 138: quorate.api.v1.BackupRestoreRequest
+	(*BackupUpdate)(nil),                 // 139: quorate.api.v1.BackupUpdate
+	(*FenceNowRequest)(nil),              // 140: quorate.api.v1.FenceNowRequest
+	(*FenceNowResponse)(nil),             // 141: quorate.api.v1.FenceNowResponse
+	(*TestPowerRequest)(nil),             // 142: quorate.api.v1.TestPowerRequest
+	(*TestPowerResponse)(nil),            // 143: quorate.api.v1.TestPowerResponse
+	(*QuarantineClearRequest)(nil),       // 144: quorate.api.v1.QuarantineClearRequest
+	(*QuarantineClearResponse)(nil),      // 145: quorate.api.v1.QuarantineClearResponse
+	(*DisarmRequest)(nil),                // 146: quorate.api.v1.DisarmRequest
+	(*DisarmResponse)(nil),               // 147: quorate.api.v1.DisarmResponse
+	(*DisarmInfo)(nil),                   // 148: quorate.api.v1.DisarmInfo
+	(*ArmRequest)(nil),                   // 149: quorate.api.v1.ArmRequest
+	(*ArmResponse)(nil),                  // 150: quorate.api.v1.ArmResponse
+	(*StatusRequest)(nil),                // 151: quorate.api.v1.StatusRequest
+	(*StatusResponse)(nil),               // 152: quorate.api.v1.StatusResponse
+	(*ProblemInfo)(nil),                  // 153: quorate.api.v1.ProblemInfo
+	(*GroupSetRequest)(nil),              // 154: quorate.api.v1.GroupSetRequest
+	(*GroupNames)(nil),                   // 155: quorate.api.v1.GroupNames
+	(*NodeNames)(nil),                    // 156: quorate.api.v1.NodeNames
+	(*GroupSetResponse)(nil),             // 157: quorate.api.v1.GroupSetResponse
+	(*RuleSetRequest)(nil),               // 158: quorate.api.v1.RuleSetRequest
+	(*RuleSetResponse)(nil),              // 159: quorate.api.v1.RuleSetResponse
+	(*RuleRemoveRequest)(nil),            // 160: quorate.api.v1.RuleRemoveRequest
+	(*RuleRemoveResponse)(nil),           // 161: quorate.api.v1.RuleRemoveResponse
+	(*ExplainRequest)(nil),               // 162: quorate.api.v1.ExplainRequest
+	(*ExplainResponse)(nil),              // 163: quorate.api.v1.ExplainResponse
+	(*NodeVerdict)(nil),                  // 164: quorate.api.v1.NodeVerdict
+	(*PlanRequest)(nil),                  // 165: quorate.api.v1.PlanRequest
+	(*PlanResponse)(nil),                 // 166: quorate.api.v1.PlanResponse
+	(*PlanItem)(nil),                     // 167: quorate.api.v1.PlanItem
+	(*VirtualNetworkInfo)(nil),           // 168: quorate.api.v1.VirtualNetworkInfo
+	(*VirtualNetworkNode)(nil),           // 169: quorate.api.v1.VirtualNetworkNode
+	(*VirtualNetworkSetRequest)(nil),     // 170: quorate.api.v1.VirtualNetworkSetRequest
+	(*VirtualNetworkSetResponse)(nil),    // 171: quorate.api.v1.VirtualNetworkSetResponse
+	(*VirtualNetworkRemoveRequest)(nil),  // 172: quorate.api.v1.VirtualNetworkRemoveRequest
+	(*VirtualNetworkRemoveResponse)(nil), // 173: quorate.api.v1.VirtualNetworkRemoveResponse
+	(*NetworkInfo)(nil),                  // 174: quorate.api.v1.NetworkInfo
+	(*NetworkAddress)(nil),               // 175: quorate.api.v1.NetworkAddress
+	(*ClusterSetRequest)(nil),            // 176: quorate.api.v1.ClusterSetRequest
+	(*ClusterSetResponse)(nil),           // 177: quorate.api.v1.ClusterSetResponse
+	(*ClusterCpuRequest)(nil),            // 178: quorate.api.v1.ClusterCpuRequest
+	(*ClusterCpuSetRequest)(nil),         // 179: quorate.api.v1.ClusterCpuSetRequest
+	(*ClusterCpuResponse)(nil),           // 180: quorate.api.v1.ClusterCpuResponse
+	(*CpuNode)(nil),                      // 181: quorate.api.v1.CpuNode
+	(*CpuMachine)(nil),                   // 182: quorate.api.v1.CpuMachine
+	(*ClusterUpgradeRequest)(nil),        // 183: quorate.api.v1.ClusterUpgradeRequest
+	(*ClusterUpgradeResponse)(nil),       // 184: quorate.api.v1.ClusterUpgradeResponse
+	(*ClusterBackupRequest)(nil),         // 185: quorate.api.v1.ClusterBackupRequest
+	(*ClusterBackupResponse)(nil),        // 186: quorate.api.v1.ClusterBackupResponse
+	(*ClusterRestoreRequest)(nil),        // 187: quorate.api.v1.ClusterRestoreRequest
+	(*ClusterDestroyRequest)(nil),        // 188: quorate.api.v1.ClusterDestroyRequest
+	(*ConfigExportRequest)(nil),          // 189: quorate.api.v1.ConfigExportRequest
+	(*ConfigExportResponse)(nil),         // 190: quorate.api.v1.ConfigExportResponse
+	(*UserAddRequest)(nil),               // 191: quorate.api.v1.UserAddRequest
+	(*UserRenewRequest)(nil),             // 192: quorate.api.v1.UserRenewRequest
+	(*UserRenewResponse)(nil),            // 193: quorate.api.v1.UserRenewResponse
+	(*ConsoleLoginRequest)(nil),          // 194: quorate.api.v1.ConsoleLoginRequest
+	(*ConsoleLoginResponse)(nil),         // 195: quorate.api.v1.ConsoleLoginResponse
+	(*ConsoleRedeemRequest)(nil),         // 196: quorate.api.v1.ConsoleRedeemRequest
+	(*ConsoleRedeemResponse)(nil),        // 197: quorate.api.v1.ConsoleRedeemResponse
+	(*ConsoleSignOutRequest)(nil),        // 198: quorate.api.v1.ConsoleSignOutRequest
+	(*ConsoleSignOutResponse)(nil),       // 199: quorate.api.v1.ConsoleSignOutResponse
+	(*ConfigListRequest)(nil),            // 200: quorate.api.v1.ConfigListRequest
+	(*ConfigListResponse)(nil),           // 201: quorate.api.v1.ConfigListResponse
+	(*AdministratorInfo)(nil),            // 202: quorate.api.v1.AdministratorInfo
+	(*ConfigRevokeRequest)(nil),          // 203: quorate.api.v1.ConfigRevokeRequest
+	(*ConfigRevokeResponse)(nil),         // 204: quorate.api.v1.ConfigRevokeResponse
+	(*CertifyRequest)(nil),               // 205: quorate.api.v1.CertifyRequest
+	(*CertifyResponse)(nil),              // 206: quorate.api.v1.CertifyResponse
+	(*SecretRequest)(nil),                // 207: quorate.api.v1.SecretRequest
+	(*SecretResponse)(nil),               // 208: quorate.api.v1.SecretResponse
+	(*TrustShowRequest)(nil),             // 209: quorate.api.v1.TrustShowRequest
+	(*TrustInfo)(nil),                    // 210: quorate.api.v1.TrustInfo
+	(*AuthorityInfo)(nil),                // 211: quorate.api.v1.AuthorityInfo
+	(*TrustNode)(nil),                    // 212: quorate.api.v1.TrustNode
+	(*TrustRotateRequest)(nil),           // 213: quorate.api.v1.TrustRotateRequest
+	(*NetworkSetRequest)(nil),            // 214: quorate.api.v1.NetworkSetRequest
+	(*NetworkSetResponse)(nil),           // 215: quorate.api.v1.NetworkSetResponse
+	(*ClusterInfo)(nil),                  // 216: quorate.api.v1.ClusterInfo
+	(*QuorumInfo)(nil),                   // 217: quorate.api.v1.QuorumInfo
+	(*Vote)(nil),                         // 218: quorate.api.v1.Vote
+	(*Witness)(nil),                      // 219: quorate.api.v1.Witness
+	(*NodeInfo)(nil),                     // 220: quorate.api.v1.NodeInfo
+	(*WatchdogInfo)(nil),                 // 221: quorate.api.v1.WatchdogInfo
+	(*DiskInfo)(nil),                     // 222: quorate.api.v1.DiskInfo
+	(*VolumeInfo)(nil),                   // 223: quorate.api.v1.VolumeInfo
+	(*VolumeOnNode)(nil),                 // 224: quorate.api.v1.VolumeOnNode
+	(*PauseCount)(nil),                   // 225: quorate.api.v1.PauseCount
+	(*GroupInfo)(nil),                    // 226: quorate.api.v1.GroupInfo
+	(*WatchInfo)(nil),                    // 227: quorate.api.v1.WatchInfo
+	(*WatchItem)(nil),                    // 228: quorate.api.v1.WatchItem
+	(*ResourceInfo)(nil),                 // 229: quorate.api.v1.ResourceInfo
+	(*GroupCreateRequest)(nil),           // 230: quorate.api.v1.GroupCreateRequest
+	(*GroupCreateResponse)(nil),          // 231: quorate.api.v1.GroupCreateResponse
+	(*GroupMoveRequest)(nil),             // 232: quorate.api.v1.GroupMoveRequest
+	(*GroupMoveResponse)(nil),            // 233: quorate.api.v1.GroupMoveResponse
+	(*ResourceSetRequest)(nil),           // 234: quorate.api.v1.ResourceSetRequest
+	(*Needs)(nil),                        // 235: quorate.api.v1.Needs
+	(*ResourceSetResponse)(nil),          // 236: quorate.api.v1.ResourceSetResponse
+	(*ResourceRemoveRequest)(nil),        // 237: quorate.api.v1.ResourceRemoveRequest
+	(*ResourceRemoveResponse)(nil),       // 238: quorate.api.v1.ResourceRemoveResponse
+	(*PolicyInfo)(nil),                   // 239: quorate.api.v1.PolicyInfo
+	(*PlacementSetRequest)(nil),          // 240: quorate.api.v1.PlacementSetRequest
+	(*PlacementShowRequest)(nil),         // 241: quorate.api.v1.PlacementShowRequest
+	(*PlacementInfo)(nil),                // 242: quorate.api.v1.PlacementInfo
+	(*RoomInfo)(nil),                     // 243: quorate.api.v1.RoomInfo
+	(*ShortageInfo)(nil),                 // 244: quorate.api.v1.ShortageInfo
+	(*FailoverListRequest)(nil),          // 245: quorate.api.v1.FailoverListRequest
+	(*FailoverListResponse)(nil),         // 246: quorate.api.v1.FailoverListResponse
+	(*FailoverInfo)(nil),                 // 247: quorate.api.v1.FailoverInfo
+	(*FailoverProofInfo)(nil),            // 248: quorate.api.v1.FailoverProofInfo
+	(*FailoverGroupInfo)(nil),            // 249: quorate.api.v1.FailoverGroupInfo
+	(*FailoverPartInfo)(nil),             // 250: quorate.api.v1.FailoverPartInfo
+	(*RuleInfo)(nil),                     // 251: quorate.api.v1.RuleInfo
+	(*Profile)(nil),                      // 252: quorate.api.v1.Profile
+	(*QuorumSetRequest)(nil),             // 253: quorate.api.v1.QuorumSetRequest
+	(*QuorumForceRequest)(nil),           // 254: quorate.api.v1.QuorumForceRequest
+	(*QuorumForceResponse)(nil),          // 255: quorate.api.v1.QuorumForceResponse
+	(*QuorumSetResponse)(nil),            // 256: quorate.api.v1.QuorumSetResponse
+	(*DiskAddRequest)(nil),               // 257: quorate.api.v1.DiskAddRequest
+	(*DiskAddResponse)(nil),              // 258: quorate.api.v1.DiskAddResponse
+	(*CsvEnableRequest)(nil),             // 259: quorate.api.v1.CsvEnableRequest
+	(*CsvEnableResponse)(nil),            // 260: quorate.api.v1.CsvEnableResponse
+	(*CsvAddRequest)(nil),                // 261: quorate.api.v1.CsvAddRequest
+	(*CsvAddResponse)(nil),               // 262: quorate.api.v1.CsvAddResponse
+	(*CsvCheckRequest)(nil),              // 263: quorate.api.v1.CsvCheckRequest
+	(*CsvCheckResponse)(nil),             // 264: quorate.api.v1.CsvCheckResponse
+	(*VolumeFinding)(nil),                // 265: quorate.api.v1.VolumeFinding
+	(*CsvMaintenanceRequest)(nil),        // 266: quorate.api.v1.CsvMaintenanceRequest
+	(*CsvMaintenanceResponse)(nil),       // 267: quorate.api.v1.CsvMaintenanceResponse
+	(*CsvSetRequest)(nil),                // 268: quorate.api.v1.CsvSetRequest
+	(*CsvSetResponse)(nil),               // 269: quorate.api.v1.CsvSetResponse
+	(*CsvRemoveRequest)(nil),             // 270: quorate.api.v1.CsvRemoveRequest
+	(*CsvRemoveResponse)(nil),            // 271: quorate.api.v1.CsvRemoveResponse
+	(*AnswerDirectoryRequest)(nil),       // 272: quorate.api.v1.AnswerDirectoryRequest
+	(*AnswerDirectoryResponse)(nil),      // 273: quorate.api.v1.AnswerDirectoryResponse
+	(*GrowVolumeRequest)(nil),            // 274: quorate.api.v1.GrowVolumeRequest
+	(*GrowVolumeResponse)(nil),           // 275: quorate.api.v1.GrowVolumeResponse
+	(*CsvGrowRequest)(nil),               // 276: quorate.api.v1.CsvGrowRequest
+	(*CsvGrowResponse)(nil),              // 277: quorate.api.v1.CsvGrowResponse
+	(*CsvMoveRequest)(nil),               // 278: quorate.api.v1.CsvMoveRequest
+	(*CsvMoveResponse)(nil),              // 279: quorate.api.v1.CsvMoveResponse
+	(*VmCreateRequest)(nil),              // 280: quorate.api.v1.VmCreateRequest
+	(*CloudInit)(nil),                    // 281: quorate.api.v1.CloudInit
+	(*VmHardware)(nil),                   // 282: quorate.api.v1.VmHardware
+	(*VmCreateResponse)(nil),             // 283: quorate.api.v1.VmCreateResponse
+	(*VmImportRequest)(nil),              // 284: quorate.api.v1.VmImportRequest
+	(*ImportNetwork)(nil),                // 285: quorate.api.v1.ImportNetwork
+	(*VmImportResponse)(nil),             // 286: quorate.api.v1.VmImportResponse
+	(*ImportedDisk)(nil),                 // 287: quorate.api.v1.ImportedDisk
+	(*ImportedCard)(nil),                 // 288: quorate.api.v1.ImportedCard
+	(*VmCreateProgressRequest)(nil),      // 289: quorate.api.v1.VmCreateProgressRequest
+	(*VmCreateProgressResponse)(nil),     // 290: quorate.api.v1.VmCreateProgressResponse
+	(*VmAddRequest)(nil),                 // 291: quorate.api.v1.VmAddRequest
+	(*VmAddResponse)(nil),                // 292: quorate.api.v1.VmAddResponse
+	(*VmRemoveRequest)(nil),              // 293: quorate.api.v1.VmRemoveRequest
+	(*VmRemoveResponse)(nil),             // 294: quorate.api.v1.VmRemoveResponse
+	(*VmDeleteRequest)(nil),              // 295: quorate.api.v1.VmDeleteRequest
+	(*VmDeleteResponse)(nil),             // 296: quorate.api.v1.VmDeleteResponse
+	(*VmCloneRequest)(nil),               // 297: quorate.api.v1.VmCloneRequest
+	(*VmCloneResponse)(nil),              // 298: quorate.api.v1.VmCloneResponse
+	(*VmTemplateRequest)(nil),            // 299: quorate.api.v1.VmTemplateRequest
+	(*VmTemplateResponse)(nil),           // 300: quorate.api.v1.VmTemplateResponse
+	(*VmRenameRequest)(nil),              // 301: quorate.api.v1.VmRenameRequest
+	(*VmRenameResponse)(nil),             // 302: quorate.api.v1.VmRenameResponse
+	(*VmStartRequest)(nil),               // 303: quorate.api.v1.VmStartRequest
+	(*VmStartResponse)(nil),              // 304: quorate.api.v1.VmStartResponse
+	(*VmStopRequest)(nil),                // 305: quorate.api.v1.VmStopRequest
+	(*VmStopResponse)(nil),               // 306: quorate.api.v1.VmStopResponse
+	(*VmSaveRequest)(nil),                // 307: quorate.api.v1.VmSaveRequest
+	(*VmSaveResponse)(nil),               // 308: quorate.api.v1.VmSaveResponse
+	(*VmDiscardStateRequest)(nil),        // 309: quorate.api.v1.VmDiscardStateRequest
+	(*VmDiscardStateResponse)(nil),       // 310: quorate.api.v1.VmDiscardStateResponse
+	(*VmMoveRequest)(nil),                // 311: quorate.api.v1.VmMoveRequest
+	(*VmMoveResponse)(nil),               // 312: quorate.api.v1.VmMoveResponse
+	(*VmMediumRequest)(nil),              // 313: quorate.api.v1.VmMediumRequest
+	(*VmMediumResponse)(nil),             // 314: quorate.api.v1.VmMediumResponse
+	(*VmChangeRequest)(nil),              // 315: quorate.api.v1.VmChangeRequest
+	(*VmSet)(nil),                        // 316: quorate.api.v1.VmSet
+	(*VmTags)(nil),                       // 317: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                    // 318: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                    // 319: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                   // 320: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                 // 321: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                    // 322: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                    // 323: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                 // 324: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),             // 325: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                 // 326: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                   // 327: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                   // 328: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                   // 329: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),              // 330: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                  // 331: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                    // 332: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),             // 333: quorate.api.v1.MediaAddResponse
+	(*MediaListRequest)(nil),             // 334: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),            // 335: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),           // 336: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),          // 337: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),          // 338: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),         // 339: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),            // 340: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),           // 341: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                // 342: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),               // 343: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                        // 344: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),          // 345: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),           // 346: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),             // 347: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),        // 348: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),       // 349: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                   // 350: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),        // 351: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),       // 352: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),             // 353: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),         // 354: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),        // 355: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),       // 356: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),      // 357: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),            // 358: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),          // 359: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),         // 360: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),              // 361: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),              // 362: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),             // 363: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),            // 364: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                     // 365: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                // 366: quorate.api.v1.EventsRequest
+	(*Event)(nil),                        // 367: quorate.api.v1.Event
+	nil,                                  // 368: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                  // 369: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                  // 370: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                  // 371: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                  // 372: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                  // 373: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                  // 374: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                  // 375: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                  // 376: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	(*descriptorpb.MessageOptions)(nil),  // 377: google.protobuf.MessageOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	5,   // 0: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
 	11,  // 1: quorate.api.v1.NodeDescription.cpu_models:type_name -> quorate.api.v1.CpuModel
 	9,   // 2: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
-	131, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	168, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
 	8,   // 4: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	331, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	368, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
 	10,  // 6: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
 	15,  // 7: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
 	17,  // 8: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
@@ -23630,13 +26266,13 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	39,  // 15: quorate.api.v1.SurveyResponse.time:type_name -> quorate.api.v1.TimeSource
 	40,  // 16: quorate.api.v1.SurveyResponse.hosts:type_name -> quorate.api.v1.ResolvedHost
 	41,  // 17: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
-	324, // 18: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	361, // 18: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
 	53,  // 19: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
 	54,  // 20: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
 	53,  // 21: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
 	58,  // 22: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
 	61,  // 23: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	332, // 24: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	369, // 24: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
 	66,  // 25: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
 	70,  // 26: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
 	60,  // 27: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
@@ -23644,389 +26280,440 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	68,  // 29: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
 	73,  // 30: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
 	81,  // 31: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	333, // 32: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	370, // 32: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
 	85,  // 33: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	334, // 34: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	371, // 34: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
 	91,  // 35: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
 	92,  // 36: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
 	100, // 37: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
-	91,  // 38: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
-	111, // 39: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	179, // 40: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	180, // 41: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	183, // 42: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
-	185, // 43: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
-	186, // 44: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
-	189, // 45: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
-	215, // 46: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
-	137, // 47: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
-	131, // 48: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	111, // 49: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	214, // 50: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
-	207, // 51: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
-	65,  // 52: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
-	116, // 53: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
-	119, // 54: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
-	119, // 55: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
-	118, // 56: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
-	118, // 57: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
-	189, // 58: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	214, // 59: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
-	214, // 60: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
-	189, // 61: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
-	127, // 62: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
-	130, // 63: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
-	132, // 64: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	335, // 65: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	131, // 66: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
-	138, // 67: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
-	179, // 68: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	144, // 69: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
-	145, // 70: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
-	165, // 71: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
-	174, // 72: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
-	175, // 73: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
-	137, // 74: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
-	182, // 75: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
-	181, // 76: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
-	5,   // 77: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
-	82,  // 78: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
-	184, // 79: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
-	187, // 80: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
-	188, // 81: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
-	202, // 82: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
-	192, // 83: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
-	190, // 84: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
-	191, // 85: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	336, // 86: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
-	189, // 87: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	189, // 88: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	337, // 89: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
-	198, // 90: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
-	189, // 91: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	206, // 92: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
-	207, // 93: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
-	210, // 94: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
-	211, // 95: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
-	212, // 96: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
-	213, // 97: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
-	180, // 98: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	185, // 99: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
-	186, // 100: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	228, // 101: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
-	186, // 102: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	186, // 103: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	186, // 104: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	186, // 105: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	245, // 106: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	244, // 107: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	248, // 108: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	250, // 109: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	251, // 110: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	189, // 111: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	244, // 112: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	189, // 113: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	189, // 114: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	189, // 115: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	189, // 116: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	189, // 117: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	279, // 118: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	281, // 119: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	282, // 120: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	283, // 121: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	284, // 122: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	285, // 123: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	286, // 124: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	287, // 125: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	280, // 126: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	289, // 127: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	294, // 128: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	295, // 129: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	292, // 130: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	292, // 131: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	292, // 132: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	189, // 133: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	290, // 134: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	291, // 135: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	289, // 136: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	310, // 137: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	313, // 138: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	338, // 139: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	339, // 140: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	316, // 141: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	324, // 142: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	310, // 143: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	310, // 144: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	321, // 145: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	61,  // 146: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	340, // 147: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	340, // 148: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	340, // 149: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	1,   // 150: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	3,   // 151: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	6,   // 152: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	12,  // 153: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	14,  // 154: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	18,  // 155: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	22,  // 156: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	24,  // 157: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	26,  // 158: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	28,  // 159: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	30,  // 160: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	34,  // 161: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	37,  // 162: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	32,  // 163: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	42,  // 164: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	59,  // 165: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	44,  // 166: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	311, // 167: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	314, // 168: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	226, // 169: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	235, // 170: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	237, // 171: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	105, // 172: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	101, // 173: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	168, // 174: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	170, // 175: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	49,  // 176: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	51,  // 177: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	55,  // 178: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	56,  // 179: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	57,  // 180: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	77,  // 181: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	79,  // 182: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	83,  // 183: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	107, // 184: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	86,  // 185: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	88,  // 186: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	89,  // 187: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	103, // 188: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	109, // 189: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	112, // 190: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	117, // 191: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	193, // 192: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	195, // 193: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	197, // 194: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	200, // 195: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	121, // 196: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	123, // 197: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	125, // 198: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	128, // 199: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	203, // 200: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	204, // 201: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	67,  // 202: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	68,  // 203: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	71,  // 204: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	74,  // 205: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	62,  // 206: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	63,  // 207: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	64,  // 208: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	208, // 209: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	114, // 210: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	216, // 211: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	217, // 212: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	220, // 213: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	222, // 214: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	224, // 215: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	226, // 216: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	241, // 217: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	229, // 218: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	233, // 219: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	231, // 220: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	239, // 221: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	243, // 222: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	247, // 223: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	252, // 224: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	254, // 225: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	256, // 226: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	258, // 227: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	260, // 228: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	262, // 229: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	264, // 230: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	266, // 231: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	268, // 232: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	270, // 233: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	272, // 234: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	274, // 235: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	305, // 236: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	276, // 237: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	278, // 238: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	293, // 239: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	297, // 240: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	299, // 241: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	301, // 242: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	303, // 243: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	46,  // 244: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	307, // 245: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	307, // 246: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	309, // 247: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	308, // 248: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	314, // 249: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	317, // 250: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	319, // 251: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	322, // 252: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	93,  // 253: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	95,  // 254: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	96,  // 255: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	98,  // 256: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	329, // 257: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	325, // 258: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	327, // 259: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	177, // 260: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	133, // 261: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	135, // 262: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	139, // 263: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	141, // 264: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	142, // 265: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	146, // 266: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	148, // 267: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	150, // 268: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	151, // 269: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	152, // 270: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	154, // 271: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	155, // 272: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	157, // 273: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	159, // 274: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	161, // 275: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	163, // 276: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	166, // 277: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	172, // 278: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	176, // 279: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	2,   // 280: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	4,   // 281: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	7,   // 282: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	13,  // 283: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	16,  // 284: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	19,  // 285: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	23,  // 286: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	25,  // 287: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	27,  // 288: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	29,  // 289: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	31,  // 290: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	35,  // 291: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	38,  // 292: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	33,  // 293: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	43,  // 294: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	60,  // 295: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	45,  // 296: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	312, // 297: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	315, // 298: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	227, // 299: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	236, // 300: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	238, // 301: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	106, // 302: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	102, // 303: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	169, // 304: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	171, // 305: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	50,  // 306: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	52,  // 307: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	48,  // 308: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	48,  // 309: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	76,  // 310: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	78,  // 311: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	80,  // 312: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	84,  // 313: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	108, // 314: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	87,  // 315: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	85,  // 316: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	90,  // 317: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	104, // 318: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	110, // 319: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	113, // 320: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	120, // 321: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	194, // 322: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	196, // 323: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	199, // 324: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	201, // 325: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	122, // 326: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	124, // 327: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	126, // 328: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	129, // 329: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	205, // 330: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	205, // 331: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	69,  // 332: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	69,  // 333: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	72,  // 334: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	75,  // 335: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	65,  // 336: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	65,  // 337: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	65,  // 338: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	209, // 339: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	115, // 340: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	219, // 341: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	218, // 342: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	221, // 343: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	223, // 344: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	225, // 345: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	227, // 346: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	242, // 347: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	230, // 348: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	234, // 349: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	232, // 350: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	240, // 351: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	246, // 352: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	249, // 353: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	253, // 354: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	255, // 355: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	257, // 356: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	259, // 357: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	261, // 358: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	263, // 359: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	265, // 360: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	267, // 361: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	269, // 362: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	271, // 363: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	273, // 364: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	275, // 365: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	306, // 366: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	277, // 367: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	288, // 368: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	296, // 369: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	298, // 370: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	300, // 371: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	302, // 372: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	304, // 373: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	47,  // 374: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	307, // 375: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	307, // 376: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	324, // 377: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	324, // 378: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	315, // 379: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	318, // 380: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	320, // 381: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	323, // 382: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	94,  // 383: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	92,  // 384: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	97,  // 385: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	99,  // 386: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	330, // 387: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	326, // 388: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	328, // 389: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	178, // 390: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	134, // 391: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	136, // 392: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	140, // 393: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	143, // 394: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	143, // 395: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	147, // 396: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	149, // 397: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	48,  // 398: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	48,  // 399: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	153, // 400: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	153, // 401: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	156, // 402: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	158, // 403: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	160, // 404: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	162, // 405: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	164, // 406: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	167, // 407: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	173, // 408: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	48,  // 409: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	280, // [280:410] is the sub-list for method output_type
-	150, // [150:280] is the sub-list for method input_type
-	150, // [150:150] is the sub-list for extension type_name
-	147, // [147:150] is the sub-list for extension extendee
-	0,   // [0:147] is the sub-list for field type_name
+	103, // 38: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
+	104, // 39: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	104, // 40: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	113, // 41: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
+	119, // 42: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
+	122, // 43: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	122, // 44: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	131, // 45: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
+	130, // 46: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
+	134, // 47: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
+	134, // 48: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
+	134, // 49: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
+	134, // 50: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
+	130, // 51: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
+	91,  // 52: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
+	148, // 53: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	216, // 54: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	217, // 55: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	220, // 56: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
+	222, // 57: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
+	223, // 58: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
+	226, // 59: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
+	252, // 60: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
+	174, // 61: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
+	168, // 62: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	148, // 63: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	251, // 64: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
+	244, // 65: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
+	65,  // 66: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
+	119, // 67: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
+	153, // 68: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
+	156, // 69: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
+	156, // 70: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
+	155, // 71: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
+	155, // 72: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
+	226, // 73: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	251, // 74: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
+	251, // 75: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
+	226, // 76: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
+	164, // 77: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
+	167, // 78: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
+	169, // 79: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
+	372, // 80: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	168, // 81: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
+	175, // 82: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
+	216, // 83: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	181, // 84: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
+	182, // 85: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
+	202, // 86: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
+	211, // 87: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
+	212, // 88: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
+	174, // 89: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
+	219, // 90: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
+	218, // 91: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
+	5,   // 92: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
+	82,  // 93: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
+	221, // 94: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
+	224, // 95: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
+	225, // 96: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
+	239, // 97: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
+	229, // 98: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
+	227, // 99: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
+	228, // 100: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
+	373, // 101: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	226, // 102: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	226, // 103: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	374, // 104: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	235, // 105: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
+	226, // 106: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	243, // 107: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
+	244, // 108: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
+	247, // 109: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
+	248, // 110: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
+	249, // 111: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
+	250, // 112: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
+	217, // 113: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	222, // 114: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
+	223, // 115: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	265, // 116: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
+	223, // 117: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	223, // 118: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	223, // 119: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	223, // 120: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	282, // 121: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	281, // 122: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	285, // 123: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	287, // 124: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	288, // 125: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	226, // 126: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	281, // 127: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	226, // 128: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	226, // 129: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	226, // 130: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	226, // 131: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	226, // 132: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	316, // 133: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	318, // 134: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	319, // 135: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	320, // 136: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	321, // 137: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	322, // 138: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	323, // 139: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	324, // 140: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	317, // 141: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	326, // 142: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	331, // 143: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	332, // 144: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	329, // 145: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	329, // 146: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	329, // 147: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	226, // 148: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	327, // 149: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	328, // 150: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	326, // 151: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	347, // 152: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	350, // 153: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	375, // 154: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	376, // 155: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	353, // 156: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	361, // 157: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	347, // 158: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	347, // 159: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	358, // 160: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	61,  // 161: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	377, // 162: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	377, // 163: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	377, // 164: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	1,   // 165: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	3,   // 166: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	6,   // 167: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	12,  // 168: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	14,  // 169: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	18,  // 170: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	22,  // 171: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	24,  // 172: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	26,  // 173: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	28,  // 174: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	30,  // 175: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	34,  // 176: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	37,  // 177: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	32,  // 178: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	42,  // 179: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	59,  // 180: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	44,  // 181: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	348, // 182: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	351, // 183: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	263, // 184: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	272, // 185: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	274, // 186: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	142, // 187: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	101, // 188: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	128, // 189: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	111, // 190: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	205, // 191: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	207, // 192: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	49,  // 193: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	51,  // 194: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	55,  // 195: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	56,  // 196: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	57,  // 197: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	77,  // 198: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	79,  // 199: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	83,  // 200: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	144, // 201: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	86,  // 202: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	88,  // 203: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	89,  // 204: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	140, // 205: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	146, // 206: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	149, // 207: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	154, // 208: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	230, // 209: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	232, // 210: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	234, // 211: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	237, // 212: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	158, // 213: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	160, // 214: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	162, // 215: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	165, // 216: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	240, // 217: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	241, // 218: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	67,  // 219: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	68,  // 220: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	71,  // 221: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	74,  // 222: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	62,  // 223: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	63,  // 224: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	64,  // 225: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	245, // 226: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	151, // 227: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	253, // 228: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	254, // 229: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	257, // 230: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	259, // 231: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	261, // 232: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	263, // 233: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	278, // 234: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	266, // 235: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	270, // 236: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	268, // 237: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	276, // 238: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	280, // 239: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	284, // 240: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	289, // 241: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	291, // 242: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	293, // 243: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	295, // 244: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	297, // 245: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	299, // 246: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	301, // 247: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	303, // 248: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	305, // 249: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	307, // 250: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	309, // 251: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	311, // 252: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	342, // 253: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	313, // 254: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	315, // 255: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	330, // 256: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	334, // 257: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	336, // 258: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	338, // 259: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	340, // 260: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	46,  // 261: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	344, // 262: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	344, // 263: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	346, // 264: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	345, // 265: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	351, // 266: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	354, // 267: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	356, // 268: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	359, // 269: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	93,  // 270: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	95,  // 271: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	96,  // 272: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	98,  // 273: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	105, // 274: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	107, // 275: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	108, // 276: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	109, // 277: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	114, // 278: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	116, // 279: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	117, // 280: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	120, // 281: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	123, // 282: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	124, // 283: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	126, // 284: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	132, // 285: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	135, // 286: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	136, // 287: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	137, // 288: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	138, // 289: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	366, // 290: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	362, // 291: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	364, // 292: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	214, // 293: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	170, // 294: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	172, // 295: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	176, // 296: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	178, // 297: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	179, // 298: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	183, // 299: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	185, // 300: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	187, // 301: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	188, // 302: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	189, // 303: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	191, // 304: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	192, // 305: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	194, // 306: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	196, // 307: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	198, // 308: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	200, // 309: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	203, // 310: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	209, // 311: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	213, // 312: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	2,   // 313: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	4,   // 314: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	7,   // 315: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	13,  // 316: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	16,  // 317: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	19,  // 318: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	23,  // 319: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	25,  // 320: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	27,  // 321: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	29,  // 322: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	31,  // 323: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	35,  // 324: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	38,  // 325: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	33,  // 326: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	43,  // 327: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	60,  // 328: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	45,  // 329: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	349, // 330: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	352, // 331: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	264, // 332: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	273, // 333: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	275, // 334: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	143, // 335: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	102, // 336: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	129, // 337: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	112, // 338: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	206, // 339: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	208, // 340: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	50,  // 341: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	52,  // 342: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	48,  // 343: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	48,  // 344: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	76,  // 345: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	78,  // 346: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	80,  // 347: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	84,  // 348: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	145, // 349: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	87,  // 350: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	85,  // 351: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	90,  // 352: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	141, // 353: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	147, // 354: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	150, // 355: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	157, // 356: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	231, // 357: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	233, // 358: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	236, // 359: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	238, // 360: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	159, // 361: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	161, // 362: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	163, // 363: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	166, // 364: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	242, // 365: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	242, // 366: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	69,  // 367: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	69,  // 368: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	72,  // 369: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	75,  // 370: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	65,  // 371: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	65,  // 372: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	65,  // 373: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	246, // 374: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	152, // 375: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	256, // 376: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	255, // 377: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	258, // 378: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	260, // 379: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	262, // 380: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	264, // 381: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	279, // 382: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	267, // 383: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	271, // 384: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	269, // 385: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	277, // 386: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	283, // 387: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	286, // 388: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	290, // 389: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	292, // 390: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	294, // 391: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	296, // 392: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	298, // 393: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	300, // 394: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	302, // 395: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	304, // 396: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	306, // 397: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	308, // 398: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	310, // 399: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	312, // 400: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	343, // 401: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	314, // 402: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	325, // 403: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	333, // 404: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	335, // 405: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	337, // 406: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	339, // 407: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	341, // 408: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	47,  // 409: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	344, // 410: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	344, // 411: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	361, // 412: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	361, // 413: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	352, // 414: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	355, // 415: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	357, // 416: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	360, // 417: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	94,  // 418: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	92,  // 419: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	97,  // 420: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	99,  // 421: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	106, // 422: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	103, // 423: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	103, // 424: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	110, // 425: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	115, // 426: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	113, // 427: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	118, // 428: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	121, // 429: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	125, // 430: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	125, // 431: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	127, // 432: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	133, // 433: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	130, // 434: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	130, // 435: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	139, // 436: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	139, // 437: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	367, // 438: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	363, // 439: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	365, // 440: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	215, // 441: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	171, // 442: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	173, // 443: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	177, // 444: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	180, // 445: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	180, // 446: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	184, // 447: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	186, // 448: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	48,  // 449: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	48,  // 450: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	190, // 451: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	190, // 452: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	193, // 453: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	195, // 454: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	197, // 455: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	199, // 456: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	201, // 457: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	204, // 458: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	210, // 459: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	48,  // 460: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	313, // [313:461] is the sub-list for method output_type
+	165, // [165:313] is the sub-list for method input_type
+	165, // [165:165] is the sub-list for extension type_name
+	162, // [162:165] is the sub-list for extension extendee
+	0,   // [0:162] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -24038,14 +26725,16 @@ func file_cluster_api_apipb_api_proto_init() {
 	file_cluster_api_apipb_api_proto_msgTypes[57].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[68].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[88].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[117].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[133].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[139].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[177].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[197].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[203].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[245].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[278].OneofWrappers = []any{
+	file_cluster_api_apipb_api_proto_msgTypes[104].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[116].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[154].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[170].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[176].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[214].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[234].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[240].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[282].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[315].OneofWrappers = []any{
 		(*VmChangeRequest_Set)(nil),
 		(*VmChangeRequest_AddDisk)(nil),
 		(*VmChangeRequest_SetDisk)(nil),
@@ -24055,17 +26744,17 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_SetCard)(nil),
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[279].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[286].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[310].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[322].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[316].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[323].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[347].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[359].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   340,
+			NumMessages:   377,
 			NumExtensions: 3,
 			NumServices:   3,
 		},

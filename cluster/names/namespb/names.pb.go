@@ -41,23 +41,27 @@ const (
 	Kind_CLASS            Kind = 9
 	Kind_ADMINISTRATOR    Kind = 10
 	Kind_NOTIFY_TARGET    Kind = 920
+	Kind_BACKUP_TARGET    Kind = 1020
+	Kind_BACKUP_SCHEDULE  Kind = 1021
 )
 
 // Enum value maps for Kind.
 var (
 	Kind_name = map[int32]string{
-		0:   "KIND_UNSPECIFIED",
-		1:   "CLUSTER",
-		2:   "NODE",
-		3:   "GROUP",
-		4:   "RESOURCE",
-		5:   "VOLUME",
-		6:   "RULE",
-		7:   "VIRTUAL_NETWORK",
-		8:   "SITE",
-		9:   "CLASS",
-		10:  "ADMINISTRATOR",
-		920: "NOTIFY_TARGET",
+		0:    "KIND_UNSPECIFIED",
+		1:    "CLUSTER",
+		2:    "NODE",
+		3:    "GROUP",
+		4:    "RESOURCE",
+		5:    "VOLUME",
+		6:    "RULE",
+		7:    "VIRTUAL_NETWORK",
+		8:    "SITE",
+		9:    "CLASS",
+		10:   "ADMINISTRATOR",
+		920:  "NOTIFY_TARGET",
+		1020: "BACKUP_TARGET",
+		1021: "BACKUP_SCHEDULE",
 	}
 	Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -72,6 +76,8 @@ var (
 		"CLASS":            9,
 		"ADMINISTRATOR":    10,
 		"NOTIFY_TARGET":    920,
+		"BACKUP_TARGET":    1020,
+		"BACKUP_SCHEDULE":  1021,
 	}
 )
 
@@ -125,7 +131,7 @@ var File_cluster_names_namespb_names_proto protoreflect.FileDescriptor
 
 const file_cluster_names_namespb_names_proto_rawDesc = "" +
 	"\n" +
-	"!cluster/names/namespb/names.proto\x12\aquorate\x1a google/protobuf/descriptor.proto*\xb3\x01\n" +
+	"!cluster/names/namespb/names.proto\x12\aquorate\x1a google/protobuf/descriptor.proto*\xdd\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aCLUSTER\x10\x01\x12\b\n" +
@@ -140,7 +146,9 @@ const file_cluster_names_namespb_names_proto_rawDesc = "" +
 	"\x05CLASS\x10\t\x12\x11\n" +
 	"\rADMINISTRATOR\x10\n" +
 	"\x12\x12\n" +
-	"\rNOTIFY_TARGET\x10\x98\a:G\n" +
+	"\rNOTIFY_TARGET\x10\x98\a\x12\x12\n" +
+	"\rBACKUP_TARGET\x10\xfc\a\x12\x14\n" +
+	"\x0fBACKUP_SCHEDULE\x10\xfd\a:G\n" +
 	"\anames_a\x12\x1d.google.protobuf.FieldOptions\x18І\x03 \x01(\x0e2\r.quorate.KindR\x06namesAB\x1fZ\x1dquorate/cluster/names/namespbb\x06proto3"
 
 var (

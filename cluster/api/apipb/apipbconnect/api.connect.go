@@ -93,6 +93,11 @@ const (
 	NodeServiceTestPowerProcedure = "/quorate.api.v1.NodeService/TestPower"
 	// NodeServiceSendTestProcedure is the fully-qualified name of the NodeService's SendTest RPC.
 	NodeServiceSendTestProcedure = "/quorate.api.v1.NodeService/SendTest"
+	// NodeServiceBackupProgressProcedure is the fully-qualified name of the NodeService's
+	// BackupProgress RPC.
+	NodeServiceBackupProgressProcedure = "/quorate.api.v1.NodeService/BackupProgress"
+	// NodeServiceBackupReachProcedure is the fully-qualified name of the NodeService's BackupReach RPC.
+	NodeServiceBackupReachProcedure = "/quorate.api.v1.NodeService/BackupReach"
 	// NodeServiceCertifyProcedure is the fully-qualified name of the NodeService's Certify RPC.
 	NodeServiceCertifyProcedure = "/quorate.api.v1.NodeService/Certify"
 	// NodeServiceSecretProcedure is the fully-qualified name of the NodeService's Secret RPC.
@@ -304,6 +309,54 @@ const (
 	// ClusterServiceNotifyTestProcedure is the fully-qualified name of the ClusterService's NotifyTest
 	// RPC.
 	ClusterServiceNotifyTestProcedure = "/quorate.api.v1.ClusterService/NotifyTest"
+	// ClusterServiceBackupTargetListProcedure is the fully-qualified name of the ClusterService's
+	// BackupTargetList RPC.
+	ClusterServiceBackupTargetListProcedure = "/quorate.api.v1.ClusterService/BackupTargetList"
+	// ClusterServiceBackupTargetAddProcedure is the fully-qualified name of the ClusterService's
+	// BackupTargetAdd RPC.
+	ClusterServiceBackupTargetAddProcedure = "/quorate.api.v1.ClusterService/BackupTargetAdd"
+	// ClusterServiceBackupTargetSetProcedure is the fully-qualified name of the ClusterService's
+	// BackupTargetSet RPC.
+	ClusterServiceBackupTargetSetProcedure = "/quorate.api.v1.ClusterService/BackupTargetSet"
+	// ClusterServiceBackupTargetRemoveProcedure is the fully-qualified name of the ClusterService's
+	// BackupTargetRemove RPC.
+	ClusterServiceBackupTargetRemoveProcedure = "/quorate.api.v1.ClusterService/BackupTargetRemove"
+	// ClusterServiceBackupScheduleListProcedure is the fully-qualified name of the ClusterService's
+	// BackupScheduleList RPC.
+	ClusterServiceBackupScheduleListProcedure = "/quorate.api.v1.ClusterService/BackupScheduleList"
+	// ClusterServiceBackupScheduleSetProcedure is the fully-qualified name of the ClusterService's
+	// BackupScheduleSet RPC.
+	ClusterServiceBackupScheduleSetProcedure = "/quorate.api.v1.ClusterService/BackupScheduleSet"
+	// ClusterServiceBackupScheduleRemoveProcedure is the fully-qualified name of the ClusterService's
+	// BackupScheduleRemove RPC.
+	ClusterServiceBackupScheduleRemoveProcedure = "/quorate.api.v1.ClusterService/BackupScheduleRemove"
+	// ClusterServiceBackupStatusProcedure is the fully-qualified name of the ClusterService's
+	// BackupStatus RPC.
+	ClusterServiceBackupStatusProcedure = "/quorate.api.v1.ClusterService/BackupStatus"
+	// ClusterServiceBackupRunProcedure is the fully-qualified name of the ClusterService's BackupRun
+	// RPC.
+	ClusterServiceBackupRunProcedure = "/quorate.api.v1.ClusterService/BackupRun"
+	// ClusterServiceBackupJobsProcedure is the fully-qualified name of the ClusterService's BackupJobs
+	// RPC.
+	ClusterServiceBackupJobsProcedure = "/quorate.api.v1.ClusterService/BackupJobs"
+	// ClusterServiceBackupCancelProcedure is the fully-qualified name of the ClusterService's
+	// BackupCancel RPC.
+	ClusterServiceBackupCancelProcedure = "/quorate.api.v1.ClusterService/BackupCancel"
+	// ClusterServiceBackupListProcedure is the fully-qualified name of the ClusterService's BackupList
+	// RPC.
+	ClusterServiceBackupListProcedure = "/quorate.api.v1.ClusterService/BackupList"
+	// ClusterServiceBackupShowProcedure is the fully-qualified name of the ClusterService's BackupShow
+	// RPC.
+	ClusterServiceBackupShowProcedure = "/quorate.api.v1.ClusterService/BackupShow"
+	// ClusterServiceBackupRemoveProcedure is the fully-qualified name of the ClusterService's
+	// BackupRemove RPC.
+	ClusterServiceBackupRemoveProcedure = "/quorate.api.v1.ClusterService/BackupRemove"
+	// ClusterServiceBackupVerifyProcedure is the fully-qualified name of the ClusterService's
+	// BackupVerify RPC.
+	ClusterServiceBackupVerifyProcedure = "/quorate.api.v1.ClusterService/BackupVerify"
+	// ClusterServiceBackupRestoreProcedure is the fully-qualified name of the ClusterService's
+	// BackupRestore RPC.
+	ClusterServiceBackupRestoreProcedure = "/quorate.api.v1.ClusterService/BackupRestore"
 	// ClusterServiceEventsProcedure is the fully-qualified name of the ClusterService's Events RPC.
 	ClusterServiceEventsProcedure = "/quorate.api.v1.ClusterService/Events"
 	// ClusterServiceEventAddProcedure is the fully-qualified name of the ClusterService's EventAdd RPC.
@@ -517,6 +570,10 @@ type NodeServiceClient interface {
 	TestPower(context.Context, *connect.Request[apipb.TestPowerRequest]) (*connect.Response[apipb.TestPowerResponse], error)
 	// SendTest sends a test message to a target of notifications, from this node.
 	SendTest(context.Context, *connect.Request[apipb.SendTestRequest]) (*connect.Response[apipb.SendTestResponse], error)
+	// BackupProgress says how far the backups on this node are.
+	BackupProgress(context.Context, *connect.Request[apipb.BackupProgressRequest]) (*connect.Response[apipb.BackupProgressResponse], error)
+	// BackupReach fails unless this node finds a backup target in a directory.
+	BackupReach(context.Context, *connect.Request[apipb.BackupReachRequest]) (*connect.Response[apipb.BackupReachResponse], error)
 	// Certify signs a certificate for the member that asks, for a node that it admits, or for an
 	// administrator. Nodes that have the authority's key answer.
 	Certify(context.Context, *connect.Request[apipb.CertifyRequest]) (*connect.Response[apipb.CertifyResponse], error)
@@ -667,6 +724,18 @@ func NewNodeServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(nodeServiceMethods.ByName("SendTest")),
 			connect.WithClientOptions(opts...),
 		),
+		backupProgress: connect.NewClient[apipb.BackupProgressRequest, apipb.BackupProgressResponse](
+			httpClient,
+			baseURL+NodeServiceBackupProgressProcedure,
+			connect.WithSchema(nodeServiceMethods.ByName("BackupProgress")),
+			connect.WithClientOptions(opts...),
+		),
+		backupReach: connect.NewClient[apipb.BackupReachRequest, apipb.BackupReachResponse](
+			httpClient,
+			baseURL+NodeServiceBackupReachProcedure,
+			connect.WithSchema(nodeServiceMethods.ByName("BackupReach")),
+			connect.WithClientOptions(opts...),
+		),
 		certify: connect.NewClient[apipb.CertifyRequest, apipb.CertifyResponse](
 			httpClient,
 			baseURL+NodeServiceCertifyProcedure,
@@ -706,6 +775,8 @@ type nodeServiceClient struct {
 	growVolume      *connect.Client[apipb.GrowVolumeRequest, apipb.GrowVolumeResponse]
 	testPower       *connect.Client[apipb.TestPowerRequest, apipb.TestPowerResponse]
 	sendTest        *connect.Client[apipb.SendTestRequest, apipb.SendTestResponse]
+	backupProgress  *connect.Client[apipb.BackupProgressRequest, apipb.BackupProgressResponse]
+	backupReach     *connect.Client[apipb.BackupReachRequest, apipb.BackupReachResponse]
 	certify         *connect.Client[apipb.CertifyRequest, apipb.CertifyResponse]
 	secret          *connect.Client[apipb.SecretRequest, apipb.SecretResponse]
 }
@@ -820,6 +891,16 @@ func (c *nodeServiceClient) SendTest(ctx context.Context, req *connect.Request[a
 	return c.sendTest.CallUnary(ctx, req)
 }
 
+// BackupProgress calls quorate.api.v1.NodeService.BackupProgress.
+func (c *nodeServiceClient) BackupProgress(ctx context.Context, req *connect.Request[apipb.BackupProgressRequest]) (*connect.Response[apipb.BackupProgressResponse], error) {
+	return c.backupProgress.CallUnary(ctx, req)
+}
+
+// BackupReach calls quorate.api.v1.NodeService.BackupReach.
+func (c *nodeServiceClient) BackupReach(ctx context.Context, req *connect.Request[apipb.BackupReachRequest]) (*connect.Response[apipb.BackupReachResponse], error) {
+	return c.backupReach.CallUnary(ctx, req)
+}
+
 // Certify calls quorate.api.v1.NodeService.Certify.
 func (c *nodeServiceClient) Certify(ctx context.Context, req *connect.Request[apipb.CertifyRequest]) (*connect.Response[apipb.CertifyResponse], error) {
 	return c.certify.CallUnary(ctx, req)
@@ -875,6 +956,10 @@ type NodeServiceHandler interface {
 	TestPower(context.Context, *connect.Request[apipb.TestPowerRequest]) (*connect.Response[apipb.TestPowerResponse], error)
 	// SendTest sends a test message to a target of notifications, from this node.
 	SendTest(context.Context, *connect.Request[apipb.SendTestRequest]) (*connect.Response[apipb.SendTestResponse], error)
+	// BackupProgress says how far the backups on this node are.
+	BackupProgress(context.Context, *connect.Request[apipb.BackupProgressRequest]) (*connect.Response[apipb.BackupProgressResponse], error)
+	// BackupReach fails unless this node finds a backup target in a directory.
+	BackupReach(context.Context, *connect.Request[apipb.BackupReachRequest]) (*connect.Response[apipb.BackupReachResponse], error)
 	// Certify signs a certificate for the member that asks, for a node that it admits, or for an
 	// administrator. Nodes that have the authority's key answer.
 	Certify(context.Context, *connect.Request[apipb.CertifyRequest]) (*connect.Response[apipb.CertifyResponse], error)
@@ -1021,6 +1106,18 @@ func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(nodeServiceMethods.ByName("SendTest")),
 		connect.WithHandlerOptions(opts...),
 	)
+	nodeServiceBackupProgressHandler := connect.NewUnaryHandler(
+		NodeServiceBackupProgressProcedure,
+		svc.BackupProgress,
+		connect.WithSchema(nodeServiceMethods.ByName("BackupProgress")),
+		connect.WithHandlerOptions(opts...),
+	)
+	nodeServiceBackupReachHandler := connect.NewUnaryHandler(
+		NodeServiceBackupReachProcedure,
+		svc.BackupReach,
+		connect.WithSchema(nodeServiceMethods.ByName("BackupReach")),
+		connect.WithHandlerOptions(opts...),
+	)
 	nodeServiceCertifyHandler := connect.NewUnaryHandler(
 		NodeServiceCertifyProcedure,
 		svc.Certify,
@@ -1079,6 +1176,10 @@ func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption
 			nodeServiceTestPowerHandler.ServeHTTP(w, r)
 		case NodeServiceSendTestProcedure:
 			nodeServiceSendTestHandler.ServeHTTP(w, r)
+		case NodeServiceBackupProgressProcedure:
+			nodeServiceBackupProgressHandler.ServeHTTP(w, r)
+		case NodeServiceBackupReachProcedure:
+			nodeServiceBackupReachHandler.ServeHTTP(w, r)
 		case NodeServiceCertifyProcedure:
 			nodeServiceCertifyHandler.ServeHTTP(w, r)
 		case NodeServiceSecretProcedure:
@@ -1178,6 +1279,14 @@ func (UnimplementedNodeServiceHandler) TestPower(context.Context, *connect.Reque
 
 func (UnimplementedNodeServiceHandler) SendTest(context.Context, *connect.Request[apipb.SendTestRequest]) (*connect.Response[apipb.SendTestResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.SendTest is not implemented"))
+}
+
+func (UnimplementedNodeServiceHandler) BackupProgress(context.Context, *connect.Request[apipb.BackupProgressRequest]) (*connect.Response[apipb.BackupProgressResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.BackupProgress is not implemented"))
+}
+
+func (UnimplementedNodeServiceHandler) BackupReach(context.Context, *connect.Request[apipb.BackupReachRequest]) (*connect.Response[apipb.BackupReachResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.BackupReach is not implemented"))
 }
 
 func (UnimplementedNodeServiceHandler) Certify(context.Context, *connect.Request[apipb.CertifyRequest]) (*connect.Response[apipb.CertifyResponse], error) {
@@ -1336,6 +1445,32 @@ type ClusterServiceClient interface {
 	NotifyRemove(context.Context, *connect.Request[apipb.NotifyRemoveRequest]) (*connect.Response[apipb.NotifyRemoveResponse], error)
 	// NotifyTest sends a test message to a target from every node that is up.
 	NotifyTest(context.Context, *connect.Request[apipb.NotifyTestRequest]) (*connect.Response[apipb.NotifyTestResponse], error)
+	// BackupTargetList has the targets of backups, with their space as this node sees it.
+	BackupTargetList(context.Context, *connect.Request[apipb.BackupTargetListRequest]) (*connect.Response[apipb.BackupTargetListResponse], error)
+	// BackupTargetAdd makes a directory that all nodes share a target, or takes one in with the points that it has.
+	BackupTargetAdd(context.Context, *connect.Request[apipb.BackupTargetAddRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
+	// BackupTargetSet changes a target. Its keys and what protects its points belong to root.
+	BackupTargetSet(context.Context, *connect.Request[apipb.BackupTargetSetRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
+	BackupTargetRemove(context.Context, *connect.Request[apipb.BackupTargetRemoveRequest]) (*connect.Response[apipb.BackupTargetRemoveResponse], error)
+	BackupScheduleList(context.Context, *connect.Request[apipb.BackupScheduleListRequest]) (*connect.Response[apipb.BackupScheduleListResponse], error)
+	// BackupScheduleSet adds a schedule, or changes what the request has of it.
+	BackupScheduleSet(context.Context, *connect.Request[apipb.BackupScheduleSetRequest]) (*connect.Response[apipb.BackupScheduleInfo], error)
+	BackupScheduleRemove(context.Context, *connect.Request[apipb.BackupScheduleRemoveRequest]) (*connect.Response[apipb.BackupScheduleRemoveResponse], error)
+	// BackupStatus has each machine with its latest point. It does not access the targets.
+	BackupStatus(context.Context, *connect.Request[apipb.BackupStatusRequest]) (*connect.Response[apipb.BackupStatusResponse], error)
+	// BackupRun queues a job for each machine, and returns at once. BackupJobs tells what becomes of them.
+	BackupRun(context.Context, *connect.Request[apipb.BackupRunRequest]) (*connect.Response[apipb.BackupJobsResponse], error)
+	BackupJobs(context.Context, *connect.Request[apipb.BackupJobsRequest]) (*connect.Response[apipb.BackupJobsResponse], error)
+	BackupCancel(context.Context, *connect.Request[apipb.BackupCancelRequest]) (*connect.Response[apipb.BackupCancelResponse], error)
+	// BackupList reads the points from the targets, also those of machines that the cluster does not have.
+	BackupList(context.Context, *connect.Request[apipb.BackupListRequest]) (*connect.Response[apipb.BackupListResponse], error)
+	BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error)
+	BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error)
+	// BackupVerify reads a point back, on this node. It ends when the caller leaves.
+	BackupVerify(context.Context, *connect.Request[apipb.BackupVerifyRequest]) (*connect.ServerStreamForClient[apipb.BackupUpdate], error)
+	// BackupRestore makes a machine of a point, on this node, and makes it highly available. It ends, and leaves
+	// nothing, when the caller leaves.
+	BackupRestore(context.Context, *connect.Request[apipb.BackupRestoreRequest]) (*connect.ServerStreamForClient[apipb.BackupUpdate], error)
 	Events(context.Context, *connect.Request[apipb.EventsRequest]) (*connect.ServerStreamForClient[apipb.Event], error)
 	// EventAdd writes a note of an administrator's among the events, durably.
 	EventAdd(context.Context, *connect.Request[apipb.EventAddRequest]) (*connect.Response[apipb.EventAddResponse], error)
@@ -1880,6 +2015,102 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("NotifyTest")),
 			connect.WithClientOptions(opts...),
 		),
+		backupTargetList: connect.NewClient[apipb.BackupTargetListRequest, apipb.BackupTargetListResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupTargetListProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupTargetList")),
+			connect.WithClientOptions(opts...),
+		),
+		backupTargetAdd: connect.NewClient[apipb.BackupTargetAddRequest, apipb.BackupTargetInfo](
+			httpClient,
+			baseURL+ClusterServiceBackupTargetAddProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupTargetAdd")),
+			connect.WithClientOptions(opts...),
+		),
+		backupTargetSet: connect.NewClient[apipb.BackupTargetSetRequest, apipb.BackupTargetInfo](
+			httpClient,
+			baseURL+ClusterServiceBackupTargetSetProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupTargetSet")),
+			connect.WithClientOptions(opts...),
+		),
+		backupTargetRemove: connect.NewClient[apipb.BackupTargetRemoveRequest, apipb.BackupTargetRemoveResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupTargetRemoveProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupTargetRemove")),
+			connect.WithClientOptions(opts...),
+		),
+		backupScheduleList: connect.NewClient[apipb.BackupScheduleListRequest, apipb.BackupScheduleListResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupScheduleListProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupScheduleList")),
+			connect.WithClientOptions(opts...),
+		),
+		backupScheduleSet: connect.NewClient[apipb.BackupScheduleSetRequest, apipb.BackupScheduleInfo](
+			httpClient,
+			baseURL+ClusterServiceBackupScheduleSetProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupScheduleSet")),
+			connect.WithClientOptions(opts...),
+		),
+		backupScheduleRemove: connect.NewClient[apipb.BackupScheduleRemoveRequest, apipb.BackupScheduleRemoveResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupScheduleRemoveProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupScheduleRemove")),
+			connect.WithClientOptions(opts...),
+		),
+		backupStatus: connect.NewClient[apipb.BackupStatusRequest, apipb.BackupStatusResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupStatusProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupStatus")),
+			connect.WithClientOptions(opts...),
+		),
+		backupRun: connect.NewClient[apipb.BackupRunRequest, apipb.BackupJobsResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupRunProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupRun")),
+			connect.WithClientOptions(opts...),
+		),
+		backupJobs: connect.NewClient[apipb.BackupJobsRequest, apipb.BackupJobsResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupJobsProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupJobs")),
+			connect.WithClientOptions(opts...),
+		),
+		backupCancel: connect.NewClient[apipb.BackupCancelRequest, apipb.BackupCancelResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupCancelProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupCancel")),
+			connect.WithClientOptions(opts...),
+		),
+		backupList: connect.NewClient[apipb.BackupListRequest, apipb.BackupListResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupListProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupList")),
+			connect.WithClientOptions(opts...),
+		),
+		backupShow: connect.NewClient[apipb.BackupShowRequest, apipb.BackupPointInfo](
+			httpClient,
+			baseURL+ClusterServiceBackupShowProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupShow")),
+			connect.WithClientOptions(opts...),
+		),
+		backupRemove: connect.NewClient[apipb.BackupRemoveRequest, apipb.BackupPointInfo](
+			httpClient,
+			baseURL+ClusterServiceBackupRemoveProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupRemove")),
+			connect.WithClientOptions(opts...),
+		),
+		backupVerify: connect.NewClient[apipb.BackupVerifyRequest, apipb.BackupUpdate](
+			httpClient,
+			baseURL+ClusterServiceBackupVerifyProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupVerify")),
+			connect.WithClientOptions(opts...),
+		),
+		backupRestore: connect.NewClient[apipb.BackupRestoreRequest, apipb.BackupUpdate](
+			httpClient,
+			baseURL+ClusterServiceBackupRestoreProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupRestore")),
+			connect.WithClientOptions(opts...),
+		),
 		events: connect.NewClient[apipb.EventsRequest, apipb.Event](
 			httpClient,
 			baseURL+ClusterServiceEventsProcedure,
@@ -2104,6 +2335,22 @@ type clusterServiceClient struct {
 	notifyAdd            *connect.Client[apipb.NotifyAddRequest, apipb.NotifyInfo]
 	notifyRemove         *connect.Client[apipb.NotifyRemoveRequest, apipb.NotifyRemoveResponse]
 	notifyTest           *connect.Client[apipb.NotifyTestRequest, apipb.NotifyTestResponse]
+	backupTargetList     *connect.Client[apipb.BackupTargetListRequest, apipb.BackupTargetListResponse]
+	backupTargetAdd      *connect.Client[apipb.BackupTargetAddRequest, apipb.BackupTargetInfo]
+	backupTargetSet      *connect.Client[apipb.BackupTargetSetRequest, apipb.BackupTargetInfo]
+	backupTargetRemove   *connect.Client[apipb.BackupTargetRemoveRequest, apipb.BackupTargetRemoveResponse]
+	backupScheduleList   *connect.Client[apipb.BackupScheduleListRequest, apipb.BackupScheduleListResponse]
+	backupScheduleSet    *connect.Client[apipb.BackupScheduleSetRequest, apipb.BackupScheduleInfo]
+	backupScheduleRemove *connect.Client[apipb.BackupScheduleRemoveRequest, apipb.BackupScheduleRemoveResponse]
+	backupStatus         *connect.Client[apipb.BackupStatusRequest, apipb.BackupStatusResponse]
+	backupRun            *connect.Client[apipb.BackupRunRequest, apipb.BackupJobsResponse]
+	backupJobs           *connect.Client[apipb.BackupJobsRequest, apipb.BackupJobsResponse]
+	backupCancel         *connect.Client[apipb.BackupCancelRequest, apipb.BackupCancelResponse]
+	backupList           *connect.Client[apipb.BackupListRequest, apipb.BackupListResponse]
+	backupShow           *connect.Client[apipb.BackupShowRequest, apipb.BackupPointInfo]
+	backupRemove         *connect.Client[apipb.BackupRemoveRequest, apipb.BackupPointInfo]
+	backupVerify         *connect.Client[apipb.BackupVerifyRequest, apipb.BackupUpdate]
+	backupRestore        *connect.Client[apipb.BackupRestoreRequest, apipb.BackupUpdate]
 	events               *connect.Client[apipb.EventsRequest, apipb.Event]
 	eventAdd             *connect.Client[apipb.EventAddRequest, apipb.EventAddResponse]
 	logCollect           *connect.Client[apipb.LogCollectRequest, apipb.LogPiece]
@@ -2534,6 +2781,86 @@ func (c *clusterServiceClient) NotifyTest(ctx context.Context, req *connect.Requ
 	return c.notifyTest.CallUnary(ctx, req)
 }
 
+// BackupTargetList calls quorate.api.v1.ClusterService.BackupTargetList.
+func (c *clusterServiceClient) BackupTargetList(ctx context.Context, req *connect.Request[apipb.BackupTargetListRequest]) (*connect.Response[apipb.BackupTargetListResponse], error) {
+	return c.backupTargetList.CallUnary(ctx, req)
+}
+
+// BackupTargetAdd calls quorate.api.v1.ClusterService.BackupTargetAdd.
+func (c *clusterServiceClient) BackupTargetAdd(ctx context.Context, req *connect.Request[apipb.BackupTargetAddRequest]) (*connect.Response[apipb.BackupTargetInfo], error) {
+	return c.backupTargetAdd.CallUnary(ctx, req)
+}
+
+// BackupTargetSet calls quorate.api.v1.ClusterService.BackupTargetSet.
+func (c *clusterServiceClient) BackupTargetSet(ctx context.Context, req *connect.Request[apipb.BackupTargetSetRequest]) (*connect.Response[apipb.BackupTargetInfo], error) {
+	return c.backupTargetSet.CallUnary(ctx, req)
+}
+
+// BackupTargetRemove calls quorate.api.v1.ClusterService.BackupTargetRemove.
+func (c *clusterServiceClient) BackupTargetRemove(ctx context.Context, req *connect.Request[apipb.BackupTargetRemoveRequest]) (*connect.Response[apipb.BackupTargetRemoveResponse], error) {
+	return c.backupTargetRemove.CallUnary(ctx, req)
+}
+
+// BackupScheduleList calls quorate.api.v1.ClusterService.BackupScheduleList.
+func (c *clusterServiceClient) BackupScheduleList(ctx context.Context, req *connect.Request[apipb.BackupScheduleListRequest]) (*connect.Response[apipb.BackupScheduleListResponse], error) {
+	return c.backupScheduleList.CallUnary(ctx, req)
+}
+
+// BackupScheduleSet calls quorate.api.v1.ClusterService.BackupScheduleSet.
+func (c *clusterServiceClient) BackupScheduleSet(ctx context.Context, req *connect.Request[apipb.BackupScheduleSetRequest]) (*connect.Response[apipb.BackupScheduleInfo], error) {
+	return c.backupScheduleSet.CallUnary(ctx, req)
+}
+
+// BackupScheduleRemove calls quorate.api.v1.ClusterService.BackupScheduleRemove.
+func (c *clusterServiceClient) BackupScheduleRemove(ctx context.Context, req *connect.Request[apipb.BackupScheduleRemoveRequest]) (*connect.Response[apipb.BackupScheduleRemoveResponse], error) {
+	return c.backupScheduleRemove.CallUnary(ctx, req)
+}
+
+// BackupStatus calls quorate.api.v1.ClusterService.BackupStatus.
+func (c *clusterServiceClient) BackupStatus(ctx context.Context, req *connect.Request[apipb.BackupStatusRequest]) (*connect.Response[apipb.BackupStatusResponse], error) {
+	return c.backupStatus.CallUnary(ctx, req)
+}
+
+// BackupRun calls quorate.api.v1.ClusterService.BackupRun.
+func (c *clusterServiceClient) BackupRun(ctx context.Context, req *connect.Request[apipb.BackupRunRequest]) (*connect.Response[apipb.BackupJobsResponse], error) {
+	return c.backupRun.CallUnary(ctx, req)
+}
+
+// BackupJobs calls quorate.api.v1.ClusterService.BackupJobs.
+func (c *clusterServiceClient) BackupJobs(ctx context.Context, req *connect.Request[apipb.BackupJobsRequest]) (*connect.Response[apipb.BackupJobsResponse], error) {
+	return c.backupJobs.CallUnary(ctx, req)
+}
+
+// BackupCancel calls quorate.api.v1.ClusterService.BackupCancel.
+func (c *clusterServiceClient) BackupCancel(ctx context.Context, req *connect.Request[apipb.BackupCancelRequest]) (*connect.Response[apipb.BackupCancelResponse], error) {
+	return c.backupCancel.CallUnary(ctx, req)
+}
+
+// BackupList calls quorate.api.v1.ClusterService.BackupList.
+func (c *clusterServiceClient) BackupList(ctx context.Context, req *connect.Request[apipb.BackupListRequest]) (*connect.Response[apipb.BackupListResponse], error) {
+	return c.backupList.CallUnary(ctx, req)
+}
+
+// BackupShow calls quorate.api.v1.ClusterService.BackupShow.
+func (c *clusterServiceClient) BackupShow(ctx context.Context, req *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
+	return c.backupShow.CallUnary(ctx, req)
+}
+
+// BackupRemove calls quorate.api.v1.ClusterService.BackupRemove.
+func (c *clusterServiceClient) BackupRemove(ctx context.Context, req *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
+	return c.backupRemove.CallUnary(ctx, req)
+}
+
+// BackupVerify calls quorate.api.v1.ClusterService.BackupVerify.
+func (c *clusterServiceClient) BackupVerify(ctx context.Context, req *connect.Request[apipb.BackupVerifyRequest]) (*connect.ServerStreamForClient[apipb.BackupUpdate], error) {
+	return c.backupVerify.CallServerStream(ctx, req)
+}
+
+// BackupRestore calls quorate.api.v1.ClusterService.BackupRestore.
+func (c *clusterServiceClient) BackupRestore(ctx context.Context, req *connect.Request[apipb.BackupRestoreRequest]) (*connect.ServerStreamForClient[apipb.BackupUpdate], error) {
+	return c.backupRestore.CallServerStream(ctx, req)
+}
+
 // Events calls quorate.api.v1.ClusterService.Events.
 func (c *clusterServiceClient) Events(ctx context.Context, req *connect.Request[apipb.EventsRequest]) (*connect.ServerStreamForClient[apipb.Event], error) {
 	return c.events.CallServerStream(ctx, req)
@@ -2797,6 +3124,32 @@ type ClusterServiceHandler interface {
 	NotifyRemove(context.Context, *connect.Request[apipb.NotifyRemoveRequest]) (*connect.Response[apipb.NotifyRemoveResponse], error)
 	// NotifyTest sends a test message to a target from every node that is up.
 	NotifyTest(context.Context, *connect.Request[apipb.NotifyTestRequest]) (*connect.Response[apipb.NotifyTestResponse], error)
+	// BackupTargetList has the targets of backups, with their space as this node sees it.
+	BackupTargetList(context.Context, *connect.Request[apipb.BackupTargetListRequest]) (*connect.Response[apipb.BackupTargetListResponse], error)
+	// BackupTargetAdd makes a directory that all nodes share a target, or takes one in with the points that it has.
+	BackupTargetAdd(context.Context, *connect.Request[apipb.BackupTargetAddRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
+	// BackupTargetSet changes a target. Its keys and what protects its points belong to root.
+	BackupTargetSet(context.Context, *connect.Request[apipb.BackupTargetSetRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
+	BackupTargetRemove(context.Context, *connect.Request[apipb.BackupTargetRemoveRequest]) (*connect.Response[apipb.BackupTargetRemoveResponse], error)
+	BackupScheduleList(context.Context, *connect.Request[apipb.BackupScheduleListRequest]) (*connect.Response[apipb.BackupScheduleListResponse], error)
+	// BackupScheduleSet adds a schedule, or changes what the request has of it.
+	BackupScheduleSet(context.Context, *connect.Request[apipb.BackupScheduleSetRequest]) (*connect.Response[apipb.BackupScheduleInfo], error)
+	BackupScheduleRemove(context.Context, *connect.Request[apipb.BackupScheduleRemoveRequest]) (*connect.Response[apipb.BackupScheduleRemoveResponse], error)
+	// BackupStatus has each machine with its latest point. It does not access the targets.
+	BackupStatus(context.Context, *connect.Request[apipb.BackupStatusRequest]) (*connect.Response[apipb.BackupStatusResponse], error)
+	// BackupRun queues a job for each machine, and returns at once. BackupJobs tells what becomes of them.
+	BackupRun(context.Context, *connect.Request[apipb.BackupRunRequest]) (*connect.Response[apipb.BackupJobsResponse], error)
+	BackupJobs(context.Context, *connect.Request[apipb.BackupJobsRequest]) (*connect.Response[apipb.BackupJobsResponse], error)
+	BackupCancel(context.Context, *connect.Request[apipb.BackupCancelRequest]) (*connect.Response[apipb.BackupCancelResponse], error)
+	// BackupList reads the points from the targets, also those of machines that the cluster does not have.
+	BackupList(context.Context, *connect.Request[apipb.BackupListRequest]) (*connect.Response[apipb.BackupListResponse], error)
+	BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error)
+	BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error)
+	// BackupVerify reads a point back, on this node. It ends when the caller leaves.
+	BackupVerify(context.Context, *connect.Request[apipb.BackupVerifyRequest], *connect.ServerStream[apipb.BackupUpdate]) error
+	// BackupRestore makes a machine of a point, on this node, and makes it highly available. It ends, and leaves
+	// nothing, when the caller leaves.
+	BackupRestore(context.Context, *connect.Request[apipb.BackupRestoreRequest], *connect.ServerStream[apipb.BackupUpdate]) error
 	Events(context.Context, *connect.Request[apipb.EventsRequest], *connect.ServerStream[apipb.Event]) error
 	// EventAdd writes a note of an administrator's among the events, durably.
 	EventAdd(context.Context, *connect.Request[apipb.EventAddRequest]) (*connect.Response[apipb.EventAddResponse], error)
@@ -3337,6 +3690,102 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("NotifyTest")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceBackupTargetListHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupTargetListProcedure,
+		svc.BackupTargetList,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupTargetList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupTargetAddHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupTargetAddProcedure,
+		svc.BackupTargetAdd,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupTargetAdd")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupTargetSetHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupTargetSetProcedure,
+		svc.BackupTargetSet,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupTargetSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupTargetRemoveHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupTargetRemoveProcedure,
+		svc.BackupTargetRemove,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupTargetRemove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupScheduleListHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupScheduleListProcedure,
+		svc.BackupScheduleList,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupScheduleList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupScheduleSetHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupScheduleSetProcedure,
+		svc.BackupScheduleSet,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupScheduleSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupScheduleRemoveHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupScheduleRemoveProcedure,
+		svc.BackupScheduleRemove,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupScheduleRemove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupStatusHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupStatusProcedure,
+		svc.BackupStatus,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupStatus")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupRunHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupRunProcedure,
+		svc.BackupRun,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupRun")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupJobsHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupJobsProcedure,
+		svc.BackupJobs,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupJobs")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupCancelHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupCancelProcedure,
+		svc.BackupCancel,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupCancel")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupListHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupListProcedure,
+		svc.BackupList,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupShowHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupShowProcedure,
+		svc.BackupShow,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupShow")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupRemoveHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupRemoveProcedure,
+		svc.BackupRemove,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupRemove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupVerifyHandler := connect.NewServerStreamHandler(
+		ClusterServiceBackupVerifyProcedure,
+		svc.BackupVerify,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupVerify")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupRestoreHandler := connect.NewServerStreamHandler(
+		ClusterServiceBackupRestoreProcedure,
+		svc.BackupRestore,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupRestore")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceEventsHandler := connect.NewServerStreamHandler(
 		ClusterServiceEventsProcedure,
 		svc.Events,
@@ -3639,6 +4088,38 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceNotifyRemoveHandler.ServeHTTP(w, r)
 		case ClusterServiceNotifyTestProcedure:
 			clusterServiceNotifyTestHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupTargetListProcedure:
+			clusterServiceBackupTargetListHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupTargetAddProcedure:
+			clusterServiceBackupTargetAddHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupTargetSetProcedure:
+			clusterServiceBackupTargetSetHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupTargetRemoveProcedure:
+			clusterServiceBackupTargetRemoveHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupScheduleListProcedure:
+			clusterServiceBackupScheduleListHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupScheduleSetProcedure:
+			clusterServiceBackupScheduleSetHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupScheduleRemoveProcedure:
+			clusterServiceBackupScheduleRemoveHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupStatusProcedure:
+			clusterServiceBackupStatusHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupRunProcedure:
+			clusterServiceBackupRunHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupJobsProcedure:
+			clusterServiceBackupJobsHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupCancelProcedure:
+			clusterServiceBackupCancelHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupListProcedure:
+			clusterServiceBackupListHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupShowProcedure:
+			clusterServiceBackupShowHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupRemoveProcedure:
+			clusterServiceBackupRemoveHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupVerifyProcedure:
+			clusterServiceBackupVerifyHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupRestoreProcedure:
+			clusterServiceBackupRestoreHandler.ServeHTTP(w, r)
 		case ClusterServiceEventsProcedure:
 			clusterServiceEventsHandler.ServeHTTP(w, r)
 		case ClusterServiceEventAddProcedure:
@@ -4016,6 +4497,70 @@ func (UnimplementedClusterServiceHandler) NotifyRemove(context.Context, *connect
 
 func (UnimplementedClusterServiceHandler) NotifyTest(context.Context, *connect.Request[apipb.NotifyTestRequest]) (*connect.Response[apipb.NotifyTestResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.NotifyTest is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupTargetList(context.Context, *connect.Request[apipb.BackupTargetListRequest]) (*connect.Response[apipb.BackupTargetListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupTargetList is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupTargetAdd(context.Context, *connect.Request[apipb.BackupTargetAddRequest]) (*connect.Response[apipb.BackupTargetInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupTargetAdd is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupTargetSet(context.Context, *connect.Request[apipb.BackupTargetSetRequest]) (*connect.Response[apipb.BackupTargetInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupTargetSet is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupTargetRemove(context.Context, *connect.Request[apipb.BackupTargetRemoveRequest]) (*connect.Response[apipb.BackupTargetRemoveResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupTargetRemove is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupScheduleList(context.Context, *connect.Request[apipb.BackupScheduleListRequest]) (*connect.Response[apipb.BackupScheduleListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupScheduleList is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupScheduleSet(context.Context, *connect.Request[apipb.BackupScheduleSetRequest]) (*connect.Response[apipb.BackupScheduleInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupScheduleSet is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupScheduleRemove(context.Context, *connect.Request[apipb.BackupScheduleRemoveRequest]) (*connect.Response[apipb.BackupScheduleRemoveResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupScheduleRemove is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupStatus(context.Context, *connect.Request[apipb.BackupStatusRequest]) (*connect.Response[apipb.BackupStatusResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupStatus is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupRun(context.Context, *connect.Request[apipb.BackupRunRequest]) (*connect.Response[apipb.BackupJobsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupRun is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupJobs(context.Context, *connect.Request[apipb.BackupJobsRequest]) (*connect.Response[apipb.BackupJobsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupJobs is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupCancel(context.Context, *connect.Request[apipb.BackupCancelRequest]) (*connect.Response[apipb.BackupCancelResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupCancel is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupList(context.Context, *connect.Request[apipb.BackupListRequest]) (*connect.Response[apipb.BackupListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupList is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupShow is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupRemove is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupVerify(context.Context, *connect.Request[apipb.BackupVerifyRequest], *connect.ServerStream[apipb.BackupUpdate]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupVerify is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupRestore(context.Context, *connect.Request[apipb.BackupRestoreRequest], *connect.ServerStream[apipb.BackupUpdate]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupRestore is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) Events(context.Context, *connect.Request[apipb.EventsRequest], *connect.ServerStream[apipb.Event]) error {

@@ -1,0 +1,134 @@
+package answer
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/backupjob"
+	pb "quorate/cluster/clusterpb"
+	"quorate/protection/schedule"
+)
+
+// BackupTarget is a target without its space.
+func BackupTarget(t *pb.BackupTarget) *apipb.BackupTargetInfo {
+	return &apipb.BackupTargetInfo{
+		Name: t.Name, Directory: t.Directory, Bandwidth: t.Bandwidth, AtOnce: uint32(cluster.BackupsAtOnce(t)),
+		EncryptTo: t.Recipients, HoldMs: t.HoldMs, AppendOnly: t.AppendOnly,
+	}
+}
+
+// BackupSchedule is a schedule, with when its next backups begin.
+func BackupSchedule(b *pb.BackupSchedule, now time.Time) *apipb.BackupScheduleInfo {
+	plan := cluster.PlanOf(b, backupjob.Zone)
+	_, _, next := plan.Around(now)
+	if verdict, _ := plan.Judge(now, time.UnixMilli(b.SlotMs)); verdict == schedule.Due {
+		next.From = now
+	}
+	return &apipb.BackupScheduleInfo{
+		Name: b.Name, Target: b.Target, Machines: slices.Clone(b.Machines), Except: slices.Clone(b.Except), Every: schedule.EveryText(plan.Every),
+		Window: plan.Window.String(), TimeZone: cmp.Or(b.Zone, "UTC"), Keep: cluster.KeepOf(b).String(), NextMs: next.From.UnixMilli(),
+	}
+}
+
+// BackupStandings says of each machine how well it is backed up.
+func BackupStandings(s *pb.State, now time.Time) (out []*apipb.BackupStanding) {
+	overdue := cluster.Overdue(s, now, backupjob.Zone)
+	schedules, targets := slices.Sorted(maps.Keys(s.BackupSchedules)), slices.Sorted(maps.Keys(s.BackupTargets))
+	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
+		g := s.Groups[name]
+		if g.Type != cluster.TypeVM {
+			continue
+		}
+		one := &apipb.BackupStanding{Machine: name, Overdue: overdue[name]}
+		for _, b := range schedules {
+			if cluster.Covers(s.BackupSchedules[b], g) {
+				one.Schedules = append(one.Schedules, b)
+			}
+		}
+		for _, target := range targets {
+			if p := g.Backups.GetLatest()[target]; p.GetAtMs() > one.AtMs {
+				one.Point, one.Target, one.AtMs = p.Id, target, p.AtMs
+			}
+			one.Failed = cmp.Or(one.Failed, g.Backups.GetFailed()[target])
+		}
+		out = append(out, one)
+	}
+	return out
+}
+
+// Unprotected are the machines without a recent point, and those whose last backup made none.
+func Unprotected(s *pb.State, now time.Time) []*apipb.BackupStanding {
+	if len(s.BackupTargets) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(BackupStandings(s, now), func(b *apipb.BackupStanding) bool { return b.Overdue == "" && b.Failed == "" })
+}
+
+// backupProblems names few machines: a target that is away hits all of them.
+func backupProblems(all []*apipb.BackupStanding, add teller) {
+	const named = 5
+	var late, failed []*apipb.BackupStanding
+	for _, b := range all {
+		if b.Overdue != "" {
+			late = append(late, b)
+		} else {
+			failed = append(failed, b)
+		}
+	}
+	tell := func(some []*apipb.BackupStanding, text string) {
+		if len(some) == 0 {
+			return
+		}
+		var names []string
+		for _, b := range some[:min(len(some), named)] {
+			names = append(names, b.Machine)
+		}
+		who, subject := strings.Join(names, ", "), ""
+		if len(some) > named {
+			who += fmt.Sprintf(" and %d more", len(some)-named)
+		} else if len(some) == 1 {
+			subject = who
+		}
+		add(Weak, "backup", subject, fmt.Sprintf(text, who)+reason(some[0].Failed), "What was written since the last point cannot be restored.", "See clusterctl backup status, and run: clusterctl backup run NAME")
+	}
+	tell(late, "there is no recent backup of %s")
+	tell(failed, "the last backup of %s made no point")
+}
+
+var outcomes = map[pb.BackupOutcome]string{
+	pb.BackupOutcome_BACKUP_OUTCOME_DONE: "done", pb.BackupOutcome_BACKUP_OUTCOME_FAILED: "failed",
+	pb.BackupOutcome_BACKUP_OUTCOME_MISSED: "missed", pb.BackupOutcome_BACKUP_OUTCOME_CANCELLED: "cancelled",
+}
+
+// BackupJobs are all jobs that the database has, by their numbers, without their progress.
+func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
+	add := func(j *pb.BackupJob, machine, state, reason string) {
+		out = append(out, &apipb.BackupJobInfo{
+			Id: j.Id, Machine: machine, Target: j.Target, Schedule: j.Schedule, State: state, Reason: reason, Node: cluster.NodeName(s, j.Node), Attempts: j.Attempts,
+			QueuedMs: j.QueuedMs, BegunMs: j.BegunMs, EndedMs: j.EndedMs, Point: j.Point.GetId(), Stored: j.Point.GetStored(), Full: j.Point.GetFull(),
+		})
+	}
+	for _, j := range s.EndedBackups {
+		add(j, j.Machine, outcomes[j.Outcome], cmp.Or(j.Reason, j.Point.GetNote()))
+	}
+	for _, g := range s.Groups {
+		for _, j := range g.Backups.GetJobs() {
+			switch a := g.Backups.Attempt; {
+			case a.GetJob() == j.Id && a.Interrupted == "":
+				add(j, g.Name, "running", "")
+			case cluster.BackupDelayed(j, now.UnixMilli()):
+				add(j, g.Name, "waiting", "it is tried again: "+j.Reason)
+			default:
+				add(j, g.Name, "waiting", cmp.Or(cluster.BackupWaits(s, g), a.GetInterrupted(), "it waits for its turn"))
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b *apipb.BackupJobInfo) int { return cmp.Compare(a.Id, b.Id) })
+	return out
+}

@@ -1,0 +1,123 @@
+// Package protect answers the requests about backups of machines: targets, schedules, jobs and points.
+//
+// cluster/api embeds its handlers. Backups themselves are made by cluster/backupjob, on the node that has
+// the machine. Points are listed, verified and restored here, on the node that is asked, from the target
+// alone: the database knows only the latest one of each machine.
+//
+// Traps: a target may hang, so every access to one has a context that ends. No request over the network
+// names a path: only root chooses the directory of a target.
+package protect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/protection/store"
+	"quorate/resources/vm"
+)
+
+// AddMachine makes a machine on a volume highly available.
+type AddMachine func(context.Context, *connect.Request[apipb.VmAddRequest]) (*connect.Response[apipb.VmAddResponse], error)
+
+// Handlers implement the rpcs of apipb whose names begin with Backup.
+type Handlers struct {
+	member     func() (*member.Member, error)
+	addMachine AddMachine
+}
+
+// New makes the handlers of a node. joined returns its part in its cluster, or why it has none.
+func New(joined func() (*member.Member, error), add AddMachine) *Handlers {
+	return &Handlers{member: joined, addMachine: add}
+}
+
+// current returns this node's part in its cluster when its replica has all that is committed.
+func (h *Handlers) current(ctx context.Context) (*member.Member, error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	return m, m.Barrier(ctx)
+}
+
+func invalid(format string, a ...any) error {
+	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))
+}
+
+func refused(format string, a ...any) error {
+	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, a...))
+}
+
+func notFound(format string, a ...any) error {
+	return connect.NewError(connect.CodeNotFound, fmt.Errorf(format, a...))
+}
+
+// coded gives an error of a store or of a machine's folder its code, and its remedy.
+func coded(err error) error {
+	switch {
+	case errors.Is(err, store.ErrNotFound):
+		return connect.NewError(connect.CodeNotFound, err)
+	case errors.Is(err, store.ErrNeedsKey):
+		return refused("%w: name the file with --key-file", err)
+	case errors.Is(err, store.ErrHeld), errors.Is(err, store.ErrNoStore), errors.Is(err, store.ErrBusy),
+		errors.Is(err, vm.ErrExists), errors.Is(err, vm.ErrSpec), errors.Is(err, vm.ErrLocked):
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return err
+}
+
+// targetsNamed returns copies of one target, or of all if the name is empty.
+func targetsNamed(m *member.Member, name string) (out []*pb.BackupTarget, err error) {
+	m.DB.View(func(s *pb.State) {
+		for _, have := range slices.Sorted(maps.Keys(s.BackupTargets)) {
+			if name == "" || name == have {
+				out = append(out, proto.CloneOf(s.BackupTargets[have]))
+			}
+		}
+	})
+	switch {
+	case len(out) > 0:
+		return out, nil
+	case name != "":
+		return nil, notFound("there is no backup target %q: see `clusterctl backup target list`", name)
+	}
+	return nil, refused("there is no backup target: add one with `clusterctl backup target add`")
+}
+
+// targetNamed returns a target, or the only one if the name is empty.
+func targetNamed(m *member.Member, name string) (*pb.BackupTarget, error) {
+	all, err := targetsNamed(m, name)
+	if err != nil {
+		return nil, err
+	}
+	if len(all) > 1 {
+		var names []string
+		for _, t := range all {
+			names = append(names, t.Name)
+		}
+		return nil, invalid("there are several backup targets: %s. Name one with --target", strings.Join(names, ", "))
+	}
+	return all[0], nil
+}
+
+// record commits what has happened to a target's points. It has happened even if that fails.
+func record(ctx context.Context, m *member.Member, cmd *pb.Command) {
+	if _, err := m.Propose(context.WithoutCancel(ctx), cmd); err != nil {
+		m.Log.Warn("not recorded in the database", zap.Stringer("command", cmd), zap.Error(err))
+	}
+}
+
+func note(kind, subject, format string, a ...any) *pb.Command {
+	return &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: cluster.Info, Kind: kind, Subject: subject, Text: fmt.Sprintf(format, a...)}}}
+}

@@ -1,0 +1,199 @@
+package protect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/agent"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/backupjob"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/cluster/names"
+	"quorate/internal/shell"
+	"quorate/protection"
+	"quorate/protection/store"
+	"quorate/resources/vm"
+)
+
+// reading is a point that is read for a caller who follows the progress.
+type reading struct {
+	stored
+	m   *member.Member
+	key string
+	out *connect.ServerStream[apipb.BackupUpdate]
+}
+
+func (h *Handlers) read(ctx context.Context, c *apipb.BackupChoice, key string, out *connect.ServerStream[apipb.BackupUpdate]) (reading, error) {
+	m, err := h.current(ctx)
+	if err != nil {
+		return reading{}, err
+	}
+	p, err := chosen(ctx, m, c)
+	return reading{p, m, key, out}, err
+}
+
+// during runs a phase that reads the point, and sends its progress meanwhile. A caller who is slow to take
+// that does not slow the reading. Damage that is found is recorded.
+func (r reading) during(ctx context.Context, phase string, do func(*store.Store, store.Reading) error) error {
+	var mu sync.Mutex
+	var now protection.Progress
+	over := make(chan struct{})
+	var sender sync.WaitGroup
+	sender.Go(func() {
+		for info := r.info(); ; {
+			mu.Lock()
+			up := &apipb.BackupUpdate{Phase: phase, Point: info, Read: now.Done, Total: now.Total}
+			mu.Unlock()
+			_ = r.out.Send(up) // ctx ends if the caller has left
+			select {
+			case <-over:
+				return
+			case <-time.After(agent.ProgressInterval):
+			}
+		}
+	})
+	err := do(backupjob.StoreOf(r.target), store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key, Pace: store.Pace{Progress: func(p protection.Progress) {
+		mu.Lock()
+		defer mu.Unlock()
+		now = p
+	}}})
+	close(over)
+	sender.Wait()
+	return r.noticed(ctx, err)
+}
+
+// noticed records an error that says that the point is damaged.
+func (r reading) noticed(ctx context.Context, err error) error {
+	if errors.Is(err, store.ErrDamaged) {
+		record(ctx, r.m, &pb.Command{Kind: &pb.Command_BackupDamaged{BackupDamaged: &pb.BackupDamaged{Machine: r.Machine, Target: r.target.Name, Point: r.ID, Reason: err.Error()}}})
+	}
+	return err
+}
+
+// machine describes the machine that the point makes in a folder.
+func (r reading) machine(ctx context.Context, folder string) (vm.FromPoint, error) {
+	files, err := backupjob.StoreOf(r.target).Files(ctx, store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key})
+	p := vm.FromPoint{Folder: folder, Files: files, Sizes: map[string]int64{}, Write: func(paths map[string]string) error {
+		return r.during(ctx, "restoring", func(st *store.Store, which store.Reading) error { return st.Restore(ctx, which, paths) })
+	}}
+	for _, d := range r.Disks {
+		p.Sizes[d.Name] = d.Size
+	}
+	return p, r.noticed(ctx, err)
+}
+
+// volumeFor returns the volume for a restored machine: the named one, that of the first of some machines
+// which the cluster has, or the only one.
+func volumeFor(m *member.Member, named string, machines ...string) (volume string, err error) {
+	m.DB.View(func(s *pb.State) {
+		for _, name := range machines {
+			named = cmp.Or(named, s.Groups[name].GetVolume())
+		}
+		if named == "" && len(s.Volumes) > 1 {
+			err = invalid("there are several volumes: name one with --to, from `clusterctl csv list`")
+		} else if volume, err = member.VolumeFor(s, named); err == nil {
+			err = agent.NotDirect(volume, s.Volumes[volume].Status[m.ID.NodeID].GetState())
+		}
+	})
+	return volume, err
+}
+
+// replaceable refuses to replace the files of a machine that the cluster has.
+func replaceable(g *pb.Group, volume string) error {
+	name := shell.Quote(g.Name)
+	switch {
+	case g.Type != cluster.TypeVM:
+		return refused("%s is a group, not a machine: restore under another name with --as", g.Name)
+	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
+		return refused("%s is not off: stop it first with `clusterctl vm stop %s`, or restore under another name with --as", g.Name, name)
+	case g.Saved != nil:
+		return refused("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`", g.Name, name)
+	case g.StorageMove != nil && g.StorageMove.Step != pb.StorageStep_STORAGE_STEP_ENDED:
+		return refused("%s is being moved to another volume: wait for that", g.Name)
+	case cluster.CaptureOpen(g):
+		return refused("%s is being backed up: wait for that, or end it with `clusterctl backup cancel %s`", g.Name, name)
+	case g.Volume != volume:
+		return refused("%s is on %s, and is replaced there: leave --to out, and move it afterwards with `clusterctl vm move-storage`", g.Name, g.Volume)
+	}
+	return nil
+}
+
+// place decides where a machine is restored to, and whether another is in its way.
+func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
+	m := r.m
+	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(), Name: cmp.Or(names.Clean(req.NewName), r.Machine)}
+	if err := vm.CheckName(to.Name); err != nil {
+		return nil, invalid("%w", err)
+	}
+	s := m.DB.Clone()
+	to.Name = m.MachineNamed(ctx, names.Among(slices.Collect(maps.Keys(s.Groups)), 0, to.Name))
+	lies, _ := m.Find(to.Name, "") // a volume that this node cannot search does not keep it from restoring to another
+	var err error
+	if to.Volume, err = volumeFor(m, cmp.Or(req.Volume, lies), to.Name, r.Machine); err != nil {
+		return nil, err
+	}
+	_, missing := os.Lstat(m.Folder(to.Volume, to.Name))
+	g := s.Groups[to.Name]
+	switch to.Replaces = g != nil || missing == nil; {
+	case (to.Replaces || lies != "") && !req.Replace:
+		return nil, refused("there is already a machine %s: restore beside it with --as NAME, or delete its present disks with --replace", to.Name)
+	case g != nil:
+		return to, replaceable(g, to.Volume)
+	case lies != "" && lies != to.Volume:
+		return nil, refused("%s is on %s, and is replaced there: leave --to out", to.Name, lies)
+	}
+	return to, nil
+}
+
+// BackupRestore implements the service.
+func (h *Handlers) BackupRestore(ctx context.Context, req *connect.Request[apipb.BackupRestoreRequest], out *connect.ServerStream[apipb.BackupUpdate]) error {
+	r, err := h.read(ctx, req.Msg.Point, req.Msg.Key, out)
+	if err != nil {
+		return err
+	}
+	to, err := place(ctx, r, req.Msg)
+	if err != nil {
+		return err
+	}
+	p, err := r.machine(ctx, r.m.Folder(to.Volume, to.Name))
+	if err != nil {
+		return coded(err)
+	}
+	p.Replace, p.Renew = to.Replaces, to.Name != r.Machine && !req.Msg.KeepIdentity
+	if req.Msg.Check {
+		return out.Send(to)
+	}
+	write := p.Write
+	p.Write = func(paths map[string]string) error { // which takes long: the machine may have been saved or moved since
+		if err := cmp.Or(write(paths), r.m.Barrier(ctx)); err != nil {
+			return err
+		}
+		_, err := place(ctx, r, req.Msg)
+		return err
+	}
+	if _, err := p.Make(); err != nil {
+		return coded(err)
+	}
+	record(ctx, r.m, note("backup-restored", to.Name, "%s was restored on %s from the point %s of %s in %s", to.Name, to.Volume, r.ID, r.Machine, r.target.Name))
+	if !r.m.Known(to.Name) {
+		_, err := h.addMachine(context.WithoutCancel(ctx), connect.NewRequest(&apipb.VmAddRequest{Name: to.Name, Volume: to.Volume}))
+		if said := new(connect.Error); errors.As(err, &said) {
+			err = errors.New(said.Message())
+		}
+		if err != nil {
+			to.Warning = fmt.Sprintf("it is not highly available yet, until `clusterctl vm add %s` succeeds: %v", shell.Quote(to.Name), err)
+		}
+	}
+	return out.Send(to)
+}

@@ -1,0 +1,136 @@
+package protect
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/backupjob"
+	pb "quorate/cluster/clusterpb"
+	"quorate/protection/schedule"
+)
+
+// defaultSchedule is the name of a schedule for which none is given.
+const defaultSchedule = "default"
+
+// BackupScheduleList implements the service.
+func (h *Handlers) BackupScheduleList(ctx context.Context, _ *connect.Request[apipb.BackupScheduleListRequest]) (*connect.Response[apipb.BackupScheduleListResponse], error) {
+	m, err := h.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	res := &apipb.BackupScheduleListResponse{}
+	m.DB.View(func(s *pb.State) {
+		for _, name := range slices.Sorted(maps.Keys(s.BackupSchedules)) {
+			res.Schedules = append(res.Schedules, answer.BackupSchedule(s.BackupSchedules[name], time.Now()))
+		}
+	})
+	return connect.NewResponse(res), nil
+}
+
+// BackupScheduleSet implements the service.
+func (h *Handlers) BackupScheduleSet(ctx context.Context, r *connect.Request[apipb.BackupScheduleSetRequest]) (*connect.Response[apipb.BackupScheduleInfo], error) {
+	m, err := h.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var b *pb.BackupSchedule
+	m.DB.View(func(s *pb.State) { b, err = scheduleOf(s, r.Msg) })
+	if err != nil {
+		return nil, err
+	}
+	t, err := targetNamed(m, cmp.Or(r.Msg.Target, b.Target))
+	if err != nil {
+		return nil, err
+	}
+	b.Target = t.Name
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: b}}}); err != nil {
+		return nil, err
+	}
+	var res *apipb.BackupScheduleInfo
+	m.DB.View(func(s *pb.State) { res = answer.BackupSchedule(cmp.Or(s.BackupSchedules[b.Name], b), time.Now()) })
+	return connect.NewResponse(res), nil
+}
+
+// scheduleOf returns a schedule as a request wants it, but for its target.
+func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSchedule, error) {
+	name := cmp.Or(r.Name, defaultSchedule)
+	b := proto.CloneOf(s.BackupSchedules[name])
+	if b == nil && r.Every == nil {
+		return nil, invalid("there is no schedule %q yet: say how often it backs up, as in --every 1d", name)
+	} else if b == nil {
+		b = &pb.BackupSchedule{Name: name}
+		if backupjob.Zone(r.CallersTimeZone) != nil {
+			b.Zone = r.CallersTimeZone
+		}
+	}
+	for _, machine := range slices.Concat(r.Machines, r.Except) {
+		if s.Groups[machine].GetType() != cluster.TypeVM {
+			return nil, notFound("%q is no highly available machine: see `clusterctl vm list`", machine)
+		}
+	}
+	switch {
+	case len(r.Machines) > 0 && (r.All || len(r.Except) > 0):
+		return nil, invalid("name the machines that are backed up, or use --all and --except, but not both")
+	case len(r.Machines) > 0 || r.All || len(r.Except) > 0:
+		b.Machines, b.Except = slices.Compact(slices.Sorted(slices.Values(r.Machines))), slices.Compact(slices.Sorted(slices.Values(r.Except)))
+	}
+	if r.TimeZone != nil {
+		if b.Zone = strings.TrimSpace(*r.TimeZone); strings.EqualFold(b.Zone, "UTC") {
+			b.Zone = ""
+		} else if backupjob.Zone(b.Zone) == nil {
+			return nil, invalid("%q is not a time zone: write it as in Europe/Berlin or UTC (`timedatectl list-timezones` has all)", *r.TimeZone)
+		}
+	}
+	if err := readTimes(b, r); err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	return b, nil
+}
+
+// readTimes reads what was typed for --every, --window and --keep.
+func readTimes(b *pb.BackupSchedule, r *apipb.BackupScheduleSetRequest) error {
+	if r.Every != nil {
+		every, err := schedule.ParseEvery(*r.Every)
+		if err != nil {
+			return err
+		}
+		b.EveryMs = every.Milliseconds()
+	}
+	if r.Window != nil {
+		w, err := schedule.ParseWindow(*r.Window)
+		if err != nil {
+			return err
+		}
+		b.WindowFrom, b.WindowUntil = uint32(w.From), uint32(w.Until)
+	}
+	if r.Keep != nil {
+		k, err := schedule.ParseKeep(*r.Keep)
+		if err != nil {
+			return err
+		}
+		b.Keep = &pb.BackupKeep{Last: uint32(k.Last), Hours: uint32(k.Hours), Days: uint32(k.Days), Weeks: uint32(k.Weeks), Months: uint32(k.Months), Years: uint32(k.Years)}
+	}
+	return nil
+}
+
+// BackupScheduleRemove implements the service.
+func (h *Handlers) BackupScheduleRemove(ctx context.Context, r *connect.Request[apipb.BackupScheduleRemoveRequest]) (*connect.Response[apipb.BackupScheduleRemoveResponse], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupScheduleRemove{BackupScheduleRemove: &pb.BackupScheduleRemove{Name: r.Msg.Name}}}); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&apipb.BackupScheduleRemoveResponse{}), nil
+}

@@ -1,0 +1,179 @@
+package protect
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/prometheus/procfs"
+	"go.uber.org/zap"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/member"
+	"quorate/internal/qga"
+	"quorate/protection/store"
+	"quorate/resources/vm"
+)
+
+const (
+	// defaultBoot is how long a machine may take to boot, and longestBoot the most that can be asked for.
+	defaultBoot = 5 * time.Minute
+	longestBoot = 2 * time.Hour
+	// bootLook is how often a machine that boots is looked at, and how long its agent may take to answer.
+	bootLook = time.Second
+	// killTimeout is how long the end of a tried machine is waited for.
+	killTimeout = 30 * time.Second
+	// trialName is the name of every machine that is tried. A name of the cluster's cannot begin like it.
+	trialName = "backup-trial"
+)
+
+// trying has an element while this process tries a machine, or ends those of an earlier process.
+var trying = make(chan struct{}, 1)
+
+// BackupVerify implements the service.
+func (h *Handlers) BackupVerify(ctx context.Context, req *connect.Request[apipb.BackupVerifyRequest], out *connect.ServerStream[apipb.BackupUpdate]) error {
+	if ms := req.Msg.BootMs; ms < 0 || ms > longestBoot.Milliseconds() {
+		return invalid("a machine can have up to %v to boot", longestBoot)
+	}
+	r, err := h.read(ctx, req.Msg.Point, req.Msg.Key, out)
+	if err != nil {
+		return err
+	}
+	err = r.during(ctx, "verifying", func(st *store.Store, which store.Reading) error { return st.Verify(ctx, which) })
+	if err == nil && req.Msg.Boot {
+		err = try(ctx, r, req.Msg)
+	}
+	if err != nil {
+		return coded(err)
+	}
+	return out.Send(&apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info()})
+}
+
+// try restores a point to a scratch folder and boots it there without networks, one at a time on a node.
+func try(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) error {
+	select {
+	case trying <- struct{}{}:
+		defer func() { <-trying }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	volume, err := volumeFor(r.m, req.Volume, r.Machine)
+	if err != nil {
+		return err
+	}
+	host, err := r.m.TrialHost()
+	if err != nil {
+		return err
+	}
+	p, err := r.machine(ctx, r.m.Folder(volume, trialName))
+	if err != nil {
+		return err
+	}
+	p.Check = hasMemory
+	return p.Try(func(s vm.Settings, folder string) error {
+		s.Networks, s.Template = nil, false
+		if err := cmp.Or(endTrials(ctx, host), hasMemory(s), r.out.Send(&apipb.BackupUpdate{Phase: "booting", Point: r.info()})); err != nil {
+			return err
+		}
+		mc, err := host.Start(ctx, r.m.Furnished(ctx, s), folder)
+		if err != nil {
+			return fmt.Errorf("the point %s of %s does not start: %w", r.ID, r.Machine, err)
+		}
+		if err = awaitBoot(ctx, mc, req); err != nil {
+			err = fmt.Errorf("the point %s of %s has not booted: %w", r.ID, r.Machine, err)
+		}
+		return errors.Join(err, end(ctx, mc))
+	})
+}
+
+// hasMemory refuses a trial that would take memory from the node's machines.
+func hasMemory(s vm.Settings) error {
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return err
+	}
+	info, err := proc.Meminfo()
+	if err != nil || info.MemAvailable == nil {
+		return err
+	}
+	if free := int64(*info.MemAvailable >> 10); free < s.MemoryMiB {
+		return refused("the machine needs %d MiB of memory, and this node has %d MiB available: run the command on another node", s.MemoryMiB, free)
+	}
+	return nil
+}
+
+// awaitBoot waits until a machine has printed a text, or its agent answers.
+func awaitBoot(ctx context.Context, mc *vm.Machine, req *apipb.BackupVerifyRequest) error {
+	limit := cmp.Or(time.Duration(req.BootMs)*time.Millisecond, defaultBoot)
+	for late := time.After(limit); !booted(ctx, mc, req.ConsoleText); {
+		if mc.Gone() {
+			return errors.New("its process has ended")
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(bootLook):
+		case <-late:
+			if req.ConsoleText != "" {
+				return fmt.Errorf("its serial console has not shown %q within %v", req.ConsoleText, limit)
+			}
+			return fmt.Errorf("no guest agent has answered within %v: for a guest without one, name a text of its serial console with --expect", limit)
+		}
+	}
+	return nil
+}
+
+func booted(ctx context.Context, mc *vm.Machine, text string) bool {
+	if text != "" {
+		printed, _ := os.ReadFile(mc.ConsoleLog()) // which is bounded; it may not exist yet
+		return bytes.Contains(printed, []byte(text))
+	}
+	ctx, cancel := context.WithTimeout(ctx, bootLook)
+	defer cancel()
+	if there, _ := mc.AgentThere(ctx); !there {
+		return false
+	}
+	agent, err := qga.Dial(ctx, mc.AgentPath())
+	if err != nil {
+		return false
+	}
+	defer agent.Close()
+	return agent.Ping(ctx) == nil
+}
+
+func end(ctx context.Context, mc *vm.Machine) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), killTimeout)
+	defer cancel()
+	defer mc.Close()
+	return mc.Kill(ctx)
+}
+
+func endTrials(ctx context.Context, host *vm.Host) error {
+	left, _, err := host.Find(nil)
+	for _, mc := range left {
+		err = errors.Join(err, end(ctx, mc))
+	}
+	return err
+}
+
+// EndTrials ends a machine that an earlier clusterd was trying.
+func EndTrials(ctx context.Context, m *member.Member) {
+	select {
+	case trying <- struct{}{}:
+		defer func() { <-trying }()
+	default:
+		return // a trial is in progress, which has done that
+	}
+	host, err := m.TrialHost()
+	if err == nil {
+		err = endTrials(ctx, host)
+	}
+	if err != nil {
+		m.Log.Warn("cannot end the machine of an interrupted `backup verify --boot`", zap.Error(err))
+	}
+}

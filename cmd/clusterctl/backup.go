@@ -1,0 +1,295 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/client"
+)
+
+func init() { commands = append(commands, func(a *app) maker { return nounBackup{a} }) }
+
+// nounBackup groups the commands for backups of machines.
+type nounBackup struct{ app *app }
+
+func (n nounBackup) command() *cobra.Command {
+	a := n.app
+	return noun("backup", "Back machines up, and restore them",
+		`Backs machines up while they run, to a directory that all nodes have. A point is a machine as it was
+at one moment, with all its disks, its settings, its UEFI variables and its TPM. The first point has all
+data, and later ones what has changed.
+
+For the settings of the cluster itself, see `+"`clusterctl cluster backup`.",
+		`  clusterctl backup target add /mnt/backup
+  clusterctl backup schedule --every 1d --keep 7d,4w,12m --window 22:00-05:00
+  clusterctl backup run vWS08-SQL01
+  clusterctl backup restore vWS08-SQL01 --as SQL01-yesterday`,
+		nounBackupTarget{a}, &cmdBackupSchedule{app: a}, &cmdBackupRun{app: a}, &cmdBackupJobs{app: a}, &cmdBackupCancel{app: a}, &cmdBackupStatus{a},
+		&cmdBackupList{app: a}, &cmdBackupVerify{app: a}, &cmdBackupRestore{app: a}, &cmdBackupRemove{app: a}, &cmdBackupExport{app: a}, &cmdBackupKey{a})
+}
+
+// targetFlag adds --target.
+func (a *app) targetFlag(cmd *cobra.Command, to *string, otherwise string) {
+	cmd.Flags().StringVar(to, "target", "", "`name` of the backup target (default: "+otherwise+")")
+	complete(cmd, "target", a.backupTargetNames())
+}
+
+// minute is a time for a table, or empty.
+func (a *app) minute(ms int64) string {
+	if ms == 0 {
+		return ""
+	}
+	return time.UnixMilli(ms).In(a.zone).Format("2006-01-02 15:04")
+}
+
+type cmdBackupStatus struct{ app *app }
+
+func (c *cmdBackupStatus) command() *cobra.Command {
+	return &cobra.Command{
+		Use: "status", Short: "Show the latest backup of each machine", Args: cobra.NoArgs,
+		Long:    "Shows each machine with its schedules and its latest point. A machine is overdue if a schedule has\nmade no point of it between two of its times.",
+		Example: "  clusterctl backup status",
+		RunE: c.app.once(func(ctx context.Context, cl *client.Client, _ []string) error {
+			res, err := cl.Cluster.BackupStatus(ctx, connect.NewRequest(&apipb.BackupStatusRequest{}))
+			if err != nil {
+				return err
+			}
+			if c.app.asJSON() {
+				return c.app.printJSON(each(res.Msg.Machines, message))
+			}
+			g := grid{head: table.Row{"Machine", "Schedules", "Latest", "Target", "State"}}
+			for _, b := range res.Msg.Machines {
+				g.rows = append(g.rows, row(b.Machine, list(b.Schedules), c.app.minute(b.AtMs), b.Target, standingText(b)))
+			}
+			c.app.grid(g)
+			return nil
+		}),
+	}
+}
+
+func standingText(b *apipb.BackupStanding) string {
+	switch {
+	case b.Overdue != "":
+		return because("overdue", b.Failed, "")
+	case b.Failed != "":
+		return because("failed", b.Failed, "")
+	case len(b.Schedules) == 0:
+		return "no schedule"
+	case b.Point == "":
+		return "no point yet"
+	}
+	return "ok"
+}
+
+// jobInterval is how often jobs that are followed are asked for.
+const jobInterval = 300 * time.Millisecond
+
+type cmdBackupRun struct {
+	app    *app
+	req    apipb.BackupRunRequest
+	noWait bool
+}
+
+func (c *cmdBackupRun) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "run [MACHINE...]", Short: "Back machines up now", Args: cobra.ArbitraryArgs,
+		Long: `Makes a point of each machine, running or off, and shows the progress. The command fails if one of
+them gets no point. Interrupting it does not stop the backups; use ` + "`clusterctl backup cancel`" + `.
+
+No schedule removes these points: use ` + "`clusterctl backup remove`.",
+		Example:           "  clusterctl backup run vWS08-SQL01\n  clusterctl backup run --all --no-wait",
+		ValidArgsFunction: c.app.names(machineNames),
+		RunE:              c.app.long(c.run),
+	}
+	cmd.Flags().BoolVar(&c.req.All, "all", false, "back up all machines")
+	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "return when the backups are queued")
+	c.app.targetFlag(cmd, &c.req.Target, "the only one")
+	return cmd
+}
+
+func (c *cmdBackupRun) run(ctx context.Context, cl *client.Client, args []string) error {
+	if c.req.Machines = args; c.req.All == (len(args) > 0) {
+		return usage("name the machines to back up, or use --all")
+	}
+	res, err := cl.Cluster.BackupRun(ctx, connect.NewRequest(&c.req))
+	if err != nil {
+		return err
+	}
+	jobs := res.Msg.Jobs
+	if !c.noWait {
+		if jobs, err = c.follow(ctx, cl, jobs); err != nil {
+			return err
+		}
+	}
+	if c.app.asJSON() {
+		err = c.app.printJSON(each(jobs, message))
+	} else if c.noWait {
+		c.app.backupJobs(jobs)
+	}
+	failed := slices.DeleteFunc(jobs, func(j *apipb.BackupJobInfo) bool { return j.State == "done" })
+	if err != nil || c.noWait || len(failed) == 0 {
+		return err
+	}
+	text := fmt.Sprintf("%s has no new point: %s", failed[0].Machine, failed[0].Reason)
+	if len(failed) > 1 {
+		text += fmt.Sprintf("; nor have %d more machines", len(failed)-1)
+	}
+	return &statusError{client.ExitFailed, clean(text)}
+}
+
+func jobEnded(j *apipb.BackupJobInfo) bool { return j.State != "waiting" && j.State != "running" }
+
+// follow shows the progress of jobs, and returns them when all have ended.
+func (c *cmdBackupRun) follow(ctx context.Context, cl *client.Client, open []*apipb.BackupJobInfo) (ended []*apipb.BackupJobInfo, err error) {
+	line := c.app.live(c.app.out)
+	defer line.clear()
+	for {
+		ask := &apipb.BackupJobsRequest{}
+		var texts []string
+		for _, j := range open {
+			if jobEnded(j) {
+				if ended = append(ended, j); !c.app.asJSON() {
+					line.clear()
+					c.app.printf("%s\n", clean(jobResult(j)))
+				}
+			} else if ask.Ids = append(ask.Ids, j.Id); j.State == "running" || len(open) == 1 {
+				texts = append(texts, j.Machine+" "+jobState(j))
+			}
+		}
+		if len(ask.Ids) == 0 {
+			return ended, nil
+		}
+		if waiting := len(ask.Ids) - len(texts); waiting > 0 {
+			texts = append(texts, fmt.Sprintf("%d waiting", waiting))
+		}
+		if !c.app.asJSON() {
+			line.say("", short(strings.Join(texts, ", ")))
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(jobInterval):
+		}
+		res, err := cl.Cluster.BackupJobs(ctx, connect.NewRequest(ask))
+		if err != nil {
+			line.clear()
+			c.app.complain("the backups go on: see `clusterctl backup jobs`")
+			return nil, err
+		}
+		if open = res.Msg.Jobs; len(open) < len(ask.Ids) {
+			return nil, &statusError{client.ExitFailed, "the cluster no longer knows all of these backups: see `clusterctl backup status`"}
+		}
+	}
+}
+
+func jobResult(j *apipb.BackupJobInfo) string {
+	if j.State != "done" {
+		return fmt.Sprintf("%s: %s: %s", j.Machine, j.State, j.Reason)
+	}
+	text := fmt.Sprintf("%s@%s is in %s: %s, %s.", j.Machine, j.Point, j.Target, pointKind(j.Full), formatSize(j.Stored))
+	if j.Reason != "" {
+		text += " Warning: " + j.Reason
+	}
+	return text
+}
+
+func pointKind(full bool) string {
+	if full {
+		return "full"
+	}
+	return "incremental"
+}
+
+func jobState(j *apipb.BackupJobInfo) string {
+	if j.State == "running" && j.Total > 0 {
+		return fmt.Sprintf("running: %s of %s", formatSize(j.Read), formatSize(j.Total))
+	}
+	return because(j.State, j.Reason, "")
+}
+
+func (a *app) backupJobs(jobs []*apipb.BackupJobInfo) {
+	g := grid{head: table.Row{"Job", "Machine", "Target", "Schedule", "Queued", "Node", "Point", "State"}}
+	for _, j := range jobs {
+		g.rows = append(g.rows, row(j.Id, j.Machine, j.Target, j.Schedule, a.minute(j.QueuedMs), j.Node, j.Point, jobState(j)))
+	}
+	a.grid(g)
+}
+
+// endedShown is how many jobs that have ended are shown without --all.
+const endedShown = 20
+
+type cmdBackupJobs struct {
+	app *app
+	all bool
+}
+
+func (c *cmdBackupJobs) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "jobs [MACHINE]", Short: "List the backups that wait, run or have ended", Args: cobra.MaximumNArgs(1),
+		Long:              "Lists the backups that wait or run, with their progress, and the last 20 that have ended.",
+		Example:           "  clusterctl backup jobs\n  clusterctl backup jobs vWS08-SQL01 --all",
+		ValidArgsFunction: first(c.app.names(machineNames)),
+		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
+			res, err := cl.Cluster.BackupJobs(ctx, connect.NewRequest(&apipb.BackupJobsRequest{Machine: cmp.Or(args...)}))
+			if err != nil {
+				return err
+			}
+			jobs, ended := []*apipb.BackupJobInfo{}, 0
+			for _, j := range slices.Backward(res.Msg.Jobs) {
+				if jobEnded(j) {
+					ended++
+				}
+				if c.all || ended <= endedShown || !jobEnded(j) {
+					jobs = append(jobs, j)
+				}
+			}
+			if slices.Reverse(jobs); c.app.asJSON() {
+				return c.app.printJSON(each(jobs, message))
+			}
+			c.app.backupJobs(jobs)
+			return nil
+		}),
+	}
+	cmd.Flags().BoolVar(&c.all, "all", false, "show all that the cluster remembers: the last 500 that have ended")
+	return cmd
+}
+
+type cmdBackupCancel struct {
+	app *app
+	req apipb.BackupCancelRequest
+}
+
+func (c *cmdBackupCancel) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "cancel [MACHINE]", Short: "Cancel backups that wait or run", Args: cobra.MaximumNArgs(1),
+		Long:              "Cancels the backups of a machine, one job, or all. Earlier points stay as they are, and schedules go on.",
+		Example:           "  clusterctl backup cancel vWS08-SQL01\n  clusterctl backup cancel --job 17",
+		ValidArgsFunction: first(c.app.names(machineNames)),
+		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
+			if c.req.Machine = cmp.Or(args...); c.req.All == (c.req.Machine != "" || c.req.Job != 0) {
+				return usage("name a machine, or use --job or --all")
+			}
+			res, err := cl.Cluster.BackupCancel(ctx, connect.NewRequest(&c.req))
+			if err != nil {
+				return err
+			}
+			if c.app.asJSON() {
+				return c.app.printJSON(message(res.Msg))
+			}
+			c.app.printf("Cancelled backups: %d.\n", res.Msg.Cancelled)
+			return nil
+		}),
+	}
+	cmd.Flags().Uint64Var(&c.req.Job, "job", 0, "`number` of the job")
+	cmd.Flags().BoolVar(&c.req.All, "all", false, "cancel all backups")
+	complete(cmd, "job", cobra.NoFileCompletions)
+	return cmd
+}

@@ -1,0 +1,175 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"connectrpc.com/connect"
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/client"
+	"quorate/internal/shell"
+	"quorate/protection/export"
+	"quorate/protection/store"
+)
+
+// openPoint opens a point in this process, with the rights of its user. The cluster only says where it is:
+// so no request makes a node show files, and the key stays here.
+func openPoint(ctx context.Context, cl *client.Client, choice *pointChoice, arg string, since []string) (*store.Opened, error) {
+	key, err := choice.key()
+	if err != nil {
+		return nil, err
+	}
+	find := func(c *apipb.BackupChoice) (*apipb.BackupPointInfo, error) {
+		res, err := cl.Cluster.BackupShow(ctx, connect.NewRequest(&apipb.BackupShowRequest{Point: c}))
+		if err != nil {
+			return nil, err
+		}
+		return res.Msg, nil
+	}
+	p, err := find(choice.of(arg))
+	if err != nil {
+		return nil, err
+	}
+	for i, id := range since {
+		earlier, err := find(&apipb.BackupChoice{Machine: p.Machine, Point: id, Target: p.Target})
+		if err != nil {
+			return nil, err
+		}
+		since[i] = earlier.Id
+	}
+	targets, err := backupTargets(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(targets, func(t *apipb.BackupTargetInfo) bool { return t.Name == p.Target })
+	if i < 0 {
+		return nil, fmt.Errorf("the backup target %s was removed meanwhile", p.Target)
+	}
+	opened, err := store.New(store.Options{Dir: targets[i].Directory}).Open(ctx, store.Reading{Machine: p.Machine, ID: p.Id, Identities: key}, since...)
+	switch {
+	case errors.Is(err, store.ErrNeedsKey):
+		return nil, &statusError{client.ExitRefused, clean(err.Error()) + ": name the file with --key-file"}
+	case errors.Is(err, store.ErrNoStore), errors.Is(err, os.ErrPermission):
+		return nil, &statusError{client.ExitRefused, clean(fmt.Sprintf("this computer cannot read %s (%v): run the command as root on a node", targets[i].Directory, err))}
+	}
+	return opened, err
+}
+
+// shownDisk is a disk of a point that another program can read.
+type shownDisk struct {
+	Disk string `json:"disk"`
+	Size int64  `json:"size"`
+	// At is a file, or the URL of an NBD export.
+	At string `json:"at"`
+	// Changed are the meta contexts of NBD with the blocks that have changed.
+	Changed []string `json:"changed,omitempty"`
+}
+
+// tellDisks prints where the disks of a point are, in one line for scripts, which wait for it.
+func (a *app) tellDisks(o *store.Opened, at func(name string) string, since []string) (first string, err error) {
+	var disks []shownDisk
+	g := grid{head: table.Row{"Disk", "Size", "At"}}
+	for _, image := range o.Images {
+		d := shownDisk{Disk: image.Disk, Size: image.Size, At: at(image.Name)}
+		for _, id := range since {
+			if _, has := image.Changed[id]; has {
+				d.Changed = append(d.Changed, "qemu:dirty-bitmap:"+id)
+			}
+		}
+		disks, g.rows = append(disks, d), append(g.rows, row(d.Disk, formatSize(d.Size), d.At))
+	}
+	if a.asJSON() {
+		return "", a.lineJSON(map[string]any{"machine": o.Point.Machine, "point": o.Point.ID, "disks": orEmpty(disks)})
+	}
+	a.printf("%s@%s\n", clean(o.Point.Machine), clean(o.Point.ID))
+	if a.grid(g); len(disks) > 0 {
+		first = disks[0].At
+	}
+	return first, nil
+}
+
+// showDisks is `backup restore --files`.
+func (a *app) showDisks(ctx context.Context, cl *client.Client, choice *pointChoice, arg string) error {
+	o, err := openPoint(ctx, cl, choice, arg, nil)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	folder, err := os.MkdirTemp("", "quorate-point-")
+	if err != nil {
+		return err
+	}
+	unmount, err := export.Mount(folder, o.Images)
+	if err != nil {
+		return errors.Join(err, os.Remove(folder))
+	}
+	disk, err := a.tellDisks(o, func(name string) string { return filepath.Join(folder, name+".raw") }, nil)
+	if disk != "" {
+		a.printf("\nIn another terminal, attach a disk and mount one of its partitions:\n  losetup --find --show --read-only --partscan %s\nUnmount it, detach it with `losetup -d`, and then press Ctrl-C here.\n", shell.Quote(disk))
+	}
+	if err == nil {
+		<-ctx.Done()
+	}
+	return errors.Join(err, unmount(), os.Remove(folder))
+}
+
+type cmdBackupExport struct {
+	app    *app
+	point  pointChoice
+	socket string
+	since  []string
+}
+
+func (c *cmdBackupExport) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "export MACHINE[@POINT]", Short: "Serve a point over NBD to another backup program", Args: cobra.ExactArgs(1),
+		Long: `Serves the disks of a point, by default the latest, for reading over NBD on a unix socket, until you
+press Ctrl-C. With --changed-since, the meta context qemu:dirty-bitmap:POINT has the blocks that
+differ from that earlier point.
+
+Run it as root on a computer that has the target's directory. Only your user can open the socket.`,
+		Example: "  clusterctl backup export vWS08-SQL01 --listen /run/sql.sock --changed-since 20261224-220004-17",
+		RunE:    c.app.long(c.run),
+	}
+	c.point.add(c.app, cmd)
+	cmd.Flags().StringVar(&c.socket, "listen", "", "`path` of the socket to create")
+	cmd.Flags().StringSliceVar(&c.since, "changed-since", nil, "earlier `points` to compare with")
+	complete(cmd, "changed-since", cobra.NoFileCompletions)
+	must(cmd.MarkFlagRequired("listen"))
+	return cmd
+}
+
+func (c *cmdBackupExport) run(ctx context.Context, cl *client.Client, args []string) error {
+	path, err := filepath.Abs(c.socket)
+	if err != nil {
+		return err
+	}
+	o, err := openPoint(ctx, cl, &c.point, args[0], c.since)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	before := syscall.Umask(0o177) // NBD asks for no password
+	l, err := net.Listen("unix", path)
+	syscall.Umask(before)
+	if err != nil {
+		return fmt.Errorf("%w: name a new file with a short path in --listen", err)
+	}
+	defer l.Close()
+	if _, err := c.app.tellDisks(o, func(name string) string { return "nbd+unix:///" + name + "?socket=" + path }, c.since); err != nil {
+		return err
+	}
+	if err := export.ServeNBD(ctx, l, o.Images); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,293 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/client"
+	"quorate/internal/bounded"
+	"quorate/internal/edited"
+	"quorate/internal/shell"
+)
+
+type cmdBackupList struct {
+	app *app
+	req apipb.BackupListRequest
+}
+
+func (c *cmdBackupList) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "list [MACHINE]", Short: "List the points in the backup targets", Args: cobra.MaximumNArgs(1),
+		Long: `Lists the points, also those of machines that the cluster does not have. Guest says what the guest
+knew of the moment: frozen (its agent had flushed its file systems), crash (nothing, as in a power
+cut) or off. The command fails if a target cannot be read.`,
+		Example:           "  clusterctl backup list vWS08-SQL01",
+		ValidArgsFunction: first(c.app.names(machineNames)),
+		RunE:              c.app.once(c.run),
+	}
+	c.app.targetFlag(cmd, &c.req.Target, "all")
+	return cmd
+}
+
+func (c *cmdBackupList) run(ctx context.Context, cl *client.Client, args []string) error {
+	c.req.Machine = cmp.Or(args...)
+	res, err := cl.Cluster.BackupList(ctx, connect.NewRequest(&c.req))
+	if err != nil {
+		return err
+	}
+	if c.app.asJSON() {
+		err = c.app.printJSON(each(res.Msg.Points, message))
+	} else {
+		g := grid{head: table.Row{"Machine", "Point", "Target", "Time", "Kind", "Stored", "Guest", "Verified", "Notes"}}
+		for _, p := range res.Msg.Points {
+			verified := c.app.minute(p.VerifiedMs)
+			if p.Damage != "" {
+				verified = "damaged"
+			}
+			g.rows = append(g.rows, row(p.Machine, p.Id, p.Target, c.app.minute(p.AtMs), pointKind(p.Full), formatSize(p.Stored), p.Consistency, verified, c.notes(p)))
+		}
+		c.app.grid(g)
+	}
+	if err == nil && len(res.Msg.Faults) > 0 {
+		return &statusError{client.ExitFailed, clean(strings.Join(res.Msg.Faults, "; "))}
+	}
+	return err
+}
+
+func (c *cmdBackupList) notes(p *apipb.BackupPointInfo) string {
+	var notes []string
+	if p.Schedule != "" {
+		notes = append(notes, "schedule "+p.Schedule)
+	}
+	if p.Encrypted {
+		notes = append(notes, "encrypted")
+	}
+	if p.HeldUntilMs > c.app.now().UnixMilli() {
+		notes = append(notes, "held until "+c.app.minute(p.HeldUntilMs))
+	}
+	return list(notes)
+}
+
+// pointChoice is the argument MACHINE[@POINT], with the flags that go with it.
+type pointChoice struct{ target, keyFile string }
+
+func (p *pointChoice) add(a *app, cmd *cobra.Command) {
+	a.targetFlag(cmd, &p.target, "any")
+	cmd.Flags().StringVar(&p.keyFile, "key-file", "", "`file` with the private key of an encrypted point")
+	cmd.ValidArgsFunction = first(a.names(machineNames))
+}
+
+func (p *pointChoice) of(arg string) *apipb.BackupChoice {
+	if at := strings.LastIndex(arg, "@"); at > 0 {
+		return &apipb.BackupChoice{Machine: arg[:at], Point: arg[at+1:], Target: p.target}
+	}
+	return &apipb.BackupChoice{Machine: arg, Target: p.target}
+}
+
+func (p *pointChoice) key() (string, error) {
+	if p.keyFile == "" {
+		return "", nil
+	}
+	text, err := bounded.ReadFile(p.keyFile, bounded.Settings)
+	return strings.ToValidUTF8(string(edited.Text(text)), ""), err
+}
+
+func pointName(p *apipb.BackupPointInfo) string { return clean(p.GetMachine() + "@" + p.GetId()) }
+
+// lastUpdate shows the progress of a verification or a restore, and returns its end.
+func (a *app) lastUpdate(stream *connect.ServerStreamForClient[apipb.BackupUpdate], err error) (*apipb.BackupUpdate, error) {
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = stream.Close() }()
+	line := a.live(a.out)
+	defer line.clear()
+	for stream.Receive() {
+		switch u := stream.Msg(); {
+		case u.Done:
+			return u, nil
+		case a.asJSON():
+		case u.Total > 0:
+			line.say(u.Phase, fmt.Sprintf("%-9s  %s of %s", u.Phase, formatSize(u.Read), formatSize(u.Total)))
+		default:
+			line.say(u.Phase, u.Phase)
+		}
+	}
+	return nil, cmp.Or(stream.Err(), whole(false))
+}
+
+type cmdBackupVerify struct {
+	app   *app
+	point pointChoice
+	req   apipb.BackupVerifyRequest
+	limit time.Duration
+}
+
+func (c *cmdBackupVerify) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "verify MACHINE[@POINT]", Short: "Check that a point can be restored", Args: cobra.ExactArgs(1),
+		Long: `Reads back all that a point needs, by default the latest, and compares it with its checksums.
+
+With --boot, the point is also restored to a scratch folder on a volume and started there without
+networks, until its guest agent answers or its serial console shows a text. That takes the
+machine's space on the volume, and its memory on this node, until the command ends.`,
+		Example: "  clusterctl backup verify vWS08-SQL01\n  clusterctl backup verify vWS08-SQL01 --boot --expect login:",
+		RunE:    c.app.long(c.run),
+	}
+	c.point.add(c.app, cmd)
+	f := cmd.Flags()
+	f.BoolVar(&c.req.Boot, "boot", false, "also start the point, isolated")
+	f.StringVar(&c.req.ConsoleText, "expect", "", "`text` on the serial console that shows that it has booted (default: its agent answers)")
+	f.DurationVar(&c.limit, "boot-timeout", 0, "`time` that it may take to boot (default 5m)")
+	f.StringVar(&c.req.Volume, "to", "", "`volume` for the scratch folder (default: the machine's)")
+	complete(cmd, "expect", cobra.NoFileCompletions)
+	complete(cmd, "to", c.app.names(volumeNames))
+	return cmd
+}
+
+func (c *cmdBackupVerify) run(ctx context.Context, cl *client.Client, args []string) (err error) {
+	if !c.req.Boot && (c.req.ConsoleText != "" || c.limit != 0 || c.req.Volume != "") {
+		return usage("--expect, --boot-timeout and --to are for --boot")
+	}
+	c.req.Point, c.req.BootMs = c.point.of(args[0]), c.limit.Milliseconds()
+	if c.req.Key, err = c.point.key(); err != nil {
+		return err
+	}
+	end, err := c.app.lastUpdate(cl.Cluster.BackupVerify(ctx, connect.NewRequest(&c.req)))
+	switch {
+	case err != nil:
+		return err
+	case c.app.asJSON():
+		return c.app.printJSON(joined{message(end.Point), map[string]bool{"booted": c.req.Boot}})
+	case c.req.Boot:
+		c.app.printf("%s is whole, and boots.\n", pointName(end.Point))
+	default:
+		c.app.printf("%s is whole.\n", pointName(end.Point))
+	}
+	return nil
+}
+
+type cmdBackupRestore struct {
+	app        *app
+	point      pointChoice
+	req        apipb.BackupRestoreRequest
+	yes, files bool
+}
+
+func (c *cmdBackupRestore) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "restore MACHINE[@POINT]", Short: "Make a machine of a point, or take files out of it", Args: cobra.ExactArgs(1),
+		Long: `Makes a highly available machine of a point, by default the latest. It is off afterwards. The
+cluster needs only the target for that. Interrupting the command leaves everything as it was.
+
+With --as, the machine gets a UUID and network addresses of its own, and can run beside the
+original. With --replace, a machine that is off gets the disks and settings of the point; its present
+ones are deleted when the restore is complete.
+
+With --files, no machine is made: the disks of the point appear as read-only files in a folder until
+you press Ctrl-C, and can be mounted. Run that as root on a computer that has the target's directory.`,
+		Example: `  clusterctl backup restore vWS08-SQL01 --as SQL01-yesterday --to Volume2
+  clusterctl backup restore vWS08-SQL01@20261224-220004-17 --replace
+  clusterctl backup restore vWS08-SQL01 --files`,
+		RunE: c.app.long(c.run),
+	}
+	c.point.add(c.app, cmd)
+	f := cmd.Flags()
+	f.StringVar(&c.req.NewName, "as", "", "`name` of the restored machine (default: its own)")
+	f.StringVar(&c.req.Volume, "to", "", "`volume` for it (default: the machine's, or the only one)")
+	f.BoolVar(&c.req.KeepIdentity, "keep-identity", false, "keep its UUID and network addresses with --as")
+	f.BoolVar(&c.req.Replace, "replace", false, "replace the machine of that name")
+	f.BoolVar(&c.yes, "yes", false, "do not ask before a machine is replaced")
+	f.BoolVar(&c.files, "files", false, "show the point's disks in a folder instead")
+	complete(cmd, "as", cobra.NoFileCompletions)
+	complete(cmd, "to", c.app.names(volumeNames))
+	return cmd
+}
+
+func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []string) (err error) {
+	if c.files && (c.req.NewName != "" || c.req.Volume != "" || c.req.Replace || c.req.KeepIdentity) {
+		return usage("--files makes no machine: leave out --as, --to, --replace and --keep-identity")
+	} else if c.files {
+		return c.app.showDisks(ctx, cl, &c.point, args[0])
+	}
+	c.req.Point = c.point.of(args[0])
+	if c.req.Key, err = c.point.key(); err != nil {
+		return err
+	}
+	if c.req.Replace && !c.yes {
+		if err := c.confirm(ctx, cl); err != nil {
+			return err
+		}
+	}
+	end, err := c.app.lastUpdate(cl.Cluster.BackupRestore(ctx, connect.NewRequest(&c.req)))
+	if err != nil {
+		return err
+	}
+	if c.app.asJSON() {
+		return c.app.printJSON(message(end))
+	}
+	c.app.printf("%s is on %s as it was at %s (%s).\n", clean(end.Name), clean(end.Volume), c.app.minute(end.Point.GetAtMs()), pointName(end.Point))
+	if end.Warning != "" {
+		c.app.printf("Warning: %s\n", clean(end.Warning))
+	} else {
+		c.app.printf("Start it with: clusterctl vm start %s\n", clean(shell.Quote(end.Name)))
+	}
+	return nil
+}
+
+// confirm asks before a machine is replaced. The request then names the point that was shown.
+func (c *cmdBackupRestore) confirm(ctx context.Context, cl *client.Client) error {
+	c.req.Check = true
+	plan, err := c.app.lastUpdate(cl.Cluster.BackupRestore(ctx, connect.NewRequest(&c.req)))
+	if err != nil {
+		return err
+	}
+	c.req.Check, c.req.Replace, c.req.Point.Point, c.req.Point.Target = false, plan.Replaces, plan.Point.GetId(), plan.Point.GetTarget()
+	if !plan.Replaces {
+		return nil
+	}
+	if c.app.asJSON() {
+		return usage("nothing was typed, so nothing was replaced: in scripts, use --yes")
+	}
+	c.app.printf("%s goes back to %s (%s). All that it has written since is deleted.\nType the machine's name to continue: ", clean(plan.Name), c.app.minute(plan.Point.GetAtMs()), pointName(plan.Point))
+	if line, _ := bufio.NewReader(c.app.in).ReadString('\n'); !strings.EqualFold(strings.TrimSpace(line), plan.Name) {
+		return usage("the name does not match, so nothing was replaced: in scripts, use --yes")
+	}
+	return nil
+}
+
+type cmdBackupRemove struct {
+	app   *app
+	point pointChoice
+}
+
+func (c *cmdBackupRemove) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "remove MACHINE@POINT", Short: "Remove a point", Args: cobra.ExactArgs(1),
+		Long:              "Removes a point from its target. What later points need of it is merged into them first.",
+		Example:           "  clusterctl backup remove vWS08-SQL01@20261224-220004-17",
+		ValidArgsFunction: first(c.app.names(machineNames)),
+		RunE: c.app.long(func(ctx context.Context, cl *client.Client, args []string) error {
+			res, err := cl.Cluster.BackupRemove(ctx, connect.NewRequest(&apipb.BackupRemoveRequest{Point: c.point.of(args[0])}))
+			if err != nil {
+				return err
+			}
+			if c.app.asJSON() {
+				return c.app.printJSON(message(res.Msg))
+			}
+			c.app.printf("%s was removed from %s.\n", pointName(res.Msg), clean(res.Msg.Target))
+			return nil
+		}),
+	}
+	c.app.targetFlag(cmd, &c.point.target, "any")
+	return cmd
+}

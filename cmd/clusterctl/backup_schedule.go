@@ -1,0 +1,155 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"strings"
+
+	"connectrpc.com/connect"
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/client"
+)
+
+type cmdBackupSchedule struct {
+	app   *app
+	flags *pflag.FlagSet
+	req   apipb.BackupScheduleSetRequest
+}
+
+func (c *cmdBackupSchedule) command() *cobra.Command {
+	cmd := noun("schedule", "Back machines up regularly", `Adds a schedule, or changes what you give of the one with that name. Without flags, it lists them.
+
+A backup begins only within the window; one that has begun is finished. Without a window, the first
+begins at once.
+
+--keep 7d,4w,12m keeps the newest point of each of the last 7 days, 4 weeks and 12 months that have
+one. The units are h, d, w, m and y; a number alone counts the last points. Points from
+`+"`clusterctl backup run`"+` are not removed.`,
+		`  clusterctl backup schedule --every 1d --keep 7d,4w,12m --window 22:00-05:00
+  clusterctl backup schedule --name databases --machines vWS08-SQL01 --every 1h --keep 24h`,
+		&cmdBackupScheduleList{c.app}, &cmdBackupScheduleRemove{c.app})
+	cmd.RunE = c.app.once(c.run)
+	f := cmd.Flags()
+	c.flags = f
+	f.StringVar(&c.req.Name, "name", "", "`name` of the schedule (default \"default\")")
+	f.String("every", "", "`time` between two backups, as in 1d or 6h")
+	f.String("keep", "", "which `points` stay, as in 7d,4w,12m (default all)")
+	f.String("window", "", "`times` of day between which backups begin, as in 22:00-05:00, or always")
+	f.String("time-zone", "", "`zone` of the window, as in Europe/Berlin (default: that of this computer)")
+	f.StringSliceVar(&c.req.Machines, "machines", nil, "only these `machines`, separated by commas")
+	f.BoolVar(&c.req.All, "all", false, "all machines, also those that are added later (the default)")
+	f.StringSliceVar(&c.req.Except, "except", nil, "all but these `machines`")
+	c.app.targetFlag(cmd, &c.req.Target, "the only one")
+	for _, flag := range []string{"every", "keep", "window", "time-zone"} {
+		complete(cmd, flag, cobra.NoFileCompletions)
+	}
+	complete(cmd, "name", c.app.backupScheduleNames())
+	complete(cmd, "machines", c.app.names(machineNames))
+	complete(cmd, "except", c.app.names(machineNames))
+	return cmd
+}
+
+// ownZone returns the name of this computer's time zone, or an empty string (tzset(3), localtime(5)).
+func ownZone() string {
+	name, set := os.LookupEnv("TZ")
+	if !set {
+		name, _ = os.Readlink("/etc/localtime") // without it, the zone is UTC
+	}
+	if _, after, is := strings.Cut(name, "zoneinfo/"); is {
+		return after
+	}
+	return strings.TrimPrefix(name, ":")
+}
+
+func (c *cmdBackupSchedule) run(ctx context.Context, cl *client.Client, _ []string) error {
+	for flag, to := range map[string]**string{"every": &c.req.Every, "keep": &c.req.Keep, "window": &c.req.Window, "time-zone": &c.req.TimeZone} {
+		if c.flags.Changed(flag) {
+			*to = new(c.flags.Lookup(flag).Value.String())
+		}
+	}
+	if proto.Size(&c.req) == 0 {
+		return (&cmdBackupScheduleList{c.app}).run(ctx, cl, nil)
+	}
+	c.req.CallersTimeZone = ownZone()
+	res, err := cl.Cluster.BackupScheduleSet(ctx, connect.NewRequest(&c.req))
+	if err != nil {
+		return err
+	}
+	if c.app.asJSON() {
+		return c.app.printJSON(message(res.Msg))
+	}
+	c.app.backupSchedules(res.Msg)
+	return nil
+}
+
+func (a *app) backupSchedules(all ...*apipb.BackupScheduleInfo) {
+	g := grid{head: table.Row{"Name", "Machines", "Target", "Every", "Window", "Time zone", "Keep", "Next"}}
+	for _, b := range all {
+		machines := cmp.Or(list(b.Machines), "all")
+		if len(b.Except) > 0 {
+			machines += " but " + list(b.Except)
+		}
+		g.rows = append(g.rows, row(b.Name, machines, b.Target, b.Every, b.Window, b.TimeZone, b.Keep, a.minute(b.NextMs)))
+	}
+	a.grid(g)
+}
+
+func (a *app) backupScheduleNames() cobra.CompletionFunc {
+	const only = cobra.ShellCompDirectiveNoFileComp
+	return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
+		res, err := c.Cluster.BackupScheduleList(ctx, connect.NewRequest(&apipb.BackupScheduleListRequest{}))
+		if err != nil {
+			return nil, err
+		}
+		return each(res.Msg.Schedules, (*apipb.BackupScheduleInfo).GetName), nil
+	})
+}
+
+type cmdBackupScheduleList struct{ app *app }
+
+func (c *cmdBackupScheduleList) command() *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List the backup schedules", Args: cobra.NoArgs,
+		Long: "Lists the schedules, and when their next backups begin.", Example: "  clusterctl backup schedule list",
+		RunE: c.app.once(c.run),
+	}
+}
+
+func (c *cmdBackupScheduleList) run(ctx context.Context, cl *client.Client, _ []string) error {
+	res, err := cl.Cluster.BackupScheduleList(ctx, connect.NewRequest(&apipb.BackupScheduleListRequest{}))
+	if err != nil {
+		return err
+	}
+	if c.app.asJSON() {
+		return c.app.printJSON(each(res.Msg.Schedules, message))
+	}
+	c.app.backupSchedules(res.Msg.Schedules...)
+	return nil
+}
+
+type cmdBackupScheduleRemove struct{ app *app }
+
+func (c *cmdBackupScheduleRemove) command() *cobra.Command {
+	return &cobra.Command{
+		Use: "remove NAME", Short: "Remove a backup schedule", Args: cobra.ExactArgs(1),
+		Long:              "Removes a schedule. Its points stay until you remove them, and backups that have begun are finished.",
+		Example:           "  clusterctl backup schedule remove default",
+		ValidArgsFunction: first(c.app.backupScheduleNames()),
+		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
+			if _, err := cl.Cluster.BackupScheduleRemove(ctx, connect.NewRequest(&apipb.BackupScheduleRemoveRequest{Name: args[0]})); err != nil {
+				return err
+			}
+			if c.app.asJSON() {
+				return c.app.printJSON(map[string]string{"removed": args[0]})
+			}
+			c.app.printf("The schedule %s was removed. Its points stay.\n", clean(args[0]))
+			return nil
+		}),
+	}
+}

@@ -1,0 +1,257 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"filippo.io/age"
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/client"
+	"quorate/protection/schedule"
+)
+
+type nounBackupTarget struct{ app *app }
+
+func (n nounBackupTarget) command() *cobra.Command {
+	return noun("target", "Choose where backups are stored",
+		"A target is a directory that every node has at the same path, such as an NFS share.",
+		"  clusterctl backup target add /mnt/backup",
+		&cmdBackupTargetList{n.app}, &cmdBackupTargetAdd{app: n.app}, &cmdBackupTargetSet{app: n.app}, &cmdBackupTargetRemove{n.app})
+}
+
+func backupTargets(ctx context.Context, c *client.Client) ([]*apipb.BackupTargetInfo, error) {
+	res, err := c.Cluster.BackupTargetList(ctx, connect.NewRequest(&apipb.BackupTargetListRequest{}))
+	if err != nil {
+		return nil, err
+	}
+	return res.Msg.Targets, nil
+}
+
+func (a *app) backupTargetNames() cobra.CompletionFunc {
+	const only = cobra.ShellCompDirectiveNoFileComp
+	return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
+		all, err := backupTargets(ctx, c)
+		return each(all, (*apipb.BackupTargetInfo).GetName), err
+	})
+}
+
+func (a *app) backupTargets(targets ...*apipb.BackupTargetInfo) {
+	g := grid{head: table.Row{"Name", "Directory", "Free", "At once", "Bandwidth", "Protection", "State"}}
+	for _, t := range targets {
+		var protection []string
+		if len(t.EncryptTo) > 0 {
+			protection = append(protection, "encrypted")
+		}
+		if hold := time.Duration(t.HoldMs) * time.Millisecond; hold > 0 {
+			protection = append(protection, "held for "+schedule.EveryText(hold))
+		}
+		if t.AppendOnly {
+			protection = append(protection, "append-only")
+		}
+		free, limit := "", ""
+		if t.Fault == "" {
+			free = formatSize(t.Free) + " of " + formatSize(t.Size)
+		}
+		if t.Bandwidth > 0 {
+			limit = formatSize(int64(t.Bandwidth)) + "/s"
+		}
+		g.rows = append(g.rows, row(t.Name, t.Directory, free, t.AtOnce, limit, list(protection), cmp.Or(t.Fault, "ok")))
+	}
+	a.grid(g)
+}
+
+func (a *app) backupTarget(res *connect.Response[apipb.BackupTargetInfo], err error) error {
+	if err != nil {
+		return err
+	}
+	if a.asJSON() {
+		return a.printJSON(message(res.Msg))
+	}
+	a.backupTargets(res.Msg)
+	return nil
+}
+
+type cmdBackupTargetList struct{ app *app }
+
+func (c *cmdBackupTargetList) command() *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List the backup targets", Args: cobra.NoArgs,
+		Long:    "Lists the backup targets, with their free space as the node that is asked sees it.",
+		Example: "  clusterctl backup target list",
+		RunE: c.app.once(func(ctx context.Context, cl *client.Client, _ []string) error {
+			all, err := backupTargets(ctx, cl)
+			if err != nil {
+				return err
+			}
+			if c.app.asJSON() {
+				return c.app.printJSON(each(all, message))
+			}
+			c.app.backupTargets(all...)
+			return nil
+		}),
+	}
+}
+
+// targetSettings are the flags of `backup target add` and `set`.
+type targetSettings struct {
+	flags      *pflag.FlagSet
+	bandwidth  size
+	atOnce     uint32
+	encryptTo  []string
+	hold       time.Duration
+	appendOnly bool
+}
+
+func (s *targetSettings) add(cmd *cobra.Command) {
+	f := cmd.Flags()
+	s.flags = f
+	f.Var(rate{&s.bandwidth}, "bandwidth", "limit for each backup in `bytes` per second, as in 100MiB; 0: none")
+	f.Uint32Var(&s.atOnce, "at-once", 0, "`number` of machines that a node backs up at once (default 2)")
+	f.StringSliceVar(&s.encryptTo, "encrypt-to", nil, "public `keys` to which new points are encrypted, or none (see backup key)")
+	f.DurationVar(&s.hold, "hold", 0, "`time` for which a new point cannot be removed, as in 30d")
+	f.BoolVar(&s.appendOnly, "append-only", false, "never remove points, for a share that forbids it")
+	for _, flag := range []string{"bandwidth", "at-once", "encrypt-to", "hold"} {
+		complete(cmd, flag, cobra.NoFileCompletions)
+	}
+}
+
+func (s *targetSettings) given() *apipb.BackupTargetSettings {
+	out := &apipb.BackupTargetSettings{EncryptTo: s.encryptTo}
+	if s.flags.Changed("bandwidth") {
+		out.Bandwidth = new(uint64(s.bandwidth))
+	}
+	if s.flags.Changed("at-once") {
+		out.AtOnce = &s.atOnce
+	}
+	if s.flags.Changed("hold") {
+		out.HoldMs = new(s.hold.Milliseconds())
+	}
+	if s.flags.Changed("append-only") {
+		out.AppendOnly = &s.appendOnly
+	}
+	return out
+}
+
+type cmdBackupTargetAdd struct {
+	app      *app
+	name     string
+	settings targetSettings
+}
+
+func (c *cmdBackupTargetAdd) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "add DIRECTORY", Short: "Add a backup target", Args: cobra.ExactArgs(1),
+		Long: `Makes a directory a backup target. Every node must have it at the same path: mount the share there
+first. If the directory has points already, also of another cluster, they can be restored.
+
+Only root on a node can add a target.`,
+		Example: `  clusterctl backup target add /mnt/backup
+  clusterctl backup target add /mnt/vault --name vault --bandwidth 100MiB --hold 30d`,
+		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) (err error) {
+			req := &apipb.BackupTargetAddRequest{Name: c.name, Directory: args[0], Settings: c.settings.given()}
+			if args[0] != "" && !strings.Contains(args[0], ":") {
+				if req.Directory, err = filepath.Abs(args[0]); err != nil {
+					return err
+				}
+			}
+			return c.app.backupTarget(cl.Cluster.BackupTargetAdd(ctx, connect.NewRequest(req)))
+		}),
+	}
+	cmd.Flags().StringVar(&c.name, "name", "", "`name` of the target (default: the last part of the directory)")
+	complete(cmd, "name", cobra.NoFileCompletions)
+	c.settings.add(cmd)
+	return cmd
+}
+
+type cmdBackupTargetSet struct {
+	app      *app
+	settings targetSettings
+}
+
+func (c *cmdBackupTargetSet) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "set NAME", Short: "Change a backup target", Args: cobra.ExactArgs(1),
+		Long: `Changes the settings of a target for backups that begin from now on. Only root on a node can use
+--encrypt-to, --hold and --append-only.`,
+		Example:           "  clusterctl backup target set backup --bandwidth 50MiB --at-once 1",
+		ValidArgsFunction: first(c.app.backupTargetNames()),
+		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
+			req := &apipb.BackupTargetSetRequest{Name: args[0], Settings: c.settings.given()}
+			if proto.Size(req.Settings) == 0 {
+				return usage("say what to change: --bandwidth, --at-once, --encrypt-to, --hold or --append-only")
+			}
+			return c.app.backupTarget(cl.Cluster.BackupTargetSet(ctx, connect.NewRequest(req)))
+		}),
+	}
+	c.settings.add(cmd)
+	return cmd
+}
+
+type cmdBackupTargetRemove struct{ app *app }
+
+func (c *cmdBackupTargetRemove) command() *cobra.Command {
+	return &cobra.Command{
+		Use: "remove NAME", Short: "Remove a backup target", Args: cobra.ExactArgs(1),
+		Long:              "Removes a target from the cluster, and cancels the backups to it. Its points stay in its directory.",
+		Example:           "  clusterctl backup target remove backup",
+		ValidArgsFunction: first(c.app.backupTargetNames()),
+		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
+			if _, err := cl.Cluster.BackupTargetRemove(ctx, connect.NewRequest(&apipb.BackupTargetRemoveRequest{Name: args[0]})); err != nil {
+				return err
+			}
+			if c.app.asJSON() {
+				return c.app.printJSON(map[string]string{"removed": args[0]})
+			}
+			c.app.printf("%s is no longer a backup target. Its points stay where they are.\n", clean(args[0]))
+			return nil
+		}),
+	}
+}
+
+type cmdBackupKey struct{ app *app }
+
+func (c *cmdBackupKey) command() *cobra.Command {
+	return &cobra.Command{
+		Use: "key FILE", Short: "Make a key for encrypted backups", Args: cobra.ExactArgs(1),
+		Long: `Writes a new private key to a file, and shows its public key for --encrypt-to. The nodes need only
+the public key to back up. Keep the file away from them: without it, nobody can restore these points.
+
+It is a key of age, as age-keygen makes it. The command needs no cluster.`,
+		Example: "  clusterctl backup key backup.key",
+		RunE: func(_ *cobra.Command, args []string) error {
+			c.app.started = true
+			key, err := age.GenerateX25519Identity()
+			if err != nil {
+				return err
+			}
+			f, err := os.OpenFile(args[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+			if errors.Is(err, fs.ErrExist) {
+				return &statusError{client.ExitRefused, clean(args[0]) + " exists, and may have a key that points need: choose another file"}
+			} else if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(f, "# public key: %s\n%s\n", key.Recipient(), key)
+			if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+				return errors.Join(err, os.Remove(args[0]))
+			}
+			if c.app.asJSON() {
+				return c.app.printJSON(map[string]string{"file": args[0], "public_key": key.Recipient().String()})
+			}
+			c.app.printf("The private key is in %s. Encrypt to it with:\n  clusterctl backup target set NAME --encrypt-to %s\n", clean(args[0]), key.Recipient())
+			return nil
+		},
+	}
+}
