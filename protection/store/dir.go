@@ -1,0 +1,138 @@
+package store
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+
+	"quorate/internal/bounded"
+
+	"golang.org/x/sys/unix"
+)
+
+// Backups contain all secrets of a machine, so only their owner may read them.
+const (
+	fileMode = 0o600
+	dirMode  = 0o700
+)
+
+// Beginnings of the names of what is no point. No ID begins with a dot.
+const (
+	unfinishedPrefix = ".unfinished-"
+	trashPrefix      = ".trash-"
+	// newSuffix is that of a file that will replace another.
+	newSuffix = ".new"
+)
+
+// dir is an open target, or the folder of a machine in it.
+type dir struct{ *os.Root }
+
+// machine opens the folder of a machine.
+func (d dir) machine(name string) (dir, error) {
+	root, err := d.OpenRoot(name)
+	return dir{root}, err
+}
+
+func (d dir) read(name string, most int64) ([]byte, error) {
+	f, err := d.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return bounded.Read(f, most)
+}
+
+// folders returns the names of the folders in it.
+func (d dir) folders() (names []string, err error) {
+	entries, err := fs.ReadDir(d.FS(), ".")
+	for _, e := range entries {
+		if e.IsDir() {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
+// sync makes the names in a folder durable.
+func (d dir) sync(folder string) error {
+	f, err := d.Open(folder)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := f.Sync(); !errors.Is(err, unix.EINVAL) { // some shares have no such call
+		return err
+	}
+	return nil
+}
+
+// move renames durably, as a step of a job.
+func (d dir) move(j *job, from, to string) error {
+	if err := j.step(); err != nil {
+		return err
+	}
+	if err := d.Rename(from, to); err != nil {
+		return err
+	}
+	return d.sync(path.Dir(to))
+}
+
+// replace gives a file the content that fill writes. After a crash it has the old or the new one.
+func (d dir) replace(j *job, name string, fill func(*output) error) error {
+	temporary := name + "." + rand.Text() + newSuffix
+	out, err := d.create(j, temporary)
+	if err != nil {
+		return err
+	}
+	if err = out.finish(fill(out)); err == nil {
+		err = d.move(j, temporary, name)
+	}
+	if err != nil {
+		_ = d.Remove(temporary) // otherwise the next Remove does
+	}
+	return err
+}
+
+func (d dir) replaceJSON(j *job, name string, value any) error {
+	text, err := json.MarshalIndent(value, "", "  ")
+	if err != nil {
+		return err
+	}
+	return d.replace(j, name, func(out *output) error {
+		_, err := out.Write(append(text, '\n'))
+		return err
+	})
+}
+
+// discard deletes a folder. It renames it first, so that whoever still writes to it cannot publish it.
+func (d dir) discard(j *job, folder string) error {
+	trash := trashPrefix + rand.Text()
+	if err := d.move(j, folder, trash); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := j.step(); err != nil {
+		return err
+	}
+	_ = d.RemoveAll(trash) // NFS keeps a file that is open; the next sweep tries again
+	return nil
+}
+
+// sweep discards the unfinished points and the trash among these folders.
+func (d dir) sweep(j *job, folders []string) error {
+	for _, name := range folders {
+		if strings.HasPrefix(name, trashPrefix) {
+			_ = d.RemoveAll(name) // as in discard
+		} else if strings.HasPrefix(name, unfinishedPrefix) {
+			if err := d.discard(j, name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

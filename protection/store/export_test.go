@@ -1,0 +1,4 @@
+package store
+
+// OnStep sets a function that is called between any two changes of the directory.
+func (s *Store) OnStep(f func()) { s.onStep = f }

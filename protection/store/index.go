@@ -1,0 +1,209 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+
+	"quorate/protection"
+)
+
+// Files in a point's folder.
+const (
+	indexFile = "index.json"
+	// removedFile hides a point whose blocks later points may still need.
+	removedFile = "removed"
+	smallFiles  = "files.tar"
+	imageSuffix = ".qcow2"
+	sumsSuffix  = ".sums"
+)
+
+// maxIndex limits an index, in bytes. One with 40 disks has 10 KiB.
+const maxIndex = 1 << 20
+
+// diskFile is what PointDisk.File may be.
+var diskFile = regexp.MustCompile(`^disk\d{1,4}$`)
+
+// damaged marks an error of a file that should be there.
+func damaged(name string, err error) error { return fmt.Errorf("%w: %s: %w", ErrDamaged, name, err) }
+
+// index reads the index of a point, also of a removed one. The names of its folders count, so that
+// people may rename that of a machine.
+func (d dir) index(id string) (p protection.Point, err error) {
+	name := path.Join(id, indexFile)
+	text, err := d.read(name, maxIndex)
+	if errors.Is(err, fs.ErrNotExist) {
+		if _, statErr := d.Lstat(id); statErr != nil {
+			return p, fmt.Errorf("%w: %s of %s", ErrNotFound, id, path.Base(d.Name()))
+		}
+		return p, damaged(name, err)
+	} else if err != nil {
+		return p, err
+	}
+	if p, err = parseIndex(text); err != nil {
+		return protection.Point{}, damaged(name, err)
+	}
+	p.ID, p.Machine = id, path.Base(d.Name())
+	return p, nil
+}
+
+func parseIndex(text []byte) (p protection.Point, err error) {
+	if err := json.Unmarshal(text, &p); err != nil {
+		return p, err
+	}
+	if p.Format != format {
+		return p, fmt.Errorf("it has format %d instead of %d", p.Format, format)
+	}
+	for _, disk := range p.Disks {
+		if !diskFile.MatchString(disk.File) || disk.Size <= 0 || disk.Size > protection.MaxDiskSize || disk.Parent != "" && protection.CheckID(disk.Parent) != nil {
+			return p, fmt.Errorf("its disk %q has an impossible file, size or parent", disk.Name)
+		}
+	}
+	return p, nil
+}
+
+func (d dir) removed(id string) (bool, error) {
+	_, err := d.Lstat(path.Join(id, removedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// point is index for a point that was not removed.
+func (d dir) point(id string) (protection.Point, error) {
+	if gone, err := d.removed(id); err != nil {
+		return protection.Point{}, err
+	} else if gone {
+		return protection.Point{}, fmt.Errorf("%w: %s of %s was removed", ErrNotFound, id, path.Base(d.Name()))
+	}
+	return d.index(id)
+}
+
+// entry is the folder of a point.
+type entry struct {
+	protection.Point
+	removed bool
+	// damage is why the index cannot be read; then only the ID is set.
+	damage error
+}
+
+// entries returns all points of a machine, the oldest first.
+func (d dir) entries(j *job) (all []entry, err error) {
+	folders, err := d.folders()
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range folders {
+		if protection.CheckID(id) != nil {
+			continue
+		}
+		e := entry{}
+		if e.removed, err = d.removed(id); err == nil {
+			e.Point, err = d.index(id)
+		}
+		switch {
+		case errors.Is(err, ErrNotFound):
+			continue
+		case errors.Is(err, ErrDamaged):
+			e.ID, e.damage = id, err
+		case err != nil:
+			return nil, err
+		}
+		all = append(all, e)
+		if err := j.step(); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(all, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(a.Sequence, b.Sequence), a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID))
+	})
+	return all, nil
+}
+
+// openMachine opens the folder of a machine; ErrNotFound if it has none.
+func (s *Store) openMachine(name string) (dir, error) {
+	if err := protection.CheckMachine(name); err != nil {
+		return dir{}, err
+	}
+	target, err := s.open()
+	if err != nil {
+		return dir{}, err
+	}
+	defer target.Close()
+	d, err := target.machine(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: %s has no backups of %s", ErrNotFound, s.o.Dir, name)
+	}
+	return d, err
+}
+
+// withinMachine is watch for work in the folder of a machine that keeps nothing open.
+func withinMachine[T any](ctx context.Context, s *Store, machine string, pace Pace, do func(*job, dir) (T, error)) (T, error) {
+	return watch(ctx, s, pace, func(j *job) (zero T, err error) {
+		d, err := s.openMachine(machine)
+		if err != nil {
+			return zero, err
+		}
+		defer d.Close()
+		return do(j, d)
+	}, nil)
+}
+
+// Machines returns the names of the machines that have points, sorted.
+func (s *Store) Machines(ctx context.Context) ([]string, error) {
+	return within(ctx, s, Pace{}, func(j *job, target dir) (names []string, err error) {
+		folders, err := target.folders()
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range folders {
+			d, err := target.machine(name)
+			if err != nil { // such as lost+found on a share
+				continue
+			}
+			all, err := d.entries(j)
+			if err := errors.Join(err, d.Close()); err != nil {
+				return nil, err
+			}
+			if protection.CheckMachine(name) == nil && slices.ContainsFunc(all, func(e entry) bool { return !e.removed && e.damage == nil }) {
+				names = append(names, name)
+			}
+		}
+		return names, nil
+	})
+}
+
+// List returns the points of a machine, the oldest first. If the index of a point is damaged, it
+// returns the others and ErrDamaged.
+func (s *Store) List(ctx context.Context, machine string) ([]protection.Point, error) {
+	all, err := withinMachine(ctx, s, machine, Pace{}, func(j *job, d dir) ([]entry, error) { return d.entries(j) })
+	if errors.Is(err, ErrNotFound) {
+		return nil, nil
+	}
+	var points []protection.Point
+	for _, e := range all {
+		switch {
+		case e.removed:
+		case e.damage != nil:
+			err = errors.Join(err, e.damage)
+		default:
+			points = append(points, e.Point)
+		}
+	}
+	return points, err
+}
+
+// Point returns one point.
+func (s *Store) Point(ctx context.Context, machine, id string) (protection.Point, error) {
+	if err := protection.CheckID(id); err != nil {
+		return protection.Point{}, err
+	}
+	return withinMachine(ctx, s, machine, Pace{}, func(_ *job, d dir) (protection.Point, error) { return d.point(id) })
+}

@@ -1,0 +1,202 @@
+// Package qcow2 writes and reads the images of a backup store: qcow2 of version 3 with clusters of
+// 64 KiB, without compression, snapshots or other features (docs/interop/qcow2.txt of QEMU).
+//
+// protection/store calls it. It exists because qemu-img cannot write an image as a stream, which
+// encryption needs, and because no library for Go writes the format. It opens no file, and refuses
+// images with features that it does not write.
+package qcow2
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// Sizes of the format.
+const (
+	// Cluster is the size of a block of the disk and of a table, in bytes.
+	Cluster     = 1 << clusterBits
+	clusterBits = 16
+	// TableBlocks is how many blocks one L2 table maps.
+	TableBlocks = Cluster / 8
+	// counted is how many clusters one refcount block counts, with 16 bits each.
+	counted = Cluster / 2
+	// MaxSize is the size of the largest disk, in bytes.
+	MaxSize = 64 << 40
+	// maxBacking is the longest name of a backing file, in bytes ("Header").
+	maxBacking = 1023
+)
+
+// Fields of the header and of table entries ("Header", "Cluster mapping").
+const (
+	magic         = "QFI\xfb"
+	headerLength  = 104
+	refcountOrder = 4
+	backingFormat = 0xe2792aca
+	copied        = 1 << 63 // the cluster's refcount is 1
+	offsetBits    = 0x00ff_ffff_ffff_fe00
+)
+
+// ErrFormat means that an image is damaged, or was not written by this package.
+var ErrFormat = errors.New("not a valid image of a backup")
+
+var be = binary.BigEndian
+
+// Entry says where a block is: Absent, Zero, or the offset of its cluster in the file.
+type Entry int64
+
+// Entries without a cluster.
+const (
+	// Absent blocks are those of the backing file, or zero if there is none.
+	Absent Entry = 0
+	Zero   Entry = 1
+)
+
+// HasData tells whether the entry is an offset.
+func (e Entry) HasData() bool { return e > Zero }
+
+// Header describes an image.
+type Header struct {
+	// Size is that of the disk, in bytes.
+	Size int64
+	// Backing is the name of the backing file, and BackingFormat its format. Empty: there is none.
+	Backing, BackingFormat string
+}
+
+func ceil(n, unit int64) int64 { return (n + unit - 1) / unit }
+
+// Tables is how many L2 tables the disk can have.
+func (h Header) Tables() int64 { return ceil(h.Size, Cluster*TableBlocks) }
+
+// countTableClusters leaves room for twice the clusters of a full image, so that the refcount table
+// never has to move.
+func (h Header) countTableClusters() int64 {
+	return ceil(2*(ceil(h.Size, Cluster)+counted), counted*TableBlocks)
+}
+
+func (h Header) encode(l1At, countTableAt int64) []byte {
+	b := make([]byte, Cluster)
+	copy(b, magic)
+	be.PutUint32(b[4:], 3)
+	be.PutUint32(b[20:], clusterBits)
+	be.PutUint64(b[24:], uint64(h.Size))
+	be.PutUint32(b[36:], uint32(h.Tables()))
+	be.PutUint64(b[40:], uint64(l1At))
+	be.PutUint64(b[48:], uint64(countTableAt))
+	be.PutUint32(b[56:], uint32(h.countTableClusters()))
+	be.PutUint32(b[96:], refcountOrder)
+	be.PutUint32(b[100:], headerLength)
+	if h.Backing != "" {
+		const nameAt = 256 // after the extension and the zeros that end the extensions
+		be.PutUint32(b[headerLength:], backingFormat)
+		be.PutUint32(b[headerLength+4:], uint32(len(h.BackingFormat)))
+		copy(b[headerLength+8:], h.BackingFormat)
+		be.PutUint64(b[8:], nameAt)
+		be.PutUint32(b[16:], uint32(len(h.Backing)))
+		copy(b[nameAt:], h.Backing)
+	}
+	return b
+}
+
+// Image is an open image. Several goroutines may read it at once.
+type Image struct {
+	// Header has no BackingFormat.
+	Header
+	file               io.ReaderAt
+	l1At, countTableAt int64
+	countTableLength   int64 // in clusters
+	l1                 []Entry
+}
+
+// Open reads the header and the L1 table.
+func Open(file io.ReaderAt) (*Image, error) {
+	b := make([]byte, Cluster)
+	if err := readAt(file, b, 0); err != nil {
+		return nil, err
+	}
+	m := &Image{file: file, l1At: int64(be.Uint64(b[40:])), countTableAt: int64(be.Uint64(b[48:])), countTableLength: int64(be.Uint32(b[56:]))}
+	m.Size = int64(be.Uint64(b[24:]))
+	nameAt, nameLength := be.Uint64(b[8:]), uint64(be.Uint32(b[16:]))
+	switch {
+	case string(b[:4]) != magic || be.Uint32(b[4:]) != 3 || be.Uint32(b[20:]) != clusterBits || be.Uint32(b[96:]) != refcountOrder:
+		return nil, fmt.Errorf("%w: its header is not that of qcow2 version 3 with clusters of 64 KiB", ErrFormat)
+	case be.Uint32(b[32:]) != 0 || be.Uint32(b[60:]) != 0 || be.Uint64(b[72:]) != 0:
+		return nil, fmt.Errorf("%w: another program has added features or snapshots", ErrFormat)
+	case m.Size <= 0 || m.Size > MaxSize || int64(be.Uint32(b[36:])) != m.Tables() || m.countTableLength != m.countTableClusters(),
+		!isCluster(m.l1At) || !isCluster(m.countTableAt) || nameLength > maxBacking || nameAt > Cluster-nameLength:
+		return nil, fmt.Errorf("%w: its header has impossible values", ErrFormat)
+	}
+	if nameAt != 0 {
+		m.Backing = string(b[nameAt : nameAt+nameLength])
+	}
+	var err error
+	m.l1, err = m.offsets(m.l1At, m.Tables())
+	return m, err
+}
+
+// isCluster tells whether a cluster other than the header can be at this offset.
+func isCluster(at int64) bool { return at > 0 && at%Cluster == 0 && at <= 2*MaxSize }
+
+// readAt fills b. A file that is too short is damaged.
+func readAt(file io.ReaderAt, b []byte, at int64) error {
+	n, err := file.ReadAt(b, at)
+	switch {
+	case n == len(b):
+		return nil
+	case errors.Is(err, io.EOF):
+		return fmt.Errorf("%w: it ends before byte %d", ErrFormat, at+int64(len(b)))
+	}
+	return err
+}
+
+// entries reads a table.
+func (m *Image) entries(at, n int64) ([]Entry, error) {
+	b := make([]byte, 8*n)
+	if err := readAt(m.file, b, at); err != nil {
+		return nil, err
+	}
+	out := make([]Entry, n)
+	for i := range out {
+		out[i] = Entry(be.Uint64(b[8*i:]) &^ copied)
+		if e := out[i]; e.HasData() && (e&^offsetBits != 0 || !isCluster(int64(e))) {
+			return nil, fmt.Errorf("%w: the table at byte %d has the entry %#x", ErrFormat, at, int64(e))
+		}
+	}
+	return out, nil
+}
+
+// offsets reads a table that points to other tables.
+func (m *Image) offsets(at, n int64) ([]Entry, error) {
+	out, err := m.entries(at, n)
+	for _, e := range out {
+		if e == Zero {
+			return nil, fmt.Errorf("%w: the table at byte %d has a reserved bit set", ErrFormat, at)
+		}
+	}
+	return out, err
+}
+
+// Table returns the entries of TableBlocks blocks, from block n*TableBlocks; nil if all are Absent.
+func (m *Image) Table(n int64) ([]Entry, error) {
+	if n >= int64(len(m.l1)) || m.l1[n] == Absent {
+		return nil, nil
+	}
+	return m.entries(int64(m.l1[n]), TableBlocks)
+}
+
+// Read reads the block of an entry with data into b, which has Cluster bytes.
+func (m *Image) Read(b []byte, e Entry) error { return readAt(m.file, b, int64(e)) }
+
+// encodeTable fills whole clusters. flags are set in the entries that are offsets.
+func encodeTable(entries []Entry, flags uint64) []byte {
+	b := make([]byte, ceil(int64(len(entries)), TableBlocks)*Cluster)
+	for i, e := range entries {
+		v := uint64(e)
+		if e.HasData() {
+			v |= flags
+		}
+		be.PutUint64(b[8*i:], v)
+	}
+	return b
+}

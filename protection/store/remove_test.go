@@ -1,0 +1,205 @@
+package store_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"slices"
+	"testing"
+	"time"
+
+	"quorate/protection/store"
+)
+
+// chain writes four points; the disk grows before the last one.
+func (g *target) chain() {
+	g.backUp("a")
+	g.write(0, 1, 500, 30000)
+	g.trim(0, 2, 8192)
+	g.backUp("b")
+	g.write(0, 2, 501)
+	g.write(1, 8)
+	g.backUp("c")
+	g.disks[0].size *= 2
+	g.write(0, 60000)
+	g.backUp("d")
+}
+
+// TestRemoveIsSafeAtAnyCrash also removes yet another point after the crash, before the first merge
+// is finished.
+func TestRemoveIsSafeAtAnyCrash(t *testing.T) {
+	base := newTarget(t)
+	base.chain()
+	for gone, next := range map[string]string{"a": "b", "c": "b"} {
+		t.Run(gone, func(t *testing.T) {
+			t.Parallel()
+			own := *base
+			own.t = t
+			g := own.copied()
+			var crashes []*target
+			g.OnStep(func() { crashes = append(crashes, g.copied()) })
+			must(t, g.Remove(t.Context(), name, gone))
+			g.OnStep(nil)
+			want := slices.DeleteFunc([]string{"a", "b", "c", "d"}, func(id string) bool { return id == gone || id == next })
+			for _, c := range crashes {
+				for _, id := range c.ids() {
+					must(t, c.Verify(t.Context(), c.reading(id)))
+				}
+				c.qemuRestores("d")
+				must(t, c.Remove(t.Context(), name, gone, next))
+				if c.restores("d"); !slices.Equal(c.folders(), want) {
+					t.Fatalf("the target has %v, want %v", c.folders(), want)
+				}
+				os.RemoveAll(c.dir)
+			}
+			if g.allRestore(); len(crashes) < 20 {
+				t.Errorf("only %d crashes were tried", len(crashes))
+			}
+		})
+	}
+}
+
+func TestRandomHistoriesRestore(t *testing.T) {
+	for seed := range uint64(3) {
+		g, r := newTarget(t), rand.New(rand.NewPCG(seed, 0))
+		for i := range 25 {
+			for range r.IntN(12) {
+				n := r.Int64N(4)*8190 + r.Int64N(8)
+				if r.IntN(3) == 0 {
+					g.trim(0, n)
+				} else {
+					g.write(0, n)
+				}
+			}
+			switch r.IntN(6) {
+			case 0:
+				g.crash()
+			case 1:
+				g.disks[0].size += 300 << 20
+			}
+			g.backUp(fmt.Sprint("p", i))
+			if ids := g.ids(); len(ids) > 5 {
+				must(t, g.Remove(t.Context(), name, ids[r.IntN(len(ids))], ids[r.IntN(2)]))
+			}
+		}
+		if g.allRestore(); len(g.folders()) != len(g.ids()) {
+			t.Errorf("seed %d: the points %v have the folders %v", seed, g.ids(), g.folders())
+		}
+	}
+}
+
+// TestOldestPointDoesNotGrow: a merge uses the space of trimmed blocks again.
+func TestOldestPointDoesNotGrow(t *testing.T) {
+	g := newTarget(t)
+	first := g.backUp("p0").Disks[0].Stored
+	for i := range int64(10) {
+		g.trim(0, 100+i)
+		g.write(0, 101+i, 1)
+		g.backUp(fmt.Sprint("p", i+1))
+		must(t, g.Remove(t.Context(), name, fmt.Sprint("p", i)))
+	}
+	if p, err := g.Point(t.Context(), name, "p10"); err != nil || p.Incremental() || p.Disks[0].Stored > first+block {
+		t.Errorf("it had %d bytes, and is now %+v: %v", first, p.Disks, err)
+	}
+	g.allRestore()
+}
+
+func TestPointWithTwoChildrenIsMergedIntoBoth(t *testing.T) {
+	g := newTarget(t)
+	g.backUp("a")
+	other := g.copied()
+	g.write(0, 1)
+	g.backUp("b")
+	g.write(0, 2)
+	other.backUp("c")
+	must(t, os.Rename(other.path("c"), g.path("c")))
+	must(t, g.Remove(t.Context(), name, "a"))
+	if g.allRestore(); !slices.Equal(g.folders(), []string{"b", "c"}) {
+		t.Errorf("the target has %v", g.folders())
+	}
+}
+
+// TestNoPointLosesItsParent removes the parent at each step of a Write.
+func TestNoPointLosesItsParent(t *testing.T) {
+	base := newTarget(t)
+	base.backUp("a")
+	for at := 1; ; at++ {
+		g, steps := base.copied(), 0
+		g.OnStep(func() {
+			if steps++; steps == at {
+				if err := store.New(store.Options{Dir: g.dir}).Remove(t.Context(), name, "a"); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+		_, err := g.Write(t.Context(), g.request("b"), g.source("b"))
+		if g.OnStep(nil); steps < at {
+			break
+		}
+		if !errors.Is(err, store.ErrSuperseded) || len(g.ids()) > 0 {
+			t.Fatalf("step %d: %v, and the target has %v", at, err, g.ids())
+		}
+	}
+}
+
+func TestOneNodeRemovesAtATime(t *testing.T) {
+	g := newTarget(t)
+	g.chain()
+	var other error
+	g.OnStep(func() { other = store.New(store.Options{Dir: g.dir}).Remove(t.Context(), name, "b") })
+	if must(t, g.Remove(t.Context(), name, "a")); !errors.Is(other, store.ErrBusy) {
+		t.Error(other)
+	}
+}
+
+func TestUnreadablePointKeepsWhatItMayNeed(t *testing.T) {
+	g := newTarget(t)
+	g.chain()
+	must(t, os.Truncate(g.path("d", "index.json"), 9))
+	if points, err := g.List(t.Context(), name); len(points) != 3 || !errors.Is(err, store.ErrDamaged) {
+		t.Errorf("%d points: %v", len(points), err)
+	}
+	if err := g.Remove(t.Context(), name, "c"); !errors.Is(err, store.ErrDamaged) || len(g.folders()) != 4 {
+		t.Errorf("%v, and the target has %v", err, g.folders())
+	}
+	if must(t, g.Remove(t.Context(), name, "d")); !slices.Equal(g.folders(), []string{"a", "b"}) {
+		t.Errorf("the target has %v", g.folders())
+	}
+}
+
+func TestHeldPointIsNeitherRemovedNorChanged(t *testing.T) {
+	g := newTarget(t)
+	g.backUp("a")
+	r := g.request("b")
+	r.HoldUntil = time.Now().Add(time.Hour)
+	_, err := g.Write(t.Context(), r, g.source("b"))
+	must(t, err)
+	if err := store.New(store.Options{Dir: g.dir, AppendOnly: true}).Remove(t.Context(), name, "a"); !errors.Is(err, store.ErrHeld) || len(g.ids()) != 2 {
+		t.Errorf("append-only: %v", err)
+	}
+	if err := g.Remove(t.Context(), name, "a", "b"); !errors.Is(err, store.ErrHeld) || !slices.Equal(g.ids(), []string{"b"}) || len(g.folders()) != 2 {
+		t.Errorf("%v, and the target has %v", err, g.folders())
+	}
+	g.allRestore()
+}
+
+// TestServerCanMakePointsImmutable does what docs/backup-format.md tells a file server to do.
+func TestServerCanMakePointsImmutable(t *testing.T) {
+	g := newTarget(t)
+	g.backUp("a")
+	if out, err := exec.Command("chattr", "-R", "+i", g.path("a")).CombinedOutput(); err != nil {
+		t.Skipf("this file system has no immutable files: %s", out)
+	}
+	t.Cleanup(func() { exec.Command("chattr", "-R", "-i", g.path()).Run() })
+	g.write(0, 1)
+	g.crash()
+	if p := g.backUp("b"); !p.Incremental() {
+		t.Error("the next point is full")
+	}
+	if err := g.Remove(t.Context(), name, "a"); !errors.Is(err, store.ErrHeld) || len(g.ids()) != 2 {
+		t.Errorf("%v, and the target has %v", err, g.ids())
+	}
+	g.allRestore()
+}

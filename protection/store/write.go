@@ -1,0 +1,284 @@
+package store
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"quorate/protection"
+)
+
+// Request describes a new point.
+type Request struct {
+	// Machine and ID name it; see protection.CheckMachine and protection.CheckID.
+	Machine, ID string
+	// Full makes a point that needs no other one.
+	Full bool
+	// Labels and HoldUntil are as in protection.Point.
+	Labels    map[string]string
+	HoldUntil time.Time
+	// Recipients are public keys of age, each of whose private keys can read the point. Without any
+	// it is not encrypted. After a change, the next point is full.
+	Recipients []string
+	// BeforePublish is called when all is durable, just before the point appears. Its error discards
+	// the point. It may be nil.
+	BeforePublish func(context.Context) error
+	Pace
+}
+
+// closeTimeout is how long a snapshot may take to end.
+const closeTimeout = time.Minute
+
+// Write stores a point, whole or not at all. It is based on the machine's newest point, as far as
+// that is usable. The snapshot is taken only when the target has answered, and is closed before
+// Write returns, even if the target hangs.
+//
+// With ErrExists it returns the existing point. If only closing the snapshot failed, it returns the
+// new point and the error. Of two Writes for one machine, the one that began earlier fails.
+func (s *Store) Write(ctx context.Context, r Request, source protection.Source) (protection.Point, error) {
+	encrypt, err := newEncryption(r.Recipients)
+	if err := errors.Join(protection.CheckMachine(r.Machine), protection.CheckID(r.ID), err); err != nil {
+		return protection.Point{}, err
+	}
+	d, err := watch(ctx, s, Pace{}, func(j *job) (*draft, error) { return s.begin(j, r, encrypt) }, (*draft).close)
+	if err != nil {
+		return s.existing(ctx, r, err)
+	}
+	snapshot, err := source(ctx, d.base())
+	if err != nil {
+		go d.close() // the target may hang by now
+		return protection.Point{}, err
+	}
+	point, err := watch(ctx, s, r.Pace, func(j *job) (protection.Point, error) {
+		defer d.close()
+		d.job = j
+		return d.write(snapshot, r.BeforePublish)
+	}, nil)
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+	defer cancel()
+	closeErr := snapshot.Close(closing, err == nil)
+	if closeErr != nil {
+		closeErr = fmt.Errorf("the snapshot was not removed from the machine: %w", closeErr)
+	}
+	if err != nil {
+		point, err = s.existing(ctx, r, err)
+	}
+	return point, errors.Join(err, closeErr)
+}
+
+// existing adds the point to ErrExists.
+func (s *Store) existing(ctx context.Context, r Request, err error) (p protection.Point, _ error) {
+	if errors.Is(err, ErrExists) {
+		p, _ = withinMachine(ctx, s, r.Machine, Pace{}, func(_ *job, d dir) (protection.Point, error) { return d.index(r.ID) })
+	}
+	return p, err
+}
+
+// draft is an unfinished point, in a folder of its own.
+type draft struct {
+	chains
+	folder  string
+	encrypt encryption
+	point   protection.Point
+	parent  protection.Point
+	// known has the checksums of the parent's disks that are usable, by name.
+	known map[string]sums
+}
+
+// begin creates the folder before it chooses the parent. Remove hides a point before it discards
+// such folders. So no point is published whose parent Remove took for unused.
+func (s *Store) begin(j *job, r Request, encrypt encryption) (*draft, error) {
+	machine, err := s.createMachine(r.Machine)
+	if err != nil {
+		return nil, err
+	}
+	d := &draft{chains: chains{job: j, dir: machine}, folder: unfinishedPrefix + rand.Text(), encrypt: encrypt, known: map[string]sums{}}
+	d.point = protection.Point{
+		Format: format, Machine: r.Machine, ID: r.ID, Sequence: 1, Key: encrypt.id(),
+		HoldUntil: r.HoldUntil.UTC(), Labels: maps.Clone(r.Labels), Checksums: map[string]string{},
+	}
+	earlier, err := machine.folders() // not those that come later, or two writers could both lose
+	if err == nil && slices.Contains(earlier, r.ID) {
+		err = d.errExists()
+	}
+	if err == nil {
+		err = machine.Mkdir(d.folder, dirMode)
+	}
+	if err == nil {
+		err = machine.sweep(j, earlier)
+	}
+	if err == nil {
+		err = d.chooseParent(r.Full)
+	}
+	if err != nil {
+		d.close()
+		return nil, err
+	}
+	return d, nil
+}
+
+func (d *draft) errExists() error {
+	return fmt.Errorf("%w: %s of %s", ErrExists, d.point.ID, d.point.Machine)
+}
+
+func (s *Store) createMachine(name string) (dir, error) {
+	target, err := s.open()
+	if err != nil {
+		return dir{}, err
+	}
+	defer target.Close()
+	if err := target.Mkdir(name, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
+		return dir{}, fmt.Errorf("cannot write to %s: %w", s.o.Dir, err)
+	}
+	if err := target.sync("."); err != nil {
+		return dir{}, err
+	}
+	return target.machine(name)
+}
+
+func (d *draft) chooseParent(full bool) error {
+	all, err := d.dir.entries(d.job)
+	if err != nil {
+		return err
+	}
+	for _, e := range all {
+		d.point.Sequence = max(d.point.Sequence, e.Sequence+1)
+		if !e.removed && e.damage == nil && !full {
+			d.parent = e.Point
+		}
+	}
+	if d.parent.Key != d.point.Key {
+		d.parent = protection.Point{}
+	}
+	for _, disk := range d.parent.Disks {
+		known, err := d.usable(disk)
+		if err != nil && !errors.Is(err, ErrDamaged) {
+			return err
+		}
+		if err == nil && known != nil {
+			d.known[disk.Name] = known
+		}
+	}
+	return nil
+}
+
+// usable returns the checksums of a disk of the parent if its files are there and its chain may grow.
+func (d *draft) usable(disk protection.PointDisk) (sums, error) {
+	links, err := d.links(d.parent, disk)
+	if err != nil || len(links) >= maxChain || d.parent.Key != "" && len(links) >= maxEncryptedChain {
+		return nil, err
+	}
+	images := chains{job: d.job, dir: d.dir}
+	defer images.Close()
+	if d.parent.Key == "" {
+		if _, err := images.images(d.parent.ID, disk.File); err != nil {
+			return nil, err
+		}
+		return d.sums(links)
+	}
+	for _, l := range links {
+		_, head, errHead := images.file(l.name(imageSuffix + headSuffix))
+		_, body, errBody := images.file(l.name(imageSuffix + bodySuffix))
+		if err := errors.Join(errHead, errBody); err != nil || head+body != l.disk.Stored {
+			return nil, err
+		}
+	}
+	return d.sums(links)
+}
+
+func (d *draft) base() protection.Base {
+	b := protection.Base{Mark: d.parent.Mark, Sizes: map[string]int64{}}
+	for _, disk := range d.parent.Disks {
+		if d.known[disk.Name] != nil {
+			b.Sizes[disk.Name] = disk.Size
+		}
+	}
+	return b
+}
+
+// close deletes the folder, unless it was published. What remains goes with the next sweep.
+func (d *draft) close() {
+	_ = d.Close()
+	_ = d.dir.RemoveAll(d.folder)
+	_ = d.dir.Close()
+}
+
+func (d *draft) write(snapshot protection.Snapshot, approve func(context.Context) error) (protection.Point, error) {
+	m := snapshot.Moment()
+	d.point.Time, d.point.Consistency, d.point.Warning, d.point.Mark = m.Time.UTC(), m.Consistency, m.Warning, m.Mark
+	plans, err := d.plan(snapshot.Disks())
+	if err == nil {
+		err = d.writeSmallFiles(m.Files)
+	}
+	for _, p := range plans {
+		if err == nil {
+			err = d.writeDisk(p)
+		}
+	}
+	if err == nil {
+		err = d.dir.replaceJSON(d.job, path.Join(d.folder, indexFile), d.point)
+	}
+	if err == nil && approve != nil {
+		err = approve(d.job.ctx)
+	}
+	if err == nil {
+		// A folder cannot replace one that has files (rename(2)), so an ID is written once.
+		if err = d.dir.move(d.job, d.folder, d.point.ID); err == nil {
+			return d.point, nil
+		}
+	}
+	return protection.Point{}, d.explain(err)
+}
+
+// explain tells whether another job has caused an error.
+func (d *draft) explain(err error) error {
+	if _, statErr := d.dir.Lstat(d.point.ID); statErr == nil && (errors.Is(err, fs.ErrExist) || errors.Is(err, fs.ErrNotExist)) {
+		return d.errExists()
+	} else if statErr == nil {
+		return err
+	}
+	if _, statErr := d.dir.Lstat(d.folder); errors.Is(statErr, fs.ErrNotExist) {
+		return fmt.Errorf("%w: %s of %s", ErrSuperseded, d.point.ID, d.point.Machine)
+	}
+	return err
+}
+
+func (d *draft) writeSmallFiles(files map[string][]byte) error {
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	d.point.Files = slices.Sorted(maps.Keys(files))
+	for _, name := range d.point.Files {
+		if !fs.ValidPath(name) || name == "." {
+			return fmt.Errorf("%q cannot name a file of a point: use a relative path", name)
+		}
+		if err := w.WriteHeader(&tar.Header{Name: name, Size: int64(len(files[name])), Mode: fileMode, ModTime: d.point.Time}); err != nil {
+			return err
+		}
+		if _, err := w.Write(files[name]); err != nil {
+			return err
+		}
+	}
+	if err := w.Close(); err != nil {
+		return err
+	}
+	if archive.Len() > maxSmallFiles {
+		return fmt.Errorf("the small files of a point have %d bytes; at most %d are allowed", archive.Len(), maxSmallFiles)
+	}
+	if d.point.Key == "" {
+		_, err := d.writeWhole(smallFiles, archive.Bytes())
+		return err
+	}
+	_, err := d.writeWhole(smallFiles+ageSuffix, archive.Bytes())
+	if err == nil {
+		_, err = d.writeWhole(sumsKeyFile+ageSuffix, d.encrypt.sumsKey)
+	}
+	return err
+}

@@ -1,0 +1,308 @@
+package store
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+
+	"quorate/protection"
+	"quorate/protection/store/qcow2"
+
+	"filippo.io/age"
+)
+
+// Limits of reading a snapshot.
+const (
+	// readSize is how much is read at once, in bytes. A guest's write to that part waits meanwhile.
+	readSize = 1 << 20
+	// readAhead is how many reads may wait for the target.
+	readAhead = 4
+)
+
+// diskPlan is how a disk will be stored.
+type diskPlan struct {
+	protection.PointDisk
+	from protection.Disk
+	// extents are what is read, in whole blocks up to the disk's end.
+	extents []protection.Extent
+	known   sums
+}
+
+func (d *draft) plan(disks []protection.Disk) (plans []diskPlan, err error) {
+	taken := map[string]bool{}
+	for _, disk := range d.parent.Disks {
+		taken[disk.File] = true
+	}
+	for _, disk := range disks {
+		if slices.ContainsFunc(plans, func(p diskPlan) bool { return p.Name == disk.Name() }) {
+			return nil, fmt.Errorf("the machine has two disks named %q", disk.Name())
+		}
+		p, err := d.planDisk(disk)
+		if err != nil {
+			return nil, fmt.Errorf("disk %s: %w", disk.Name(), err)
+		}
+		for n := 0; p.File == ""; n++ {
+			if name := fmt.Sprint("disk", n); !taken[name] {
+				p.File, taken[name] = name, true
+			}
+		}
+		d.job.count(protection.Progress{Total: p.Read})
+		plans = append(plans, p)
+	}
+	return plans, nil
+}
+
+func (d *draft) planDisk(disk protection.Disk) (diskPlan, error) {
+	before, _ := d.parent.Disk(disk.Name())
+	p := diskPlan{from: disk, PointDisk: protection.PointDisk{Name: disk.Name(), Size: disk.Size(), File: before.File, Method: protection.Full}}
+	// A chain never shrinks, so that no merge brings back what was cut off.
+	if known := d.known[p.Name]; known != nil && p.Size >= before.Size {
+		p.Parent, p.Method, p.known = d.parent.ID, protection.Compare, known
+	}
+	d.job.atSource.Store(true)
+	extents, changed, err := disk.Extents(d.job.ctx)
+	d.job.atSource.Store(false)
+	if err != nil {
+		return p, err
+	}
+	if changed {
+		if p.known == nil || p.Size != before.Size {
+			return p, errors.New("only its changes were offered, but there is no point on which they are based")
+		}
+		p.Method = protection.Bitmap
+	}
+	last := int64(0)
+	for _, e := range extents {
+		if e.Offset < last || e.Length <= 0 || e.Length > p.Size-e.Offset {
+			return p, fmt.Errorf("its %d bytes at %d are out of order, or beyond its size of %d", e.Length, e.Offset, p.Size)
+		}
+		last = e.End()
+		from := e.Offset / blockSize * blockSize
+		p.extents = protection.AppendExtent(p.extents, protection.Extent{Offset: from, Length: min(p.Size, blocksIn(last)*blockSize) - from})
+	}
+	for _, e := range p.extents {
+		p.Read += e.Length
+	}
+	return p, d.job.step()
+}
+
+// blocksIn rounds up.
+func blocksIn(bytes int64) int64 { return (bytes + blockSize - 1) / blockSize }
+
+// writeFixed writes a file that never changes, encrypted if the point is, and returns its size.
+func (d *draft) writeFixed(file string, fill func(io.Writer) error) (int64, error) {
+	out, err := d.dir.create(d.job, path.Join(d.folder, file))
+	if err != nil {
+		return 0, err
+	}
+	h := sha256.New()
+	to := io.MultiWriter(out, h)
+	if d.point.Key == "" {
+		err = fill(to)
+	} else if sealed, sealErr := age.Encrypt(to, d.encrypt.recipients...); sealErr != nil {
+		err = sealErr
+	} else if err = fill(sealed); err == nil {
+		err = sealed.Close()
+	}
+	err = out.finish(err)
+	d.point.Checksums[file] = hex.EncodeToString(h.Sum(nil))
+	return out.at, err
+}
+
+func (d *draft) writeWhole(file string, content []byte) (int64, error) {
+	return d.writeFixed(file, func(w io.Writer) error {
+		_, err := w.Write(content)
+		return err
+	})
+}
+
+// writeImage writes a plain image, and returns its size.
+func writeImage(out *output, h qcow2.Header, fill func(*qcow2.Writer) error) (int64, error) {
+	if err := out.seek(qcow2.Cluster); err != nil {
+		return 0, err
+	}
+	head, err := writeBody(out, h, fill)
+	size := out.at + int64(len(out.buffer))
+	if err == nil {
+		err = out.seek(0)
+	}
+	if err == nil {
+		_, err = out.Write(head)
+	}
+	return size, err
+}
+
+func writeBody(to io.Writer, h qcow2.Header, fill func(*qcow2.Writer) error) (head []byte, err error) {
+	w, err := qcow2.NewWriter(to, h)
+	if err == nil {
+		err = fill(w)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return w.Finish()
+}
+
+// storeImage writes the image of a disk, and returns its size.
+func (d *draft) storeImage(p diskPlan, fill func(*qcow2.Writer) error) (int64, error) {
+	name, h := p.File+imageSuffix, qcow2.Header{Size: p.Size, Backing: backingName(p.Parent, p.File), BackingFormat: "qcow2"}
+	if d.point.Key == "" {
+		out, err := d.dir.create(d.job, path.Join(d.folder, name))
+		if err != nil {
+			return 0, err
+		}
+		size, err := writeImage(out, h, fill)
+		return size, out.finish(err)
+	}
+	var head []byte
+	body, err := d.writeFixed(name+bodySuffix, func(to io.Writer) (err error) {
+		head, err = writeBody(to, h, fill)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	size, err := d.writeWhole(name+headSuffix, head)
+	return size + body, err
+}
+
+func (d *draft) writeDisk(p diskPlan) error {
+	out, err := d.dir.create(d.job, path.Join(d.folder, p.File+sumsSuffix))
+	if err != nil {
+		return err
+	}
+	c := &copier{job: d.job, plan: p, key: d.encrypt.sumsKey, sums: newSumsWriter(out), loaded: -1}
+	if p.Stored, err = d.storeImage(p, c.run); err == nil {
+		err = c.sums.finish()
+	}
+	if err := out.finish(err); err != nil {
+		return fmt.Errorf("disk %s: %w", p.Name, err)
+	}
+	d.point.Disks = append(d.point.Disks, p.PointDisk)
+	return nil
+}
+
+// copier stores the blocks of a disk that differ from the parent's.
+type copier struct {
+	job    *job
+	plan   diskPlan
+	key    []byte
+	image  *qcow2.Writer
+	sums   *sumsWriter
+	loaded int64 // the number of window
+	window *window
+	next   int64 // the first block that was not looked at
+}
+
+// chunk is what one read returned, filled up with zeros to whole blocks.
+type chunk struct {
+	protection.Extent
+	data []byte
+	err  error
+}
+
+func (c *copier) run(image *qcow2.Writer) error {
+	c.image = image
+	ctx, cancel := context.WithCancel(c.job.ctx)
+	defer cancel()
+	chunks, free := make(chan chunk, readAhead), make(chan []byte, readAhead)
+	for range readAhead {
+		free <- make([]byte, readSize)
+	}
+	go c.read(ctx, free, chunks)
+	for {
+		c.job.atSource.Store(true)
+		next, more := <-chunks
+		c.job.atSource.Store(false)
+		if err := errors.Join(next.err, c.job.step()); err != nil {
+			return err
+		}
+		if !more {
+			return c.skipTo(blocksIn(c.plan.Size))
+		}
+		if err := c.store(next); err != nil {
+			return err
+		}
+		free <- next.data[:readSize]
+	}
+}
+
+// read needs a free buffer for each chunk, so sending one never waits.
+func (c *copier) read(ctx context.Context, free <-chan []byte, chunks chan<- chunk) {
+	defer close(chunks)
+	for _, e := range c.plan.extents {
+		for at := e.Offset; at < e.End(); at += readSize {
+			next := chunk{Extent: protection.Extent{Offset: at, Length: min(readSize, e.End()-at)}}
+			select {
+			case <-ctx.Done():
+				return
+			case next.data = <-free:
+			}
+			next.data = next.data[:blocksIn(next.Length)*blockSize]
+			clear(next.data[next.Length:])
+			if next.err = c.job.throttle(next.Length); next.err == nil {
+				next.err = c.plan.from.Read(ctx, next.data[:next.Length], at)
+			}
+			if chunks <- next; next.err != nil {
+				return
+			}
+		}
+	}
+}
+
+func (c *copier) store(next chunk) error {
+	if err := c.skipTo(next.Offset / blockSize); err != nil {
+		return err
+	}
+	for data := range slices.Chunk(next.data, blockSize) {
+		if err := c.put(sumOf(c.key, data), data); err != nil {
+			return err
+		}
+	}
+	c.job.count(protection.Progress{Done: next.Length})
+	return nil
+}
+
+// skipTo passes the blocks that are not read: they are unchanged with a bitmap, and otherwise zero.
+func (c *copier) skipTo(block int64) error {
+	for c.plan.Method == protection.Compare && c.next < block {
+		if err := c.put(zeroSum, nil); err != nil {
+			return err
+		}
+		if c.window == nil {
+			c.next = (c.loaded + 1) * windowBlocks
+		}
+	}
+	c.next = block
+	return nil
+}
+
+// put stores the next block if it differs.
+func (c *copier) put(s sum, data []byte) (err error) {
+	block := c.next
+	c.next++
+	if n := block / windowBlocks; n != c.loaded {
+		c.loaded = n
+		if c.window, err = c.plan.known.window(n); err != nil {
+			return err
+		}
+		c.job.activeNow()
+	}
+	if s == c.window.of(block) {
+		return nil
+	}
+	if s == zeroSum {
+		data = nil
+	} else {
+		c.job.count(protection.Progress{Written: blockSize})
+	}
+	if err := c.image.Put(block, data); err != nil {
+		return err
+	}
+	return c.sums.put(block, s)
+}

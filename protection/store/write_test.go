@@ -1,0 +1,317 @@
+package store_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"quorate/protection"
+	"quorate/protection/store"
+
+	"golang.org/x/sys/unix"
+)
+
+func methods(p protection.Point) (out string) {
+	for _, d := range p.Disks {
+		out += string(d.Method) + " "
+	}
+	return strings.TrimSpace(out)
+}
+
+// tables is the size of an image of the system disk without data and L2 tables.
+const tables = 4 * block
+
+func TestIncrementsStayIncrements(t *testing.T) {
+	g := newTarget(t)
+	expect := func(id, want string, clusters int64) {
+		t.Helper()
+		if p := g.backUp(id); methods(p) != want || p.Disks[0].Stored != tables+clusters*block {
+			t.Errorf("%s: %s with %d clusters, want %s with %d", id, methods(p), (p.Disks[0].Stored-tables)/block, want, clusters)
+		}
+	}
+	expect("first", "full full", 8+3)
+	g.write(0, 2, 30000)
+	g.trim(0, 100)
+	g.write(1, 8)
+	expect("bitmap", "bitmap bitmap", 2+2)
+	g.write(0, 3)
+	g.trim(0, 20000)
+	g.crash()
+	expect("crashed", "compare compare", 1+2)
+	expect("unchanged", "bitmap bitmap", 0)
+	g.disks[0].size, g.disks[1].size = 5<<30, 9*block
+	g.write(0, 70000)
+	g.add("data.raw", 1<<20)
+	g.write(2, 5)
+	expect("grown", "compare compare full", 1+1)
+	g.trim(0, 70000, 30000, 8192)
+	g.disks[0].size = 512 << 20
+	expect("shrunk", "full bitmap bitmap", 5+1)
+	g.disks = g.disks[1:]
+	g.backUp("unplugged")
+	r := g.request("forced")
+	r.Full = true
+	if p, err := g.Write(t.Context(), r, g.source(r.ID)); err != nil || p.Incremental() {
+		t.Errorf("a full point: %+v, %v", p, err)
+	}
+	if want := []string{"first", "bitmap", "crashed", "unchanged", "grown", "shrunk", "unplugged", "forced"}; !slices.Equal(g.ids(), want) {
+		t.Errorf("the points are %v", g.ids())
+	}
+	if all, err := g.Machines(t.Context()); err != nil || !slices.Equal(all, []string{name}) {
+		t.Errorf("the machines are %q: %v", all, err)
+	}
+	g.allRestore()
+}
+
+func TestWriteIsWholeOrNotAtAll(t *testing.T) {
+	g := newTarget(t)
+	g.backUp("one")
+	g.write(0, 1, 9000)
+	var crashes []*target
+	g.OnStep(func() { crashes = append(crashes, g.copied()) })
+	g.backUp("two")
+	g.OnStep(nil)
+	for _, c := range crashes {
+		if ids := c.ids(); !slices.Equal(ids, []string{"one"}) {
+			t.Fatalf("a crash leaves %v", ids)
+		}
+		c.backUp("two")
+		if c.restores("two"); len(c.folders()) != 2 {
+			t.Fatalf("the next backup leaves %v", c.folders())
+		}
+	}
+	if len(crashes) < 10 {
+		t.Errorf("only %d crashes were tried", len(crashes))
+	}
+}
+
+// TestLoserPublishesNothing lets another node write the same point, or another one, at each step.
+func TestLoserPublishesNothing(t *testing.T) {
+	for _, id := range []string{"two", "other"} {
+		base := newTarget(t)
+		base.backUp("one")
+		lost := 0
+		for at := 1; ; at += 2 {
+			g, steps := base.copied(), 0
+			other := *g
+			other.Store, other.machine = store.New(store.Options{Dir: g.dir}), newMachine(2)
+			var otherErr error
+			g.OnStep(func() {
+				if steps++; steps == at {
+					_, otherErr = other.Write(t.Context(), other.request(id), other.source(id))
+				}
+			})
+			p, err := g.Write(t.Context(), g.request("two"), g.source("two"))
+			if g.OnStep(nil); steps < at {
+				break
+			}
+			must(t, otherErr)
+			if id == "two" && (!errors.Is(err, store.ErrExists) || p.Mark != other.mark) || id != "two" && !errors.Is(err, store.ErrSuperseded) {
+				t.Fatalf("step %d: the earlier writer returns %+v, %v", at, p, err)
+			}
+			if ids := g.folders(); !slices.Equal(ids, []string{"one", id}) {
+				t.Fatalf("step %d: the target has %v", at, ids)
+			}
+			other.restores(id)
+			lost++
+		}
+		if lost < 5 {
+			t.Errorf("only %d steps were tried", lost)
+		}
+	}
+}
+
+func TestHungTargetReleasesTheMachine(t *testing.T) {
+	for _, by := range []string{"context", "stall"} {
+		g := newTarget(t)
+		want := context.Canceled
+		if by == "stall" {
+			g.Store, want = store.New(store.Options{Dir: g.dir, Stall: 2 * time.Second}), store.ErrStalled
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		answers := make(chan struct{})
+		var reading atomic.Bool
+		g.OnStep(func() {
+			if reading.Load() {
+				if by == "context" {
+					cancel()
+				}
+				<-answers
+			}
+		})
+		r := g.request("one")
+		r.Progress = func(p protection.Progress) { reading.Store(p.Done > 0) }
+		if _, err := g.Write(ctx, r, g.source("one")); !errors.Is(err, want) || !slices.Equal(g.closed, []bool{false}) {
+			t.Errorf("by %s: %v; the snapshot was closed with %v", by, err, g.closed)
+		}
+		cancel()
+		close(answers)
+		for len(g.folders()) > 0 && len(g.ids()) == 0 { // until its goroutine has cleaned up
+			time.Sleep(time.Millisecond)
+		}
+		if ids := g.ids(); len(ids) > 0 {
+			t.Errorf("by %s: %v was published later", by, ids)
+		}
+	}
+}
+
+func TestFullTargetKeepsItsPointsAndCanBeEmptied(t *testing.T) {
+	dir := t.TempDir()
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=4m"); err != nil {
+		t.Skipf("cannot mount a small file system: %v", err)
+	}
+	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
+	g := targetIn(t, dir)
+	g.backUp("one")
+	for n := range int64(64) {
+		g.write(0, 200+n)
+	}
+	if _, err := g.Write(t.Context(), g.request("two"), g.source("two")); !errors.Is(err, unix.ENOSPC) || !slices.Equal(g.folders(), []string{"one"}) {
+		t.Fatalf("%v, and the target has %v", err, g.folders())
+	}
+	g.allRestore()
+	os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 4<<20), 0o600)
+	if free, total, err := g.Space(t.Context()); err != nil || free != 0 || total != 4<<20 {
+		t.Errorf("%d of %d bytes are free: %v", free, total, err)
+	}
+	if must(t, g.Remove(t.Context(), name, "one")); len(g.folders()) > 0 {
+		t.Errorf("the target has %v", g.folders())
+	}
+}
+
+func TestPointThatIsNotApprovedIsDiscarded(t *testing.T) {
+	g, refusal := newTarget(t), errors.New("the job has moved on")
+	r := g.request("one")
+	r.BeforePublish = func(context.Context) error { return refusal }
+	if _, err := g.Write(t.Context(), r, g.source("one")); !errors.Is(err, refusal) || len(g.folders()) > 0 || g.closed[0] {
+		t.Errorf("%v, and the target has %v", err, g.folders())
+	}
+}
+
+func TestRateAndProgress(t *testing.T) {
+	g := newTarget(t)
+	var last protection.Progress
+	r := g.request("one")
+	r.Pace = store.Pace{Rate: 1 << 20, Progress: func(p protection.Progress) { last = p }}
+	began := time.Now()
+	_, err := g.Write(t.Context(), r, g.source("one"))
+	must(t, err)
+	if data := int64(9*block + 16<<10); last != (protection.Progress{Done: data, Total: data, Written: 10 * block}) {
+		t.Errorf("the last progress is %+v", last)
+	}
+	if took := time.Since(began); took < 450*time.Millisecond {
+		t.Errorf("592 KiB took %v at 1 MiB/s", took)
+	}
+}
+
+func TestBadNamesAndTargetsAreRefused(t *testing.T) {
+	g := newTarget(t)
+	for _, r := range []store.Request{{Machine: "..", ID: "a"}, {Machine: "a/b", ID: "a"}, {ID: "a"}, {Machine: "a", ID: "../a"}, {Machine: "a", ID: "12:00"}, {Machine: "a"}} {
+		if _, err := g.Write(t.Context(), r, g.source("a")); err == nil || !strings.Contains(err.Error(), "cannot name") {
+			t.Errorf("%+v: %v", r, err)
+		}
+	}
+	unmounted := t.TempDir()
+	_, err := store.New(store.Options{Dir: unmounted}).Write(t.Context(), g.request("a"), g.source("a"))
+	if left, _ := os.ReadDir(unmounted); !errors.Is(err, store.ErrNoStore) || len(left) > 0 || g.marks > 0 {
+		t.Errorf("%v; it wrote %v and took %d snapshots", err, left, g.marks)
+	}
+	if _, err := g.Point(t.Context(), name, "never"); !errors.Is(err, store.ErrNotFound) {
+		t.Error(err)
+	}
+}
+
+func flip(t *testing.T, file string, at int64) {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	must(t, err)
+	b[at] ^= 1
+	must(t, os.WriteFile(file, b, 0o600))
+}
+
+func TestDamageIsFound(t *testing.T) {
+	base := newTarget(t)
+	base.backUp("one")
+	base.write(0, 1)
+	base.backUp("two")
+	for what, c := range map[string]struct {
+		damage func(*target)
+		full   bool // the next backup notices by itself
+	}{
+		"a bit of data":   {func(g *target) { flip(t, g.path("one", "disk0.qcow2"), block+7) }, false},
+		"a table entry":   {func(g *target) { flip(t, g.path("two", "disk0.qcow2"), 2*block+8+5) }, false},
+		"the small files": {func(g *target) { flip(t, g.path("two", "files.tar"), 1540) }, false},
+		"a checksum":      {func(g *target) { flip(t, g.path("one", "disk0.sums"), 20) }, true},
+		"a cut image":     {func(g *target) { os.Truncate(g.path("one", "disk0.qcow2"), 3*block) }, true},
+		"a lost image":    {func(g *target) { os.Remove(g.path("one", "disk0.qcow2")) }, true},
+		"a lost parent":   {func(g *target) { os.RemoveAll(g.path("one")) }, true},
+		"a cut index":     {func(g *target) { os.Truncate(g.path("one", "index.json"), 50) }, true},
+	} {
+		g := base.copied()
+		c.damage(g)
+		if err := g.Verify(t.Context(), g.reading("two")); !errors.Is(err, store.ErrDamaged) {
+			t.Errorf("%s: verify: %v", what, err)
+		}
+		raw := filepath.Join(t.TempDir(), "raw")
+		err := g.Restore(t.Context(), g.reading("two"), map[string]string{system: raw})
+		if _, left := os.Stat(raw); what != "the small files" && (!errors.Is(err, store.ErrDamaged) || left == nil) {
+			t.Errorf("%s: restore: %v, and its file: %v", what, err, left)
+		}
+		if c.full {
+			if p := g.backUp("three"); p.Disks[0].Method != protection.Full {
+				t.Errorf("%s: the next point is based on it", what)
+			}
+			g.restores("three")
+		}
+	}
+}
+
+func TestRestoreReplacesNoFile(t *testing.T) {
+	g := newTarget(t)
+	g.backUp("one")
+	raw := filepath.Join(t.TempDir(), "raw")
+	must(t, os.WriteFile(raw, []byte("mine"), 0o600))
+	err := g.Restore(t.Context(), g.reading("one"), map[string]string{flash: raw})
+	if text, _ := os.ReadFile(raw); !errors.Is(err, os.ErrExist) || string(text) != "mine" {
+		t.Errorf("%v; the file has %d bytes", err, len(text))
+	}
+}
+
+func TestOpenTellsWhatChanged(t *testing.T) {
+	g := newTarget(t)
+	g.backUp("one")
+	g.write(0, 2, 3, 500)
+	g.backUp("two")
+	g.trim(0, 100)
+	g.backUp("three")
+	o, err := g.Open(t.Context(), g.reading("three"), "one", "two")
+	must(t, err)
+	defer o.Close()
+	image := o.Images[0]
+	if got, want := fmt.Sprint(image.Changed), "map[one:[{131072 131072} {6553600 65536} {32768000 65536}] two:[{6553600 65536}]]"; got != want {
+		t.Errorf("changed: %s, want %s", got, want)
+	}
+	must(t, g.Remove(t.Context(), name, "one", "two"))
+	got, want := make([]byte, 101*block), make([]byte, 101*block)
+	g.points["three"][0].Read(t.Context(), want, 0)
+	if _, err := image.Content.ReadAt(got[1000:], 1000); err != nil || !slices.Equal(got[1000:], want[1000:]) {
+		t.Errorf("after its parents were removed, it reads differently: %v", err)
+	}
+}
+
+func TestOverlayShowsItsRawFile(t *testing.T) {
+	g, dir := newTarget(t), t.TempDir()
+	g.backUp("one")
+	raw, overlay := filepath.Join(dir, "диск.raw"), filepath.Join(dir, "test.qcow2")
+	must(t, g.Restore(t.Context(), g.reading("one"), map[string]string{flash: raw}))
+	must(t, store.Overlay(overlay, "диск.raw", g.disks[1].size))
+	run(t, "qemu-img", "check", overlay)
+	run(t, "qemu-img", "compare", "-F", "raw", overlay, raw)
+}
