@@ -1,7 +1,7 @@
 // Package qga sends requests to QEMU's guest agent, a program inside a machine, through its port on
-// the host (docs/interop/qemu-ga.rst of QEMU): whether it answers, and to run a command.
+// the host (docs/interop/qemu-ga.rst of QEMU): whether it answers, to run a command, and to freeze.
 //
-// The node's agent calls it. It knows nothing of machines except the path of a socket.
+// The node's agent and backups call it. It knows nothing of machines except a socket's path.
 //
 // Traps: an agent that hung later answers old requests, so each request begins with a number that
 // must come back. A port serves one client at a time. The socket accepts connections and data even
@@ -98,6 +98,25 @@ func (c *Client) Time(ctx context.Context) (time.Time, error) {
 // SetTime sets the guest's clock.
 func (c *Client) SetTime(ctx context.Context, to time.Time) error {
 	return c.execute(ctx, "guest-set-time", map[string]int64{"time": to.UnixNano()}, &struct{}{})
+}
+
+// Frozen tells whether the guest's file systems are frozen.
+func (c *Client) Frozen(ctx context.Context) (bool, error) {
+	var status string
+	err := c.execute(ctx, "guest-fsfreeze-status", map[string]any{}, &status)
+	return status == "frozen", err
+}
+
+// Freeze flushes the guest's file systems and blocks all writes to them, and returns their number.
+// Thaw must follow, also after an error. Until then the agent refuses most commands.
+func (c *Client) Freeze(ctx context.Context) (n int, err error) {
+	err = c.execute(ctx, "guest-fsfreeze-freeze", map[string]any{}, &n)
+	return n, err
+}
+
+// Thaw ends Freeze. The agent of Windows refuses it if the guest has thawed by itself, after ten seconds.
+func (c *Client) Thaw(ctx context.Context) error {
+	return c.execute(ctx, "guest-fsfreeze-thaw", map[string]any{}, new(int))
 }
 
 // within does something that ends when ctx does. What failed closes the connection, but for

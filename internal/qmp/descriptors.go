@@ -44,3 +44,24 @@ func (m *Monitor) QueryDescriptorSets(ctx context.Context) (sets []DescriptorSet
 func (m *Monitor) RemoveDescriptorSet(ctx context.Context, set int) error {
 	return m.Execute(ctx, "remove-fd", map[string]any{"fdset-id": set}, nil)
 }
+
+// NameDescriptor gives QEMU an open file, which a later command takes by that name. The caller keeps
+// its own descriptor.
+func (m *Monitor) NameDescriptor(ctx context.Context, name string, f *os.File) error {
+	c, err := f.SyscallConn()
+	if err != nil {
+		return err
+	}
+	ctl := c.Control(func(fd uintptr) { // so that nobody closes it meanwhile
+		err = m.execute(ctx, "getfd", map[string]any{"fdname": name}, nil, unix.UnixRights(int(fd)))
+	})
+	if ctl != nil {
+		return ctl
+	}
+	return err
+}
+
+// CloseDescriptor has QEMU close a named file that no command has taken.
+func (m *Monitor) CloseDescriptor(ctx context.Context, name string) error {
+	return m.Execute(ctx, "closefd", map[string]any{"fdname": name}, nil)
+}

@@ -3,8 +3,6 @@ package qmp
 import (
 	"context"
 	"os"
-
-	"golang.org/x/sys/unix"
 )
 
 // DeviceAdd plugs a device into the machine, by the options of -device.
@@ -39,22 +37,12 @@ func (m *Monitor) BlockResize(ctx context.Context, node string, size int64) erro
 // NetdevAdd creates the end of a network card outside the machine, from an open tap, of which the
 // caller keeps its own descriptor.
 func (m *Monitor) NetdevAdd(ctx context.Context, id string, tap *os.File) error {
-	c, err := tap.SyscallConn()
-	if err != nil {
-		return err
-	}
-	name := map[string]any{"fdname": id}
-	ctl := c.Control(func(fd uintptr) { // so that nobody closes it meanwhile
-		err = m.execute(ctx, "getfd", name, nil, unix.UnixRights(int(fd)))
-	})
-	if ctl != nil {
-		return ctl
-	}
+	err := m.NameDescriptor(ctx, id, tap)
 	if err != nil {
 		return err
 	}
 	if err = m.Execute(ctx, "netdev_add", map[string]any{"type": "tap", "id": id, "fd": id}, nil); err != nil {
-		_ = m.Execute(ctx, "closefd", name, nil) // unless QEMU has closed it
+		_ = m.CloseDescriptor(ctx, id) // unless QEMU has closed it
 	}
 	return err
 }

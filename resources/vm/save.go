@@ -72,7 +72,7 @@ func (m *Machine) save(ctx context.Context, f io.Writer) (StateInfo, error) {
 		return StateInfo{}, err
 	}
 	// Settings of an earlier migration must not apply here.
-	err = mon.MigrateSetCapabilities(ctx, map[string]bool{"return-path": false, "multifd": false, "pause-before-switchover": false, "auto-converge": false})
+	err = mon.MigrateSetCapabilities(ctx, map[string]bool{"return-path": false, "multifd": false, "pause-before-switchover": false, "auto-converge": false, "dirty-bitmaps": false})
 	if err == nil {
 		err = mon.MigrateSetParameters(ctx, map[string]any{"tls-creds": "", "tls-hostname": "", "max-bandwidth": stateBandwidth})
 	}

@@ -1,0 +1,63 @@
+package capture
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strings"
+
+	"quorate/internal/qmp"
+	"quorate/protection"
+)
+
+// changesBitmap is a copy of the base's bitmap at the moment of a snapshot.
+const changesBitmap = "backup-changes"
+
+// maxBits limits the bitmap of a disk, because a migration sends it while the machine is paused.
+// With it, a bit stands for 64 KiB up to 16 GiB, and for 4 MiB at 1 TiB. A coarse bitmap costs reads
+// but no space, because the store compares what it reads.
+const maxBits = 1 << 18
+
+func bitmapName(series, mark string) string {
+	id := sha256.Sum256([]byte(series))
+	return fmt.Sprintf("%s%x-%s", qmp.OwnBitmap, id[:8], mark)
+}
+
+func inSeries(name, series string) bool { return strings.HasPrefix(name, bitmapName(series, "")) }
+
+func newBitmap(name string, size int64) qmp.Bitmap {
+	b := qmp.Bitmap{Name: name, Granularity: protection.BlockSize, Recording: true}
+	for min(size, protection.MaxDiskSize)/b.Granularity > maxBits {
+		b.Granularity *= 2
+	}
+	return b
+}
+
+func dropBitmaps(ctx context.Context, q *qmp.Monitor, nodes []qmp.TrackedNode, drop func(name string) bool) (err error) {
+	for _, n := range nodes {
+		for _, b := range n.Bitmaps {
+			if drop(b.Name) && !b.Busy {
+				err = errors.Join(err, q.RemoveBitmap(ctx, n.Name, b.Name))
+			}
+		}
+	}
+	return err
+}
+
+func forget(ctx context.Context, m Machine, drop func(name string) bool) error {
+	q, err := m.Monitor(ctx)
+	if err != nil {
+		return err
+	}
+	nodes, err := q.QueryTrackedNodes(ctx)
+	if err != nil {
+		return err
+	}
+	return dropBitmaps(ctx, q, nodes, drop)
+}
+
+// Forget removes the bitmaps of a series that gets no more points.
+func Forget(ctx context.Context, m Machine, series string) error {
+	return forget(ctx, m, func(name string) bool { return inSeries(name, series) })
+}

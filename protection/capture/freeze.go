@@ -1,0 +1,159 @@
+package capture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"quorate/internal/qga"
+	"quorate/internal/qmp"
+)
+
+// How long the guest's agent may take.
+const (
+	// answerTimeout is for the first answer, before anything is frozen.
+	answerTimeout = 5 * time.Second
+	// freezeTimeout is long because the guest flushes its caches first, and Windows asks its applications.
+	freezeTimeout = time.Minute
+	thawTimeout   = time.Minute
+	// thawAgain is the pause between two attempts to thaw.
+	thawAgain = 200 * time.Millisecond
+)
+
+// ErrFrozen means that a guest may still be frozen, because its agent does not answer.
+var ErrFrozen = errors.New("the guest's file systems may still be frozen: check its guest agent, or restart the machine")
+
+// freezer talks to a guest's agent.
+type freezer struct {
+	machine Machine
+	q       *qmp.Monitor
+	agent   *qga.Client
+	// asked is set while the guest may be frozen.
+	asked bool
+	// frozen says that it was frozen until it was thawed; otherwise warning may say why not.
+	frozen  bool
+	warning string
+}
+
+func (f *freezer) hangUp() {
+	if f.agent != nil {
+		_ = f.agent.Close()
+	}
+	f.agent = nil
+}
+
+// ask connects if it must. After an error the next request has a new connection.
+func (f *freezer) ask(ctx context.Context, within time.Duration, do func(context.Context) error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	if f.agent == nil {
+		if f.agent, err = qga.Dial(ctx, f.machine.AgentPath()); err != nil {
+			return err
+		}
+	}
+	if err = do(ctx); err != nil {
+		f.hangUp()
+	}
+	return err
+}
+
+func (f *freezer) isFrozen(ctx context.Context, within time.Duration) (is bool, err error) {
+	err = f.ask(ctx, within, func(ctx context.Context) error { is, err = f.agent.Frozen(ctx); return err })
+	return is, err
+}
+
+// hasAgent spares a guest without an agent the wait for its answer.
+func (f *freezer) hasAgent(ctx context.Context) bool {
+	if f.machine.AgentPath() == "" {
+		return false
+	}
+	m, can := f.machine.(interface {
+		AgentThere(context.Context) (bool, error)
+	})
+	if !can {
+		return true
+	}
+	there, err := m.AgentThere(ctx)
+	return there || err != nil
+}
+
+// freeze tries to freeze the guest. After an error, Clean thaws it.
+func (f *freezer) freeze(ctx context.Context) error {
+	if !f.hasAgent(ctx) {
+		return nil
+	}
+	already, err := f.isFrozen(ctx, answerTimeout)
+	if err != nil {
+		f.warn(err)
+		return context.Cause(ctx)
+	}
+	if f.asked, err = noted(ctx, f.q, frozenNote); err != nil {
+		return err
+	}
+	if already {
+		f.warning = "the guest was frozen already"
+		return nil
+	}
+	if !f.asked {
+		if err := note(ctx, f.q, frozenNote); err != nil {
+			return err
+		}
+	}
+	f.asked = true
+	n := 0
+	err = f.ask(ctx, freezeTimeout, func(ctx context.Context) (err error) { n, err = f.agent.Freeze(ctx); return err })
+	if f.frozen = err == nil && n > 0; err == nil && n == 0 {
+		f.warning = "the guest has no file system that can be frozen"
+	} else if err != nil {
+		f.warn(err)
+	}
+	return context.Cause(ctx)
+}
+
+func (f *freezer) warn(err error) {
+	f.frozen, f.warning = false, "the guest agent did not answer in time"
+	if refused := (*qga.Error)(nil); errors.As(err, &refused) {
+		f.warning = fmt.Sprintf("the guest agent did not freeze the guest: %.200q", refused.Desc)
+	}
+}
+
+func (f *freezer) thawIfFrozen(ctx context.Context) (err error) {
+	if f.asked, err = noted(ctx, f.q, frozenNote); err != nil {
+		return err
+	}
+	if f.asked && !f.hasAgent(ctx) { // it may start again, and then still knows that it has frozen
+		return ErrFrozen
+	}
+	return f.thaw(ctx)
+}
+
+// thaw tries until the agent says that the guest is thawed.
+func (f *freezer) thaw(ctx context.Context) error {
+	if !f.asked {
+		return nil
+	}
+	within, cancel := context.WithTimeout(ctx, thawTimeout)
+	defer cancel()
+	for {
+		// An agent that is still freezing answers later; so one attempt may take all the time.
+		err := f.ask(within, thawTimeout, func(ctx context.Context) error { return f.agent.Thaw(ctx) })
+		if refused := (*qga.Error)(nil); errors.As(err, &refused) {
+			if f.frozen {
+				f.warn(err)
+			}
+			if is, statusErr := f.isFrozen(within, answerTimeout); statusErr == nil && !is {
+				err = nil
+			}
+		}
+		if err == nil {
+			f.asked = false
+			return f.q.BlockdevDel(ctx, frozenNote)
+		}
+		select {
+		case <-within.Done():
+			return fmt.Errorf("%w: %w", ErrFrozen, err)
+		case <-time.After(thawAgain):
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package capture
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"runtime"
+	"syscall"
+	"time"
+
+	"quorate/internal/qmp"
+	"quorate/protection"
+
+	"golang.org/x/sys/unix"
+)
+
+// Layer is an image that is open for reading.
+type Layer struct {
+	File *os.File
+	// Format is raw or qcow2.
+	Format string
+}
+
+// OffDisk is a disk of a machine that is off.
+type OffDisk struct {
+	// Name is its path in the machine's settings.
+	Name string
+	// Layers are its images, the lowest first.
+	Layers []Layer
+}
+
+// ErrInUse means that a machine that should be off has a disk open, or has written to it.
+var ErrInUse = errors.New("the machine was started, or another program writes to its disk")
+
+// The users as which images are read have no accounts, and are above those of machines and their
+// TPMs (resources/vm). Each snapshot draws one, so that two hardly ever have the same.
+const (
+	firstReader = 2_100_200_000
+	readerCount = 1 << 24
+)
+
+// writerLock is the byte that a QEMU locks while it may write to a file (RAW_LOCK_PERM_BASE and
+// BLK_PERM_WRITE in block/file-posix.c of QEMU).
+const writerLock = 101
+
+// Off is the source of snapshots of a machine that is off. The caller closes the files afterwards.
+// It takes no lock, so the machine can start meanwhile: then reads fail with ErrInUse.
+//
+// A guest that has taken over its QEMU may have written any image. So a QEMU without a machine reads
+// them, isolated like a machine: as a user without any rights, and without a network.
+func Off(disks []OffDisk, files map[string][]byte) protection.Source {
+	return func(ctx context.Context, _ protection.Base) (protection.Snapshot, error) {
+		s := &off{moment: protection.Moment{Time: time.Now(), Consistency: protection.Off, Files: files}}
+		if err := s.open(ctx, disks); err != nil {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandsTimeout)
+			defer cancel()
+			return nil, errors.Join(fmt.Errorf("cannot read the disks of the machine: %w", err), s.Close(ctx, false))
+		}
+		return s, nil
+	}
+}
+
+// off is a snapshot of a machine that is off.
+type off struct {
+	moment protection.Moment
+	disks  []*disk
+	// q stays connected, because QEMU closes the sets of descriptors without a monitor.
+	q     *qmp.Monitor
+	kill  context.CancelFunc
+	ended chan struct{}
+}
+
+// Moment implements protection.Snapshot.
+func (s *off) Moment() protection.Moment { return s.moment }
+
+// Disks implements protection.Snapshot.
+func (s *off) Disks() []protection.Disk { return asDisks(s.disks) }
+
+func (s *off) open(ctx context.Context, disks []OffDisk) error {
+	if err := s.start(ctx); err != nil {
+		return err
+	}
+	for i, of := range disks {
+		if len(of.Layers) == 0 {
+			return fmt.Errorf("the disk %s has no image", of.Name)
+		}
+		d := &disk{name: of.Name}
+		var check func(error) error
+		_, err := patiently(ctx, func() (_ *os.File, err error) {
+			check, err = untouched(of.Layers[len(of.Layers)-1].File)
+			return nil, err
+		})
+		for n, l := range of.Layers {
+			if err == nil {
+				below := d.node
+				d.node = fmt.Sprintf("image-%d-%d", i, n)
+				err = addLayer(ctx, s.q, d.node, below, l)
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", of.Name, err)
+		}
+		d.check, s.disks = check, append(s.disks, d)
+	}
+	return export(ctx, s.q, s.disks)
+}
+
+// untouched returns a check that nobody has written to a file since now, or may do so.
+func untouched(f *os.File) (check func(error) error, err error) {
+	before, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	check = func(result error) error {
+		lock := unix.Flock_t{Type: unix.F_WRLCK, Start: writerLock, Len: 1}
+		if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock); err != nil {
+			return fmt.Errorf("cannot find out whether the disk is in use: %w", err)
+		}
+		now, err := f.Stat()
+		if err == nil && (lock.Type != unix.F_UNLCK || !now.ModTime().Equal(before.ModTime()) || now.Size() != before.Size()) {
+			return ErrInUse
+		}
+		return errors.Join(result, err)
+	}
+	return check, check(nil)
+}
+
+func addLayer(ctx context.Context, q *qmp.Monitor, node, below string, l Layer) error {
+	if l.Format != "qcow2" && (l.Format != "raw" || below != "") {
+		return fmt.Errorf("an image has the format %q: it must be qcow2, or raw for the lowest one", l.Format)
+	}
+	flags, err := unix.FcntlInt(l.File.Fd(), unix.F_GETFL, 0)
+	if err != nil {
+		return err
+	}
+	set, err := q.AddDescriptor(ctx, l.File, node)
+	if err != nil {
+		return err
+	}
+	options := map[string]any{
+		"driver": l.Format, "node-name": node, "read-only": true, "cache": map[string]bool{"direct": flags&unix.O_DIRECT != 0},
+		"file": map[string]any{"driver": "file", "filename": fmt.Sprint("/dev/fdset/", set), "locking": "off"},
+	}
+	if below != "" {
+		options["backing"] = below
+	} else if l.Format == "qcow2" {
+		options["backing"] = nil // whatever the image names
+	}
+	return q.BlockdevAdd(ctx, options)
+}
+
+// start runs a QEMU that ends with this process.
+func (s *off) start(ctx context.Context) error {
+	monitor, path, remove, err := privateSocket()
+	if err != nil {
+		return err
+	}
+	defer remove()
+	var lives context.Context
+	lives, s.kill = context.WithCancel(context.Background())
+	cmd := exec.CommandContext(lives, "qemu-system-x86_64", "-machine", "none", "-nodefaults", "-no-user-config", "-display", "none",
+		"-name", "quorate-backup", "-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
+		"-chardev", "socket,id=qmp,fd=3,server=on,wait=off", "-mon", "chardev=qmp,mode=control")
+	user, said := firstReader+rand.Uint32N(readerCount), &firstWords{}
+	cmd.Dir, cmd.Env, cmd.ExtraFiles, cmd.Stderr = "/", []string{"LC_ALL=C"}, []*os.File{monitor}, said
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user}, Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWIPC, Pdeathsig: unix.SIGKILL}
+	started := make(chan error)
+	s.ended = make(chan struct{})
+	go func() {
+		defer close(s.ended)
+		runtime.LockOSThread() // the signal comes when the thread ends that started it (prctl(2))
+		defer runtime.UnlockOSThread()
+		err := cmd.Start()
+		if started <- err; err == nil {
+			_ = cmd.Wait() // it is killed
+		}
+	}()
+	if err := <-started; err != nil {
+		return fmt.Errorf("start QEMU as user %d: %w", user, err)
+	}
+	_ = monitor.Close() // so that nobody waits for a QEMU that has ended
+	if s.q, err = qmp.Dial(ctx, path, qmp.Options{Timeout: commandsTimeout}); err != nil {
+		s.kill()
+		<-s.ended // it has no file yet on which it could hang
+		return fmt.Errorf("QEMU does not answer: %w: %s", err, bytes.TrimSpace(said.text))
+	}
+	return nil
+}
+
+// firstWords keeps the beginning of a program's output.
+type firstWords struct{ text []byte }
+
+// Write implements io.Writer.
+func (w *firstWords) Write(b []byte) (int, error) {
+	const most = 2 << 10
+	w.text = append(w.text, b[:min(len(b), most-len(w.text))]...)
+	return len(b), nil
+}
+
+// Close implements protection.Snapshot.
+func (s *off) Close(ctx context.Context, _ bool) error {
+	hangUp(s.disks)
+	if s.q != nil {
+		_ = s.q.Close()
+	}
+	if s.kill == nil {
+		return nil
+	}
+	s.kill()
+	select {
+	case <-s.ended:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("the QEMU that read the disks does not end: check that their volume answers: %w", context.Cause(ctx))
+	}
+}

@@ -1,0 +1,291 @@
+package capture
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"quorate/internal/qmp"
+	"quorate/protection"
+	"quorate/protection/capture/nbd"
+)
+
+// Machine is a running machine. resources/vm's Machine implements it.
+type Machine interface {
+	// Monitor is a connection to its QEMU, which belongs to the machine.
+	Monitor(ctx context.Context) (*qmp.Monitor, error)
+	// Folder is its folder on its volume.
+	Folder() string
+	// AgentPath is the socket of its guest agent; empty: it has none.
+	AgentPath() string
+}
+
+// Disk is a disk of a running machine.
+type Disk struct {
+	// Name is its path in the machine's settings.
+	Name string
+	// Number is the number in the names of its block nodes.
+	Number int
+}
+
+// Options of a snapshot of a running machine.
+type Options struct {
+	// Series names who stores the points, such as a backup target. Each has its own bitmaps.
+	Series string
+	Disks  []Disk
+	// Files reads the small files, and may be nil. It is called while the guest is frozen, and has
+	// half a second for that. If it takes longer, the guest is thawed meanwhile.
+	Files func(ctx context.Context) (map[string][]byte, error)
+	// NoFreeze leaves the guest's agent alone.
+	NoFreeze bool
+}
+
+// Limits of a snapshot.
+const (
+	// commandsTimeout is the longest time for a series of commands to QEMU, or for a file on the volume.
+	commandsTimeout = 30 * time.Second
+	// frozenFiles is how long a frozen guest waits for Options.Files.
+	frozenFiles = 500 * time.Millisecond
+	// copySeconds is how long a guest's write waits for the scratch file until the snapshot breaks.
+	copySeconds = 10
+)
+
+// diskNode is the name of the top node of a disk.
+var diskNode = regexp.MustCompile(`^disk(\d+)(-[a-z]\d+)*$`)
+
+// Running is the source of snapshots of a running machine, which may be paused. If its guest cannot
+// be frozen, the snapshot is taken without that. After an error the machine is as it was before,
+// unless the error says otherwise: then Clean must be repeated.
+func Running(m Machine, o Options) protection.Source {
+	return func(ctx context.Context, base protection.Base) (protection.Snapshot, error) {
+		s := &running{machine: m, o: o, moment: protection.Moment{Mark: rand.Text(), Consistency: protection.Crash}}
+		s.alive, s.end = context.WithCancelCause(context.Background())
+		if err := s.take(ctx, base); err != nil {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandsTimeout)
+			defer cancel()
+			return nil, errors.Join(fmt.Errorf("cannot take a snapshot of the machine: %w", err), s.Close(ctx, false))
+		}
+		go s.guardSpace()
+		return s, nil
+	}
+}
+
+// running is a snapshot of a running machine.
+type running struct {
+	machine Machine
+	o       Options
+	moment  protection.Moment
+	disks   []*disk
+	tops    []qmp.TrackedNode // of each disk
+	// alive ends with the snapshot, and says why.
+	alive context.Context
+	end   context.CancelCauseFunc
+	// cleaning is held while the snapshot is removed. After closed, a later snapshot may exist.
+	cleaning sync.Mutex
+	closed   bool
+}
+
+// Moment implements protection.Snapshot.
+func (s *running) Moment() protection.Moment { return s.moment }
+
+// Disks implements protection.Snapshot.
+func (s *running) Disks() []protection.Disk { return asDisks(s.disks) }
+
+func (s *running) take(ctx context.Context, base protection.Base) error {
+	// An agent that has died must not prevent backups for ever.
+	if err := removeSnapshot(ctx, s.machine); err != nil {
+		return err
+	}
+	q, err := s.machine.Monitor(ctx)
+	if err == nil {
+		err = s.prepare(ctx, q, base)
+	}
+	if err == nil {
+		err = s.atOneMoment(ctx, q, base)
+	}
+	for i, d := range s.disks {
+		if err == nil {
+			err = q.BlockdevAdd(ctx, map[string]any{"driver": "snapshot-access", "node-name": d.node, "file": filterPrefix + s.tops[i].Name, "discard": "unmap"})
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return export(ctx, q, s.disks)
+}
+
+// prepare does all that the guest need not wait for.
+func (s *running) prepare(ctx context.Context, q *qmp.Monitor, base protection.Base) error {
+	nodes, err := q.QueryTrackedNodes(ctx)
+	if err != nil {
+		return err
+	}
+	if err := note(ctx, q, begunNote); err != nil {
+		return err
+	}
+	since := bitmapName(s.o.Series, base.Mark)
+	if err := dropBitmaps(ctx, q, nodes, func(name string) bool { return inSeries(name, s.o.Series) && name != since }); err != nil {
+		return err
+	}
+	var record []qmp.Action
+	for i, of := range s.o.Disks {
+		at := slices.IndexFunc(nodes, func(n qmp.TrackedNode) bool {
+			name := diskNode.FindStringSubmatch(n.Name)
+			return n.Device != "" && name != nil && name[1] == strconv.Itoa(of.Number)
+		})
+		if at < 0 {
+			return fmt.Errorf("the guest does not have the disk %s", of.Name)
+		}
+		top := nodes[at]
+		d := &disk{name: of.Name, size: top.Image.VirtualSize, node: fmt.Sprint(snapshotPrefix, i), filtered: true, check: s.explain}
+		if base.Sizes[d.name] == d.size && slices.ContainsFunc(top.Bitmaps, func(b qmp.Bitmap) bool { return b.Name == since && b.Sound() }) {
+			d.changesOn = top.Name
+		}
+		s.disks, s.tops = append(s.disks, d), append(s.tops, top)
+		if err := addScratch(ctx, q, s.machine.Folder(), i, d.size); err != nil {
+			return err
+		}
+		// It begins a little before the snapshot, which only makes the next one read a little more.
+		record = append(record, qmp.AddBitmap(top.Name, newBitmap(bitmapName(s.o.Series, s.moment.Mark), d.size)))
+	}
+	return q.Transaction(ctx, record...)
+}
+
+// atOneMoment freezes the guest, puts the filters on all disks, reads the small files, and thaws.
+func (s *running) atOneMoment(ctx context.Context, q *qmp.Monitor, base protection.Base) error {
+	status, err := q.QueryStatus(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains([]qmp.RunState{qmp.RunStateRunning, qmp.RunStatePaused, qmp.RunStatePrelaunch}, status.Status) {
+		return fmt.Errorf("it is in the state %q", status.Status)
+	}
+	guest := &freezer{machine: s.machine, q: q}
+	defer guest.hangUp()
+	if status.Running && !s.o.NoFreeze {
+		if err := guest.freeze(ctx); err != nil {
+			return err
+		}
+	}
+	// Once it has begun, it is finished: that is the quickest way to let the guest go on.
+	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandsTimeout)
+	defer cancel()
+	if err := s.filter(finish, q, status.Running, bitmapName(s.o.Series, base.Mark)); err != nil {
+		return err
+	}
+	var files map[string][]byte
+	var filesErr error
+	read := make(chan struct{})
+	go func() {
+		defer close(read)
+		if s.o.Files != nil {
+			files, filesErr = s.o.Files(finish)
+		}
+	}()
+	select {
+	case <-read:
+	case <-time.After(frozenFiles):
+	}
+	if err := guest.thaw(context.WithoutCancel(ctx)); err != nil {
+		return err
+	}
+	if s.moment.Warning = guest.warning; guest.frozen {
+		s.moment.Consistency = protection.Frozen
+	}
+	select {
+	case <-read:
+		s.moment.Files = files
+		return filesErr
+	case <-finish.Done():
+		return fmt.Errorf("its settings cannot be read: %w", finish.Err())
+	}
+}
+
+// filter pauses the machine, because QEMU has no transaction that puts filters on several devices.
+func (s *running) filter(ctx context.Context, q *qmp.Monitor, runs bool, since string) error {
+	var copies []qmp.Action
+	for i, d := range s.disks {
+		for _, b := range s.tops[i].Bitmaps {
+			if d.changesOn != "" && b.Name == since {
+				copies = append(copies, qmp.AddBitmap(d.changesOn, qmp.Bitmap{Name: changesBitmap, Granularity: b.Granularity}), qmp.MergeBitmap(d.changesOn, changesBitmap, d.changesOn, since))
+			}
+		}
+	}
+	if runs {
+		if err := note(ctx, q, pausedNote); err != nil {
+			return err
+		}
+		if err := q.Stop(ctx); err != nil {
+			return err
+		}
+	}
+	s.moment.Time = time.Now()
+	err := q.Transaction(ctx, copies...)
+	for i, d := range s.disks {
+		top := s.tops[i]
+		options := map[string]any{
+			"driver": "copy-before-write", "node-name": filterPrefix + top.Name, "file": top.Name, "target": fmt.Sprint(scratchPrefix, i),
+			"on-cbw-error": "break-snapshot", "cbw-timeout": copySeconds, "discard": "unmap",
+		}
+		if d.changesOn != "" {
+			options["bitmap"] = map[string]string{"node": top.Name, "name": changesBitmap}
+		}
+		if err == nil {
+			err = q.BlockdevAdd(ctx, options)
+		}
+		if err == nil {
+			err = setDrive(ctx, q, top.Device, filterPrefix+top.Name)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if status, err := q.QueryStatus(ctx); err != nil || status.Running {
+		return errors.Join(err, errors.New("it did not stay paused"))
+	}
+	if !runs {
+		return nil
+	}
+	return resume(ctx, q)
+}
+
+func setDrive(ctx context.Context, q *qmp.Monitor, device, node string) error {
+	return q.Execute(ctx, "qom-set", map[string]any{"path": device, "property": "drive", "value": node}, nil)
+}
+
+// explain says why a snapshot cannot be read.
+func (s *running) explain(err error) error {
+	var refusal *nbd.Refusal
+	switch {
+	case err == nil:
+		return nil
+	case s.alive.Err() != nil:
+		return context.Cause(s.alive)
+	case errors.As(err, &refusal):
+		return fmt.Errorf("the snapshot is broken: check that the volume of %s answers and has free space: %w", s.machine.Folder(), err)
+	}
+	return fmt.Errorf("cannot read from the machine's QEMU: %w", err)
+}
+
+var errClosed = errors.New("the snapshot was closed")
+
+// Close implements protection.Snapshot.
+func (s *running) Close(ctx context.Context, stored bool) error {
+	s.end(errClosed)
+	hangUp(s.disks)
+	s.cleaning.Lock()
+	defer s.cleaning.Unlock()
+	if s.closed {
+		return nil
+	}
+	s.closed = true
+	cleanErr := Clean(ctx, s.machine)
+	own := bitmapName(s.o.Series, s.moment.Mark)
+	return errors.Join(cleanErr, forget(ctx, s.machine, func(name string) bool { return inSeries(name, s.o.Series) && (name == own) != stored }))
+}

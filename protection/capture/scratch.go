@@ -1,0 +1,155 @@
+package capture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"quorate/internal/qmp"
+	"quorate/protection"
+
+	"golang.org/x/sys/unix"
+)
+
+// scratchFile is the beginning of the names of the scratch files in a machine's folder. Each is a
+// sparse raw image of its disk's size.
+const scratchFile = ".backup-scratch-"
+
+// Limits of the space of scratch files. On a full volume, a guest is paused when its own disk grows.
+const (
+	// lowSpace is the free space of a volume, in bytes, below which the scratch files may not be
+	// larger than what is free.
+	lowSpace   = 2 << 30
+	spaceEvery = 250 * time.Millisecond
+)
+
+// ErrNoSpace means that a snapshot was ended to leave the guest the rest of its volume.
+var ErrNoSpace = errors.New("the machine's volume is almost full, and a backup needs space there for what the guest overwrites meanwhile")
+
+func scratchPath(folder string, i int) string { return filepath.Join(folder, fmt.Sprint(scratchFile, i)) }
+
+// patiently waits for an access to a volume, which may hang, until ctx ends or for commandsTimeout.
+// A file that is opened after that is closed.
+func patiently(ctx context.Context, do func() (*os.File, error)) (*os.File, error) {
+	ctx, cancel := context.WithTimeout(ctx, commandsTimeout)
+	defer cancel()
+	var f *os.File
+	done := make(chan error)
+	go func() {
+		var err error
+		f, err = do()
+		select {
+		case done <- err:
+		case <-ctx.Done():
+			_ = f.Close()
+		}
+	}()
+	select {
+	case err := <-done:
+		return f, err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("the machine's volume does not answer: %w", context.Cause(ctx))
+	}
+}
+
+func addScratch(ctx context.Context, q *qmp.Monitor, folder string, i int, size int64) error {
+	if size <= 0 || size > protection.MaxDiskSize {
+		return fmt.Errorf("QEMU reports a disk of %d bytes; a backup takes between 512 bytes and 64 TiB", size)
+	}
+	f, err := patiently(ctx, func() (*os.File, error) {
+		f, err := os.OpenFile(scratchPath(folder, i), os.O_RDWR|os.O_CREATE|os.O_EXCL|unix.O_DIRECT, 0o600)
+		if err != nil {
+			return nil, err
+		}
+		// Direct I/O needs whole blocks.
+		if err := f.Truncate((size + protection.BlockSize - 1) / protection.BlockSize * protection.BlockSize); err != nil {
+			return nil, errors.Join(err, f.Close())
+		}
+		return f, nil
+	})
+	if err != nil {
+		return fmt.Errorf("create a scratch file: %w", err)
+	}
+	defer f.Close()
+	set, err := q.AddDescriptor(ctx, f, scratchPrefix)
+	if err != nil {
+		return err
+	}
+	// Nobody needs it after a crash, so it is never flushed.
+	return q.BlockdevAdd(ctx, map[string]any{
+		"driver": "raw", "node-name": fmt.Sprint(scratchPrefix, i), "size": size, "discard": "unmap",
+		"cache": map[string]bool{"direct": true, "no-flush": true},
+		"file":  map[string]any{"driver": "file", "filename": fmt.Sprint("/dev/fdset/", set), "aio": "threads", "locking": "off"},
+	})
+}
+
+func closeScratch(ctx context.Context, q *qmp.Monitor) error {
+	sets, err := q.QueryDescriptorSets(ctx)
+	for _, set := range sets {
+		if err == nil && len(set.Descriptors) > 0 && set.Descriptors[0].Note == scratchPrefix {
+			err = q.RemoveDescriptorSet(ctx, set.ID)
+		}
+	}
+	return err
+}
+
+// CleanFolder removes what an interrupted snapshot has left in the folder of a machine that is off.
+func CleanFolder(ctx context.Context, folder string) error {
+	_, err := patiently(ctx, func() (*os.File, error) {
+		entries, err := os.ReadDir(folder)
+		for _, e := range entries {
+			if strings.HasPrefix(e.Name(), scratchFile) && ctx.Err() == nil { // later it may be that of a new snapshot
+				err = errors.Join(err, os.Remove(filepath.Join(folder, e.Name())))
+			}
+		}
+		return nil, err
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// guardSpace ends the snapshot before its scratch files fill the volume.
+func (s *running) guardSpace() {
+	look := time.NewTicker(spaceEvery)
+	defer look.Stop()
+	for !s.crowds() {
+		select {
+		case <-s.alive.Done():
+			return
+		case <-look.C:
+		}
+	}
+	s.end(fmt.Errorf("%w: make room for %s", ErrNoSpace, s.machine.Folder()))
+	hangUp(s.disks)
+	s.cleaning.Lock()
+	defer s.cleaning.Unlock()
+	if !s.closed {
+		ctx, cancel := context.WithTimeout(context.Background(), commandsTimeout)
+		defer cancel()
+		_ = removeSnapshot(ctx, s.machine) // Close tries again, and reports it
+	}
+}
+
+// crowds tells whether the scratch files take more than they leave of a volume that is almost full.
+func (s *running) crowds() bool {
+	folder := s.machine.Folder()
+	var volume unix.Statfs_t
+	if unix.Statfs(folder, &volume) != nil {
+		return false
+	}
+	free, used := int64(volume.Bavail)*volume.Frsize, int64(0)
+	for i := 0; free < lowSpace && i < len(s.disks); i++ {
+		var st unix.Stat_t
+		if unix.Stat(scratchPath(folder, i), &st) == nil {
+			used += st.Blocks * 512 // stat(2)
+		}
+	}
+	return used > free
+}
