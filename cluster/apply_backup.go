@@ -15,6 +15,8 @@ import (
 const (
 	// maxEndedBackups is the number of jobs that are kept after their end.
 	maxEndedBackups = 500
+	// maxBackupChecks is the number of a machine's points of which it is remembered that they were verified.
+	maxBackupChecks = 32
 	// maxBackupAttempts is the number of attempts after which a job has failed, even if all were only
 	// interrupted: the backup itself may be what interrupts them.
 	maxBackupAttempts = 20
@@ -45,8 +47,8 @@ func (d *Database) applyBackup(c *pb.Command) *pb.Result {
 		return d.backupEnd(c, k.BackupEnd)
 	case *pb.Command_BackupLatest:
 		return d.backupLatest(k.BackupLatest)
-	case *pb.Command_BackupDamaged:
-		return d.backupDamaged(c, k.BackupDamaged)
+	case *pb.Command_BackupRead:
+		return d.backupRead(c, k.BackupRead)
 	}
 	return nil
 }
@@ -168,10 +170,7 @@ func (d *Database) endBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, outcom
 	d.s.EndedBackups = append(d.s.EndedBackups, j)
 	d.s.EndedBackups = d.s.EndedBackups[max(len(d.s.EndedBackups)-maxEndedBackups, 0):]
 	if outcome == pb.BackupOutcome_BACKUP_OUTCOME_FAILED || outcome == pb.BackupOutcome_BACKUP_OUTCOME_MISSED {
-		if b.Failed == nil {
-			b.Failed = map[string]string{}
-		}
-		b.Failed[j.Target] = reason
+		setFailed(g, j.Target, reason)
 	}
 }
 
@@ -348,11 +347,17 @@ func (d *Database) backupLatest(k *pb.BackupLatest) *pb.Result {
 	return ok()
 }
 
-func (d *Database) backupDamaged(c *pb.Command, k *pb.BackupDamaged) *pb.Result {
-	if d.s.BackupTargets[k.Target] == nil {
-		return notFound("backup target", k.Target)
+// backupRead records a check of a point. That of a machine which the cluster does not have is only an event.
+func (d *Database) backupRead(c *pb.Command, k *pb.BackupRead) *pb.Result {
+	check := k.Check
+	if d.s.BackupTargets[check.GetTarget()] == nil {
+		return notFound("backup target", check.GetTarget())
 	}
-	d.event(c, Error, "backup-damaged", k.Machine, "the point %s of %s in %s cannot be restored: %s", k.Point, k.Machine, k.Target, k.Reason)
+	if check.AtMs = c.AtMs; check.Damage == "" {
+		d.event(c, Info, "backup-verified", k.Machine, "the point %s of %s in %s is whole", check.Point, k.Machine, check.Target)
+	} else {
+		d.event(c, Error, "backup-damaged", k.Machine, "the point %s of %s in %s cannot be restored: %s", check.Point, k.Machine, check.Target, check.Damage)
+	}
 	g := d.s.Groups[k.Machine]
 	if g == nil {
 		return ok()
@@ -360,9 +365,26 @@ func (d *Database) backupDamaged(c *pb.Command, k *pb.BackupDamaged) *pb.Result 
 	if g.Backups == nil {
 		g.Backups = &pb.Backups{}
 	}
-	forgetDamage(g, k.Target)
-	g.Backups.Damaged = append(g.Backups.Damaged, k.Target)
-	return d.backupLatest(&pb.BackupLatest{Machine: k.Machine, Target: k.Target, Removed: k.Point})
+	b := g.Backups
+	b.Checks = append(slices.DeleteFunc(b.Checks, func(old *pb.BackupCheck) bool { return old.Target == check.Target && old.Point == check.Point }), check)
+	b.Checks = b.Checks[max(len(b.Checks)-maxBackupChecks, 0):]
+	if check.Damage == "" {
+		return ok()
+	}
+	forgetDamage(g, check.Target)
+	b.Damaged = append(b.Damaged, check.Target)
+	if b.Latest[check.Target].GetId() == check.Point {
+		delete(b.Latest, check.Target)
+		setFailed(g, check.Target, "its latest point is damaged")
+	}
+	return ok()
+}
+
+func setFailed(g *pb.Group, target, reason string) {
+	if g.Backups.Failed == nil {
+		g.Backups.Failed = map[string]string{}
+	}
+	g.Backups.Failed[target] = reason
 }
 
 func forgetDamage(g *pb.Group, target string) {

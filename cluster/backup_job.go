@@ -35,7 +35,7 @@ func (a RunBackup) Lane() string { return storageLane(a.Group) }
 func (a CleanBackup) Lane() string { return storageLane(a.Group) }
 
 // CaptureOpen reports whether a backup may have something in the QEMU of a machine, or may be reading
-// its files. No migration, save or move between volumes begins until that has ended.
+// its files. No migration, save, move between volumes or work on checkpoints begins until that has ended.
 func CaptureOpen(g *pb.Group) bool {
 	return g.GetBackups().GetAttempt() != nil && !mutant.On("moves with an open capture")
 }
@@ -52,6 +52,8 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 		return "it is being saved"
 	case activeStorageMove(g) != nil:
 		return "it is being moved to another volume"
+	case checkpointsBusy(g), CheckpointsUnsettled(g):
+		return "its checkpoints are being changed"
 	case v == nil || wantsClosed(v):
 		return "its volume is in maintenance"
 	case isStopped(g):

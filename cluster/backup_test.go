@@ -41,6 +41,7 @@ func TestWhatIsAskedForInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
 		"it is being moved to another node":   {Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}},
 		"it is being saved":                   {Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: "sql"}}},
 		"it is being moved to another volume": storageStart("Volume2"),
+		"its checkpoints are being changed":   {Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: "sql"}}},
 	} {
 		d := withTarget(t)
 		begins := func() (n int) {
@@ -50,7 +51,7 @@ func TestWhatIsAskedForInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
 			}
 			for _, a := range d.Act(l) {
 				switch a := a.(type) {
-				case MoveMachine, SaveMachine, MoveStorage:
+				case MoveMachine, SaveMachine, MoveStorage, TendCheckpoints:
 					n++
 				case Report:
 					if a.Command.GetMigrationBegin() != nil {
@@ -178,7 +179,7 @@ func TestScheduleQueuesOnceAndTellsWhatWasMissed(t *testing.T) {
 	if late := Overdue(d.s, at(6, 12), nil); len(late) != 0 {
 		t.Errorf("overdue: %v", late)
 	}
-	d.must(&pb.Command{Kind: &pb.Command_BackupDamaged{BackupDamaged: &pb.BackupDamaged{Machine: "sql", Target: "nas", Point: "p"}}})
+	d.must(&pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: "sql", Check: &pb.BackupCheck{Target: "nas", Point: "p", Damage: "a checksum"}}}})
 	if late := Overdue(d.s, at(6, 12), nil); len(late) != 1 {
 		t.Error("a damaged point counts as recent")
 	}

@@ -158,8 +158,8 @@ func TestNoClockInPurePackages(t *testing.T) {
 // rooms are clusterd's packages, from the lowest to the highest: each may import adapters, and
 // those rooms that stand before it. noded's is alone.
 var rooms = []string{
-	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/listen", "cluster/backupjob",
-	"cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/api", "cluster/node",
+	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/listen",
+	"cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/api", "cluster/node",
 }
 
 func TestRoomsOfClusterdAreInOrder(t *testing.T) {
@@ -205,6 +205,9 @@ func TestAdaptersKnowNoOtherAdapter(t *testing.T) {
 			}
 			if _, isPure := pure[imp]; isPure && strings.HasPrefix(rel, "cluster/") {
 				continue // cluster joins the pure packages, and so may what lies below it
+			}
+			if parent == "resources/vm" && imp == "resources/vm/qemuimg" {
+				continue // the only way to run qemu-img on what a guest may have written
 			}
 			if top == "csv" && imp == "csv/volume" {
 				continue // the format, which is pure

@@ -91,6 +91,10 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 		return a.Backups.Run(ctx, act)
 	case cluster.CleanBackup:
 		return a.Backups.Clean(ctx, act)
+	case cluster.TendCheckpoints:
+		return a.Checkpoints.Tend(ctx, act)
+	case cluster.WatchCheckpoints:
+		return a.Checkpoints.Watch(ctx, act)
 	case cluster.AnswerWatch:
 		return a.answerWatch(ctx, act)
 	case cluster.CancelMove:
@@ -352,7 +356,6 @@ func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) erro
 	if err != nil {
 		return err
 	}
-	a.Backups.Yield(ctx, act.Group)
 	folder := a.HomeOf(act.Group) // after the commit: it does not move elsewhere before it runs
 	began := a.now()
 	err = a.startProcess(ctx, folder, act, res.Number)
@@ -390,6 +393,9 @@ func (a *Agent) startProcess(ctx context.Context, folder string, act cluster.Sta
 		return err
 	}
 	a.clearStates(folder, act.Group)
+	if err := a.Checkpoints.Settle(ctx, act.Group, folder); err != nil {
+		return err
+	}
 	var mc Machine
 	var err error
 	if act.Saved == 0 {

@@ -26,6 +26,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/backupjob"
+	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
@@ -113,6 +114,8 @@ type Agent struct {
 	// Storage are the moves between volumes.
 	Storage *storageMoves
 	Backups *backupjob.Runner
+	// Checkpoints works on those of the machines here.
+	Checkpoints *checkpoint.Worker
 	// Roles are the groups of resources.
 	Roles *roles
 	// starting are the machines and resources that are being started.
@@ -151,6 +154,7 @@ func New(ctx context.Context, conf Config) (*Agent, error) {
 		err = a.onServer()
 	}
 	a.Backups = a.newBackups()
+	a.Checkpoints = a.newCheckpoints()
 	return a, err
 }
 

@@ -24,7 +24,11 @@ func (a *Agent) newBackups() *backupjob.Runner {
 // does not see them.
 func (a *Agent) TrialHost() (*vm.Host, error) {
 	opt := a.Server.Opt
-	return vm.NewHost(vm.Options{RunDir: filepath.Join(opt.RunDir, "trials"), LogDir: opt.MachineLogs, Accel: opt.Accel, Binary: opt.QEMU, Open: a.Server.openForMachine, Log: a.Log.Named("trial")})
+	logs := opt.MachineLogs
+	if logs != "" {
+		logs = filepath.Join(logs, ".trials") // which is no machine's name
+	}
+	return vm.NewHost(vm.Options{RunDir: filepath.Join(opt.RunDir, "trials"), LogDir: logs, Accel: opt.Accel, Binary: opt.QEMU, Open: a.Server.openForMachine, Log: a.Log.Named("trial")})
 }
 
 // Furnished returns the settings with which a machine would start on this node.

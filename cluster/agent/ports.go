@@ -6,6 +6,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/backupjob"
+	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/qmp"
 	"quorate/migration"
@@ -201,6 +202,8 @@ type World struct {
 	Transfers Transfers
 	Services  Services
 	Backups   backupjob.Data
+	// Checkpoints are those of a server where it is left out.
+	Checkpoints checkpoint.Folders
 	// Guest is what is known of a machine's inside, nil where nobody watches it; lm is how its process
 	// stands, and disk says that its disk answers.
 	Guest    func(mc Machine, lm cluster.LocalMachine, disk bool) *cluster.LocalGuest

@@ -98,7 +98,7 @@ func backupProblems(all []*apipb.BackupStanding, add teller) {
 		add(Weak, "backup", subject, fmt.Sprintf(text, who)+reason(some[0].Failed), "What was written since the last point cannot be restored.", "See clusterctl backup status, and run: clusterctl backup run NAME")
 	}
 	tell(late, "there is no recent backup of %s")
-	tell(failed, "the last backup of %s made no point")
+	tell(failed, "the last backup of %s has failed")
 }
 
 var outcomes = map[pb.BackupOutcome]string{

@@ -41,7 +41,7 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	t := job.Target
 	r := store.Request{
 		Machine: job.Machine, ID: job.Point, Full: job.Full, Labels: map[string]string{LabelCluster: job.Cluster}, Recipients: t.Recipients,
-		Pace: store.Pace{Rate: int64(t.Bandwidth), Progress: job.Progress},
+		BeforePublish: job.Confirm, Pace: store.Pace{Rate: int64(t.Bandwidth), Progress: job.Progress},
 	}
 	if job.Schedule != "" {
 		r.Labels[LabelSchedule] = job.Schedule
@@ -58,7 +58,7 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 		return nil, err
 	}
 	defer files.close()
-	source := confirmed(capture.Off(files.disks, files.small), job.Confirm)
+	source := capture.Off(files.disks, files.small)
 	if !job.Off {
 		source = running(mc, t.Name, files.small)
 	}
@@ -116,7 +116,7 @@ func (s Server) open(ctx context.Context, job Job) (opened, error) {
 			return o, err
 		}
 		for _, d := range settings.Disks {
-			files, formats, err := s.Host.OpenDisk(folder, d)
+			files, formats, err := s.Host.OpenLayers(folder, d)
 			if err != nil {
 				o.close()
 				return opened{}, err

@@ -7,7 +7,6 @@ import (
 	"time"
 	_ "time/tzdata" // every node knows every zone, whatever its system has installed
 
-	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
@@ -100,12 +99,8 @@ func (r *Runner) prune(ctx context.Context, job Job) {
 		})
 		err = r.Data.Remove(ctx, job.Target, job.Machine, expired(points, job.Cluster, keepers))
 	}
-	if err == nil || ctx.Err() != nil {
-		return
-	}
-	text := fmt.Sprintf("old points of %s were not removed from %s: %v", job.Machine, job.Target.Name, err)
-	if _, err := r.Propose(ctx, &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: cluster.Warning, Kind: "backup-not-pruned", Subject: job.Machine, Text: text}}}); err != nil {
-		r.Log.Warn(text, zap.NamedError("not recorded", err))
+	if err != nil && ctx.Err() == nil {
+		r.tell(ctx, cluster.Warning, "backup-not-pruned", job.Machine, fmt.Sprintf("old points of %s were not removed from %s: %v", job.Machine, job.Target.Name, err))
 	}
 }
 

@@ -25,6 +25,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/protection"
+	"quorate/protection/capture"
 )
 
 const (
@@ -32,8 +33,6 @@ const (
 	retryPause = 200 * time.Millisecond
 	// cleanTimeout limits one try to remove what an attempt has left.
 	cleanTimeout = 30 * time.Second
-	// yieldTimeout is how long a start waits until a backup has let go of the machine's files.
-	yieldTimeout = 2 * time.Second
 	// forever is for waits that a change ends, or the context.
 	forever = 1000 * time.Hour
 )
@@ -60,8 +59,8 @@ type Job struct {
 	Cluster, Schedule string
 	// Off: the machine is read from its files. Full: the point must not need an earlier one.
 	Off, Full bool
-	// Confirm returns an error unless the attempt has not been interrupted until now. What was read from
-	// files before it returned nil is of one moment.
+	// Confirm returns an error if the attempt has been interrupted by now. It is called before the point is
+	// published: a machine that is read from its files may have run on another node meanwhile.
 	Confirm  func(ctx context.Context) error
 	Progress func(protection.Progress)
 }
@@ -95,11 +94,7 @@ type Runner struct {
 
 // attempt is one in progress.
 type attempt struct {
-	job    uint64
-	off    bool
-	cancel context.CancelCauseFunc
-	// over is closed when it no longer reads the machine.
-	over chan struct{}
+	job uint64
 	// progress is guarded by Runner.mu.
 	progress protection.Progress
 }
@@ -119,7 +114,7 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 	}
 	r.Log.Info("backup ended", zap.String("machine", act.Group), zap.Uint64("job", act.Job), zap.String("point", end.Point.GetId()), zap.Error(err))
 	if err != nil {
-		end.Reason, end.Failed = err.Error(), !errors.Is(err, ErrEnded) && !errors.Is(err, errStarted)
+		end.Reason, end.Failed = err.Error(), !errors.Is(err, ErrEnded)
 	}
 	if err := r.end(ctx, end, act.Off); err != nil {
 		return err
@@ -141,7 +136,9 @@ func (r *Runner) end(ctx context.Context, end *pb.BackupEnd, off bool) error {
 		// Also when clusterd is ending: the guest must not stay frozen until the next one runs.
 		clean, cancel := r.Clock.WithTimeout(context.WithoutCancel(ctx), cleanTimeout)
 		defer cancel()
-		if err := r.Data.Clean(clean, end.Machine); err != nil {
+		if err := r.Data.Clean(clean, end.Machine); errors.Is(err, capture.ErrFrozen) {
+			r.tell(ctx, cluster.Error, "backup-not-thawed", end.Machine, fmt.Sprintf("the backup of %s could not thaw its guest: %v", end.Machine, err))
+		} else if err != nil {
 			return fmt.Errorf("remove what the backup of %s has left: %w", end.Machine, err)
 		}
 	}
@@ -151,6 +148,13 @@ func (r *Runner) end(ctx context.Context, end *pb.BackupEnd, off bool) error {
 		_, err = r.ProposeAgain(ctx, cmd)
 	}
 	return err
+}
+
+// tell writes an event, or logs it if that fails.
+func (r *Runner) tell(ctx context.Context, level, kind, machine, text string) {
+	if _, err := r.Propose(ctx, &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: machine, Text: text}}}); err != nil {
+		r.Log.Warn(text, zap.NamedError("not recorded", err))
+	}
 }
 
 // describe returns what an attempt is to do. The replica has applied its beginning.
@@ -184,7 +188,7 @@ func (r *Runner) interrupted(machine string, number uint64) (err error) {
 func (r *Runner) write(ctx context.Context, job Job, id, number uint64) (*pb.BackupPoint, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	a := &attempt{job: id, off: job.Off, cancel: cancel, over: make(chan struct{})}
+	a := &attempt{job: id}
 	defer r.register(job.Machine, a)()
 	r.Clock.Go(func() {
 		for ctx.Err() == nil {
@@ -231,21 +235,6 @@ func (r *Runner) register(machine string, a *attempt) (undo func()) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.running, machine)
-		close(a.over)
-	}
-}
-
-var errStarted = errors.New("it is being started")
-
-// Yield ends a backup that reads the files of a machine, and waits a moment until they are unlocked. It is
-// called before the machine starts.
-func (r *Runner) Yield(ctx context.Context, machine string) {
-	r.mu.Lock()
-	a := r.running[machine]
-	r.mu.Unlock()
-	if a != nil && a.off {
-		a.cancel(errStarted)
-		_ = r.Clock.Wait(ctx, yieldTimeout, a.over, nil)
 	}
 }
 

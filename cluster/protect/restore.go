@@ -51,7 +51,7 @@ func (r reading) during(ctx context.Context, phase string, do func(*store.Store,
 	over := make(chan struct{})
 	var sender sync.WaitGroup
 	sender.Go(func() {
-		for info := r.info(); ; {
+		for info := r.info(r.m); ; {
 			mu.Lock()
 			up := &apipb.BackupUpdate{Phase: phase, Point: info, Read: now.Done, Total: now.Total}
 			mu.Unlock()
@@ -76,9 +76,15 @@ func (r reading) during(ctx context.Context, phase string, do func(*store.Store,
 // noticed records an error that says that the point is damaged.
 func (r reading) noticed(ctx context.Context, err error) error {
 	if errors.Is(err, store.ErrDamaged) {
-		record(ctx, r.m, &pb.Command{Kind: &pb.Command_BackupDamaged{BackupDamaged: &pb.BackupDamaged{Machine: r.Machine, Target: r.target.Name, Point: r.ID, Reason: err.Error()}}})
+		r.checked(ctx, err.Error())
 	}
 	return err
+}
+
+// checked records what was found in the point.
+func (r reading) checked(ctx context.Context, damage string) {
+	check := &pb.BackupCheck{Target: r.target.Name, Point: r.ID, Damage: damage}
+	record(ctx, r.m, &pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: r.Machine, Check: check}}})
 }
 
 // machine describes the machine that the point makes in a folder.
@@ -121,6 +127,8 @@ func replaceable(g *pb.Group, volume string) error {
 		return refused("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`", g.Name, name)
 	case g.StorageMove != nil && g.StorageMove.Step != pb.StorageStep_STORAGE_STEP_ENDED:
 		return refused("%s is being moved to another volume: wait for that", g.Name)
+	case len(g.Checkpoints.GetList()) > 0 || g.Checkpoints.GetRequest() != nil || g.Checkpoints.GetWork() != 0 || cluster.CheckpointsUnsettled(g):
+		return refused("%s has checkpoints, which do not fit other disks: delete them first (see `clusterctl checkpoint list %s`), or restore under another name with --as", g.Name, name)
 	case cluster.CaptureOpen(g):
 		return refused("%s is being backed up: wait for that, or end it with `clusterctl backup cancel %s`", g.Name, name)
 	case g.Volume != volume:
@@ -132,7 +140,7 @@ func replaceable(g *pb.Group, volume string) error {
 // place decides where a machine is restored to, and whether another is in its way.
 func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
 	m := r.m
-	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(), Name: cmp.Or(names.Clean(req.NewName), r.Machine)}
+	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(r.m), Name: cmp.Or(names.Clean(req.NewName), r.Machine)}
 	if err := vm.CheckName(to.Name); err != nil {
 		return nil, invalid("%w", err)
 	}

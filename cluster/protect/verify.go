@@ -28,7 +28,7 @@ const (
 	bootLook = time.Second
 	// killTimeout is how long the end of a tried machine is waited for.
 	killTimeout = 30 * time.Second
-	// trialName is the name of every machine that is tried. A name of the cluster's cannot begin like it.
+	// trialName is the name of every machine that is tried.
 	trialName = "backup-trial"
 )
 
@@ -45,13 +45,16 @@ func (h *Handlers) BackupVerify(ctx context.Context, req *connect.Request[apipb.
 		return err
 	}
 	err = r.during(ctx, "verifying", func(st *store.Store, which store.Reading) error { return st.Verify(ctx, which) })
-	if err == nil && req.Msg.Boot {
-		err = try(ctx, r, req.Msg)
-	}
 	if err != nil {
 		return coded(err)
 	}
-	return out.Send(&apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info()})
+	r.checked(ctx, "")
+	if req.Msg.Boot {
+		if err := try(ctx, r, req.Msg); err != nil {
+			return coded(err)
+		}
+	}
+	return out.Send(&apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(r.m)})
 }
 
 // try restores a point to a scratch folder and boots it there without networks, one at a time on a node.
@@ -77,7 +80,10 @@ func try(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) error {
 	p.Check = hasMemory
 	return p.Try(func(s vm.Settings, folder string) error {
 		s.Networks, s.Template = nil, false
-		if err := cmp.Or(endTrials(ctx, host), hasMemory(s), r.out.Send(&apipb.BackupUpdate{Phase: "booting", Point: r.info()})); err != nil {
+		if err := cmp.Or(endTrials(ctx, host), hasMemory(s), r.out.Send(&apipb.BackupUpdate{Phase: "booting", Point: r.info(r.m)})); err != nil {
+			return err
+		}
+		if err := os.Truncate(host.ConsoleLog(trialName), 0); err != nil && !errors.Is(err, os.ErrNotExist) { // it has the last trial's
 			return err
 		}
 		mc, err := host.Start(ctx, r.m.Furnished(ctx, s), folder)
@@ -110,7 +116,11 @@ func hasMemory(s vm.Settings) error {
 // awaitBoot waits until a machine has printed a text, or its agent answers.
 func awaitBoot(ctx context.Context, mc *vm.Machine, req *apipb.BackupVerifyRequest) error {
 	limit := cmp.Or(time.Duration(req.BootMs)*time.Millisecond, defaultBoot)
-	for late := time.After(limit); !booted(ctx, mc, req.ConsoleText); {
+	booted := func() bool { return agentAnswers(ctx, mc) }
+	if req.ConsoleText != "" {
+		booted = consoleShows(mc.ConsoleLog(), req.ConsoleText)
+	}
+	for late := time.After(limit); !booted(); {
 		if mc.Gone() {
 			return errors.New("its process has ended")
 		}
@@ -128,11 +138,23 @@ func awaitBoot(ctx context.Context, mc *vm.Machine, req *apipb.BackupVerifyReque
 	return nil
 }
 
-func booted(ctx context.Context, mc *vm.Machine, text string) bool {
-	if text != "" {
-		printed, _ := os.ReadFile(mc.ConsoleLog()) // which is bounded; it may not exist yet
-		return bytes.Contains(printed, []byte(text))
+// consoleShows returns a function that tells whether a text has appeared in a log. A guest may print without
+// end, so it reads a limited part each time.
+func consoleShows(log, text string) func() bool {
+	part, from := make([]byte, 1<<20+len(text)), int64(0)
+	return func() bool {
+		f, err := os.Open(log)
+		if err != nil {
+			return false // nothing was printed yet
+		}
+		defer f.Close()
+		n, _ := f.ReadAt(part, from) // its end is expected
+		from += int64(max(n-len(text), 0))
+		return bytes.Contains(part[:n], []byte(text))
 	}
+}
+
+func agentAnswers(ctx context.Context, mc *vm.Machine) bool {
 	ctx, cancel := context.WithTimeout(ctx, bootLook)
 	defer cancel()
 	if there, _ := mc.AgentThere(ctx); !there {
@@ -150,6 +172,7 @@ func end(ctx context.Context, mc *vm.Machine) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), killTimeout)
 	defer cancel()
 	defer mc.Close()
+	defer os.Truncate(mc.ConsoleLog(), 0) //nolint:errcheck // it only takes memory
 	return mc.Kill(ctx)
 }
 

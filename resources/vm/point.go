@@ -95,6 +95,31 @@ func (h *Host) bootFile(folder, path string) (content []byte, named string) {
 	return nil, whole
 }
 
+// OpenLayers is OpenDisk with the overlays of the machine's checkpoints on top: the disk as a start would find it.
+func (h *Host) OpenLayers(folder string, d Disk) (files []*os.File, formats []string, err error) {
+	overlays, err := OverlaysIn(folder)
+	if err != nil {
+		return nil, nil, err
+	}
+	allowed, err := h.judge(folder, overlays[d.Path]...)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer allowed.close()
+	if files, formats, err = h.OpenDisk(folder, d); err != nil {
+		return nil, nil, err
+	}
+	for _, path := range overlays[d.Path] {
+		f, err := openFile(allowed.at(resolve(folder, path)), unix.O_RDONLY|unix.O_DIRECT)
+		if err != nil {
+			closeAll(files)
+			return nil, nil, err
+		}
+		files, formats = append(files, f), append(formats, "qcow2")
+	}
+	return files, formats, nil
+}
+
 // WithTPMState adds the state of the TPM of the machine in folder to its PointFiles, if it has one.
 func WithTPMState(folder string, files map[string][]byte) (map[string][]byte, error) {
 	state, err := TPMState(folder)

@@ -28,7 +28,7 @@ var backupsTheme = theme{"backups", []chance{
 	{"QEMU hangs", 4, ""},
 }, []chance{
 	{"back up", 35, ""}, {"wish", 20, ""}, {"move", 15, ""}, {"storage", 6, ""}, {"quick move", 5, ""}, {"move off", 8, ""},
-	{"cancel backups", 2, ""}, {"backup target fails", 5, ""},
+	{"checkpoint", 8, ""}, {"cancel backups", 2, ""}, {"backup target fails", 5, ""},
 }}
 
 // backupTarget is the name of the one that there is.

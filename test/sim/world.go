@@ -96,6 +96,8 @@ type Done struct {
 	Backups, BackupsRepeated, BackupsExpired int
 	// Plugged are the disks that were added to machines while they ran.
 	Plugged int
+	// Checkpoints were made of running machines; Reverts and Merges are those that reached the folders.
+	Checkpoints, Reverts, Merges int
 	// StorageMoves are those between volumes that were made.
 	StorageMoves int
 	// Forced is how often quorum was forced, Superseded how often a node gave its state
@@ -138,6 +140,7 @@ func (d *Done) add(o Done) {
 	d.BackupsRepeated += o.BackupsRepeated
 	d.BackupsExpired += o.BackupsExpired
 	d.Plugged += o.Plugged
+	d.Checkpoints, d.Reverts, d.Merges = d.Checkpoints+o.Checkpoints, d.Reverts+o.Reverts, d.Merges+o.Merges
 	d.Broken += o.Broken
 	d.Forced += o.Forced
 	d.Superseded += o.Superseded
