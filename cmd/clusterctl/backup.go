@@ -212,7 +212,7 @@ func jobState(j *apipb.BackupJobInfo) string {
 	if j.State == "running" && j.Total > 0 {
 		return fmt.Sprintf("running: %s of %s", formatSize(j.Read), formatSize(j.Total))
 	}
-	return because(j.State, j.Reason, "")
+	return because(j.State, j.Reason, "done") // `backup list` has the warnings
 }
 
 func (a *app) backupJobs(jobs []*apipb.BackupJobInfo) {

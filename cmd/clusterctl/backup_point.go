@@ -74,6 +74,9 @@ func (c *cmdBackupList) notes(p *apipb.BackupPointInfo) string {
 	if p.HeldUntilMs > c.app.now().UnixMilli() {
 		notes = append(notes, "held until "+c.app.minute(p.HeldUntilMs))
 	}
+	if p.Warning != "" {
+		notes = append(notes, short(p.Warning))
+	}
 	return list(notes)
 }
 
