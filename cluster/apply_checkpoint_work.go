@@ -15,7 +15,7 @@ import (
 
 // mayBeginWork reports whether nothing else is done with a machine's disks.
 func mayBeginWork(g *pb.Group) bool {
-	return g.Migration == nil && g.Saving == nil && g.Saved.GetTo() == 0 && activeStorageMove(g) == nil && (isOnline(g) || isStopped(g))
+	return g.Migration == nil && g.Saving == nil && g.Saved.GetTo() == 0 && activeStorageMove(g) == nil && !CaptureOpen(g) && (isOnline(g) || isStopped(g))
 }
 
 func (d *Database) checkpointsBegin(c *pb.Command, k *pb.CheckpointsBegin) *pb.Result {

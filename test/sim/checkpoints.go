@@ -239,6 +239,7 @@ type layeredProcess struct{ *handle }
 
 // changed is called when a process has other layers. Its guest writes at once.
 func (p layeredProcess) changed() {
+	p.c.w.checks.backup.noCapture(p.m, "gets other layers")
 	p.c.w.checks.layers.wrote(p.m)
 	p.c.w.moment(whenLayersChange, p.c.n, 5*time.Millisecond)
 }
