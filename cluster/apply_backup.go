@@ -195,7 +195,7 @@ func (d *Database) backupCancel(c *pb.Command, k *pb.BackupCancel) *pb.Result {
 	var machines []*pb.Group
 	for _, g := range d.withBackups() {
 		n := d.cancelBackups(c, g, "somebody cancelled it", func(j *pb.BackupJob) bool {
-			return (k.Machine == "" || k.Machine == g.Name) && (k.Job == 0 || k.Job == j.Id)
+			return (k.Machine == "" || k.Machine == g.Name) && (k.Job == 0 || k.Job == j.Id) && !IsReplicaTarget(j.Target)
 		})
 		if count += n; n > 0 {
 			machines = append(machines, g)
@@ -260,7 +260,7 @@ func (d *Database) interruptBackups(changed []string, all bool) {
 	for _, name := range changed {
 		check(d.s.Groups[name])
 	}
-	if all && len(d.s.BackupTargets) > 0 {
+	if all && len(d.s.BackupTargets)+len(d.s.Replicas) > 0 {
 		for _, g := range d.s.Groups {
 			check(g)
 		}
@@ -278,6 +278,10 @@ func (d *Database) backupEnd(c *pb.Command, k *pb.BackupEnd) *pb.Result {
 		return stale("group "+g.Name, g.Epoch, k.Epoch)
 	}
 	g.Backups.Attempt = nil
+	if IsReplicaTarget(a.Target) {
+		d.replicaSent(c, g, a, k)
+		return ok()
+	}
 	if k.Point != nil && d.s.BackupTargets[a.Target] != nil {
 		setLatest(g, a.Target, k.Point)
 		delete(g.Backups.Failed, a.Target)

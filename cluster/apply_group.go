@@ -64,6 +64,8 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it and shut it down first, or discard its saved state with --discard-state", g.Name)
 	case activeStorageMove(g) != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
+	case refuseReplicated(d.s, g.Name, true) != nil:
+		return refuseReplicated(d.s, g.Name, true)
 	case checkpointsBusy(g), CheckpointsUnsettled(g) && !NobodyReaches(d.s, d.s.Volumes[g.Volume]): // its folder must have them
 		return refuseCheckpointsBusy(g)
 	}
@@ -95,6 +97,8 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`", g.Name, g.Volume, shell.Quote(g.Volume))
 	case k.Desire == pb.Desire_DESIRE_STOPPED && g.Migration != nil:
 		return d.refuseMoving(g)
+	case k.Desire == pb.Desire_DESIRE_STARTED && d.s.Replicas[g.Name].GetRole() != primary && replicaHolds(d.s, g.Name) != "":
+		return refuse(pb.Code_CODE_REFUSED, "%s cannot start: %s", g.Name, replicaHolds(d.s, g.Name))
 	case k.Desire == pb.Desire_DESIRE_STARTED && reverting(g):
 		return refuseCheckpointsBusy(g)
 	case k.Desire == pb.Desire_DESIRE_STARTED && drained(d.s.Nodes[g.Owner]):
@@ -318,6 +322,9 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 		return refuse(pb.Code_CODE_STALE, "%s has ended", g.Name)
 	case k.Status.State == pb.GroupState_GROUP_STATE_STARTING && (g.Checkpoints.GetWork() != 0 || reverting(g)):
 		return refuseCheckpointsBusy(g)
+	}
+	if k.Status.State == pb.GroupState_GROUP_STATE_STARTING && Sends(d.s.Replicas[g.Name]) && d.s.Alive.GetTerm() != d.term {
+		return refuse(pb.Code_CODE_STALE, "%s is replicated, and the new leader has not yet recorded whether the cluster was down", g.Name)
 	}
 	if why := StartHeld(d.s, g); why != "" && k.Status.State == pb.GroupState_GROUP_STATE_STARTING {
 		return refuse(pb.Code_CODE_REFUSED, "%s does not start: %s", g.Name, why)

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
@@ -24,6 +26,9 @@ func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
 	case checkpointsBusy(g):
 		return refuseCheckpointsBusy(g)
+	}
+	if res := cmp.Or(refuseReplicated(d.s, g.Name, false), refuseReplicated(d.s, k.NewName, false)); res != nil {
+		return res
 	}
 	if err := CheckNewLabel(d.s, "machine or group", k.NewName, others(d.s.Groups, g.Name)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
@@ -55,4 +60,17 @@ func replace(names []string, old, with string) {
 	if i := slices.Index(names, old); i >= 0 {
 		names[i] = with
 	}
+}
+
+// KeepsName returns why a machine cannot be renamed or leave the cluster now, or nil. Whoever changes its
+// folder for that asks first.
+func KeepsName(s *pb.State, name string) error {
+	res := refuseReplicated(s, name, false)
+	if g := s.Groups[name]; res == nil && g != nil && checkpointsBusy(g) {
+		res = refuseCheckpointsBusy(g)
+	}
+	if res != nil {
+		return errors.New(res.Message)
+	}
+	return nil
 }

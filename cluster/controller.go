@@ -135,6 +135,7 @@ func (c *Controller) Step(in Input) Decisions {
 	}
 	d.Commands = append(d.Commands, c.room(in)...)
 	d.Commands = append(d.Commands, backupSlots(in)...)
+	d.Commands = append(d.Commands, replicas(in)...)
 	d.Commands = append(d.Commands, quarantinesOver(in)...)
 	d.Commands = append(d.Commands, dropFormer(in)...)
 	d.Commands = append(d.Commands, removals(in)...)

@@ -24,6 +24,8 @@ type Database struct {
 	// recent has the results of s.Recent by the ids of their commands.
 	recent   map[uint64]*pb.Result
 	holdings *Holdings
+	// term is that of the command that is being applied.
+	term uint64
 }
 
 // NewDatabase returns an empty database.
@@ -98,6 +100,7 @@ func (d *Database) Apply(c *pb.Command, term uint64) (*pb.Result, error) {
 	case need > FormatOf(d.s):
 		res = refuse(pb.Code_CODE_REFUSED, "%s", tooEarly(d.s, need))
 	default:
+		d.term = term
 		res = d.carryOut(c)
 	}
 	d.remember(c.Id, res)

@@ -106,7 +106,7 @@ func StartHeld(s *pb.State, g *pb.Group) string {
 	case disarmed(s) != nil && g.Asked != disarmed(s).Id:
 		return "the cluster is disarmed"
 	}
-	return cmp.Or(placing{s: s}.barsStart(g), startsAfter(s, g))
+	return cmp.Or(replicaHolds(s, g.Name), placing{s: s}.barsStart(g), startsAfter(s, g))
 }
 
 // countdown is when a disarmed time ends, by the clock of the leader.

@@ -270,6 +270,8 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 	case *pb.Command_CheckpointsBegin, *pb.Command_CheckpointsEnd, *pb.Command_CheckpointsWarn,
 		*pb.Command_BackupBegin, *pb.Command_BackupEnd, *pb.Command_BackupRun, *pb.Command_BackupSlot:
 		return nil, false
+	case *pb.Command_SiteAlive, *pb.Command_ReplicaDue, *pb.Command_ReplicaLate, *pb.Command_ReplicaReceive:
+		return nil, false
 	case *pb.Command_DrainHold:
 		return []string{k.DrainHold.Group}, false
 	case *pb.Command_NodeUp: // which turns off groups with the priority no-auto-start

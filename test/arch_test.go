@@ -158,8 +158,8 @@ func TestNoClockInPurePackages(t *testing.T) {
 // rooms are clusterd's packages, from the lowest to the highest: each may import adapters, and
 // those rooms that stand before it. noded's is alone.
 var rooms = []string{
-	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/listen",
-	"cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/api", "cluster/node",
+	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink", "cluster/listen",
+	"cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/api", "cluster/node",
 }
 
 func TestRoomsOfClusterdAreInOrder(t *testing.T) {

@@ -120,6 +120,7 @@ func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
 	for _, g := range s.Groups {
 		for _, j := range g.Backups.GetJobs() {
 			switch a := g.Backups.Attempt; {
+			case cluster.IsReplicaTarget(j.Target): // which is listed with its replica
 			case a.GetJob() == j.Id && a.Interrupted == "":
 				add(j, g.Name, "running", "")
 			case cluster.BackupDelayed(j, now.UnixMilli()):

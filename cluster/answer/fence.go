@@ -36,6 +36,10 @@ func Secrets(s *pb.State) (out []string) {
 			}
 		}
 	}
+	for _, p := range s.Peers {
+		out = append(out, p.OwnKey)
+	}
+	out = append(out, s.Invitation.GetPeer().GetOwnKey())
 	for _, t := range s.Notify {
 		out = append(out, t.Secret, t.Webhook)
 	}

@@ -43,6 +43,7 @@ func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 		}
 	}
 	backupProblems(s.Backups, add)
+	replicaProblems(s, add)
 	for _, x := range s.Shortages {
 		add(Weak, "reserve", "", x.Text, "These machines would not start after that loss.", "Add memory or nodes, or stop machines: clusterctl placement show")
 	}

@@ -23,6 +23,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/peer"
 	"quorate/cluster/protect"
+	"quorate/cluster/site"
 	"quorate/cluster/trust"
 )
 
@@ -56,6 +57,7 @@ type Config struct {
 type API struct {
 	Config
 	*protect.Handlers
+	*site.Sites
 	// instance tells this process from every other clusterd, also from one with the same
 	// identity on a copy of this server.
 	instance    string
@@ -71,6 +73,6 @@ type API struct {
 // New makes the API of a node.
 func New(conf Config) *API {
 	h := &API{Config: conf, instance: uuid.NewString(), validations: make(slots, maxValidations)}
-	h.Handlers = protect.New(h.member, h.VmAdd)
+	h.Handlers, h.Sites = protect.New(h.member, h.VmAdd), site.New(h.member, h)
 	return h
 }

@@ -99,7 +99,9 @@ func (h *API) VmTemplate(ctx context.Context, r *connect.Request[apipb.VmTemplat
 	if err != nil {
 		return nil, err
 	}
-	m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.MachineFormat) })
+	m.DB.View(func(s *pb.State) {
+		err = cmp.Or(cluster.Has(s, cluster.MachineFormat), cluster.KeepsName(s, r.Msg.Name))
+	})
 	folder := m.Folder(volume, r.Msg.Name)
 	if err == nil {
 		err = vm.SetTemplate(folder, !r.Msg.Undo) // first: it does not start any more

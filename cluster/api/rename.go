@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,9 @@ func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameReq
 	}
 	folder, to := m.Folder(volume, name), m.Folder(volume, next)
 	if !done {
+		if m.DB.View(func(s *pb.State) { err = cmp.Or(cluster.KeepsName(s, name), cluster.KeepsName(s, next)) }); err != nil {
+			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+		}
 		if path, user := m.UsedByOthers(name, folder); path != "" {
 			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s uses %s, which would get another path: give it a file of its own first", user, path))
 		}

@@ -69,6 +69,15 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	for _, b := range s.BackupSchedules {
 		b.SinceMs, b.SlotMs, b.UntilMs = 0, 0, 0
 	}
+	out.Peers, out.Replicas = s.Peers, s.Replicas
+	for _, p := range s.Peers {
+		if p.Unconfirmed, p.Silent, p.SilentMs = 0, "", 0; !secrets {
+			p.OwnKey = ""
+		}
+	}
+	for name, r := range s.Replicas {
+		out.Replicas[name] = &pb.Replica{Machine: r.Machine, Peer: r.Peer, Role: r.Role, Generation: r.Generation, EveryMs: r.EveryMs, KeepMs: r.KeepMs, LocalNewest: r.LocalNewest}
+	}
 	for id, d := range s.Disks {
 		out.Disks[id] = &pb.Disk{Id: d.Id, Name: d.Name}
 	}

@@ -122,7 +122,24 @@ func Policies(now, saved *pb.State) (out []Step) {
 			out = append(out, Step{"rule " + name, &pb.Command{Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: a}}}})
 		}
 	}
-	return append(out, backupsOfMachines(now, saved)...)
+	return slices.Concat(out, backupsOfMachines(now, saved), replicas(now, saved))
+}
+
+// replicas returns the steps for peers and replicated machines. They come before any machine starts, which
+// may belong to a peer by now. A peer without its key is restored too: its machines then wait for a person.
+func replicas(now, saved *pb.State) (out []Step) {
+	for _, name := range slices.Sorted(maps.Keys(saved.Peers)) {
+		if now.Peers[name] == nil {
+			out = append(out, Step{"peer " + name, &pb.Command{Kind: &pb.Command_PeerAdd{PeerAdd: &pb.PeerAdd{Peer: proto.CloneOf(saved.Peers[name])}}}})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(saved.Replicas)) {
+		if now.Replicas[name] == nil {
+			restore := &pb.ReplicaRestore{Replica: proto.CloneOf(saved.Replicas[name])}
+			out = append(out, Step{"replica of " + name, &pb.Command{Kind: &pb.Command_ReplicaRestore{ReplicaRestore: restore}}})
+		}
+	}
+	return out
 }
 
 // backupsOfMachines returns the steps for targets and schedules. A target's directory is not checked: it may

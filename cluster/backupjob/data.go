@@ -9,6 +9,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/sitelink"
+	"quorate/cluster/sitelink/sitepb"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/protection/store"
@@ -62,14 +64,24 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	if !job.Off {
 		source = running(mc, t.Name, files.small)
 	}
-	point, err := StoreOf(t).Write(ctx, r, source)
-	switch {
-	case err == nil, errors.Is(err, store.ErrExists):
-		return Summary(point), nil
-	case !job.Off && mc.Gone():
+	point, err := deliver(ctx, job, r, source)
+	if err != nil && !job.Off && mc.Gone() {
 		return nil, ErrEnded
 	}
-	return nil, err
+	return point, err
+}
+
+// deliver stores a snapshot in the job's target, or sends it to its peer.
+func deliver(ctx context.Context, job Job, r store.Request, source protection.Source) (*pb.BackupPoint, error) {
+	if job.Peer != nil {
+		offer := &sitepb.Offer{Point: job.Point, Machine: job.Standing}
+		return sitelink.Sending{Peer: job.Peer, Offer: offer, Confirm: job.Confirm, Progress: job.Progress}.Send(ctx, source)
+	}
+	point, err := StoreOf(job.Target).Write(ctx, r, source)
+	if err != nil && !errors.Is(err, store.ErrExists) {
+		return nil, err
+	}
+	return Summary(point), nil
 }
 
 // running is the source of a running machine, with the disks that it has now.

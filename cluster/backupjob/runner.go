@@ -55,6 +55,9 @@ type Clock interface {
 type Job struct {
 	Machine, Point string
 	Target         *pb.BackupTarget
+	// Peer gets the point instead of the Target, if it is set. Standing tells it how the machine stands here.
+	Peer     *pb.Peer
+	Standing *pb.ReplicaStanding
 	// Cluster and Schedule are the names of those that make it. Schedule is empty if somebody asked for it.
 	Cluster, Schedule string
 	// Off: the machine is read from its files. Full: the point must not need an earlier one.
@@ -169,6 +172,9 @@ func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err er
 		job = Job{
 			Machine: g.Name, Point: j.PointId, Target: proto.CloneOf(s.BackupTargets[j.Target]), Cluster: s.Cluster.Name, Schedule: j.Schedule,
 			Off: act.Off, Full: cluster.NeedsFullBackup(g, j.Target),
+		}
+		if r := s.Replicas[g.Name]; cluster.IsReplicaTarget(j.Target) {
+			job.Target, job.Peer, job.Standing = &pb.BackupTarget{Name: j.Target}, proto.CloneOf(s.Peers[r.Peer]), cluster.StandingOf(s, r)
 		}
 	})
 	return job, err

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster/peer"
+	"quorate/cluster/sitelink"
 	"quorate/internal/bounded"
 )
 
@@ -100,7 +101,7 @@ func (s *Server) shake(raw net.Conn, shaken func()) {
 		return
 	}
 	state := conn.ConnectionState()
-	if len(state.PeerCertificates) > 0 { // which the handshake has verified
+	if len(state.PeerCertificates) > 0 && state.NegotiatedProtocol != sitelink.ALPN { // which the handshake has verified; a new peer shows any
 		s.handshakes.Trust(raw)
 	}
 	proto := state.NegotiatedProtocol

@@ -45,6 +45,7 @@ func (m *Member) Status() *apipb.StatusResponse {
 		res.Update = answer.Update(s)
 	}
 	res.Backups = answer.Unprotected(s, time.Now())
+	res.Replicas, res.Peers = answer.Replicas(s, time.Now()), answer.Peers(s)
 	res.Shortages = answer.Shortages(s, s.Cluster.GetShortages())
 	for _, d := range answer.SortedBy(s.Disks, func(d *pb.Disk) string { return d.Name }) {
 		res.Disks = append(res.Disks, answer.Disk(s, d))

@@ -138,6 +138,7 @@ func (s *sample) database(m *member.Member, db *pb.State) {
 	}
 	s.groups(m.ID.NodeID, db)
 	s.backups(m.ID.NodeID, db)
+	s.replicas(db)
 	for _, v := range db.Volumes {
 		if v.Size > 0 {
 			s.gauge(volumeSize, float64(v.Size), v.Name)

@@ -196,6 +196,7 @@ var words = map[namespb.Kind]string{
 	namespb.Kind_VOLUME: "volume", namespb.Kind_RULE: "rule", namespb.Kind_VIRTUAL_NETWORK: "virtual network",
 	namespb.Kind_SITE: "site", namespb.Kind_CLASS: "class", namespb.Kind_ADMINISTRATOR: "administrator",
 	namespb.Kind_NOTIFY_TARGET: "target", namespb.Kind_BACKUP_TARGET: "backup target", namespb.Kind_BACKUP_SCHEDULE: "backup schedule",
+	namespb.Kind_PEER: "peer", namespb.Kind_REPLICA: "replicated machine",
 }
 
 // Clean is a name without what one does not see that one typed: spaces around it, spaces that
@@ -264,6 +265,10 @@ func (r *resolver) has(kind namespb.Kind) iter.Seq[string] {
 		return maps.Keys(s.GetNotify())
 	case namespb.Kind_BACKUP_TARGET:
 		return maps.Keys(s.GetBackupTargets())
+	case namespb.Kind_PEER:
+		return maps.Keys(s.GetPeers())
+	case namespb.Kind_REPLICA:
+		return maps.Keys(s.GetReplicas())
 	case namespb.Kind_BACKUP_SCHEDULE:
 		return maps.Keys(s.GetBackupSchedules())
 	}

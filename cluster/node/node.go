@@ -26,6 +26,7 @@ import (
 	"quorate/cluster/metrics"
 	"quorate/cluster/options"
 	"quorate/cluster/peer"
+	"quorate/cluster/sitelink"
 	"quorate/cluster/trust"
 	"quorate/csv/volume"
 	"quorate/disk/san"
@@ -182,6 +183,9 @@ func (n *Node) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if listen.Offers(hello, peer.ALPNEnroll) {
 		return n.self.ServerTLS(peer.ALPNEnroll), nil
 	}
+	if listen.Offers(hello, sitelink.ALPN) {
+		return n.api.PeerTLS(hello)
+	}
 	m := n.current()
 	if m == nil {
 		return nil, trust.ErrUnjoined
@@ -215,6 +219,10 @@ func (n *Node) followUser(conn net.Conn, state http.ConnState) {
 
 // serveStream takes a connection over that is not HTTP.
 func (n *Node) serveStream(proto string, conn *tls.Conn) {
+	if proto == sitelink.ALPN {
+		n.api.ServePeer(conn)
+		return
+	}
 	m := n.current()
 	cert := conn.ConnectionState().PeerCertificates[0]
 	_, from, err := trust.PeerNode(cert)

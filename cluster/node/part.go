@@ -27,6 +27,7 @@ import (
 	"quorate/cluster/peer"
 	"quorate/cluster/protect"
 	"quorate/cluster/replica"
+	"quorate/cluster/site"
 	"quorate/cluster/trust"
 	"quorate/disk/file"
 	"quorate/disk/journal"
@@ -178,6 +179,7 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(m.watchStanding)
 	m.wg.Go(m.spendEnrollKey)
 	m.wg.Go(func() { protect.EndTrials(m.ctx, m.admin) })
+	m.wg.Go(func() { site.Watch(m.ctx, m.admin, func() bool { return m.leading().IsLeader }) })
 	go m.backUp() // waited for by nobody: its folder may be on a file server that hangs
 	m.wg.Go(func() { notifier.Journal(m.ctx, m, m.db, opt.EventsPath(), m.log.Named("events")) })
 	notices := &notifier.Notifier{Cluster: m, DB: m.db, Leads: func() bool { return m.leading().IsLeader }, Log: m.log.Named("notify")}

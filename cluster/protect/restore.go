@@ -115,8 +115,8 @@ func volumeFor(m *member.Member, named string, machines ...string) (volume strin
 	return volume, err
 }
 
-// replaceable refuses to replace the files of a machine that the cluster has.
-func replaceable(g *pb.Group, volume string) error {
+// Replaceable refuses to replace the files of a machine that the cluster has.
+func Replaceable(g *pb.Group, volume string) error {
 	name := shell.Quote(g.Name)
 	switch {
 	case g.Type != cluster.TypeVM:
@@ -157,7 +157,7 @@ func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*ap
 	case (to.Replaces || lies != "") && !req.Replace:
 		return nil, refused("there is already a machine %s: restore beside it with --as NAME, or delete its present disks with --replace", to.Name)
 	case g != nil:
-		return to, replaceable(g, to.Volume)
+		return to, Replaceable(g, to.Volume)
 	case lies != "" && lies != to.Volume:
 		return nil, refused("%s is on %s, and is replaced there: leave --to out", to.Name, lies)
 	}

@@ -97,6 +97,13 @@ groups:
         annotations:
           summary: Machine {{ $labels.vm }} has no recent backup
           description: See `clusterctl backup status` and `clusterctl backup jobs`.
+      - alert: QuorateReplicaLate
+        expr: max by (job, cluster, vm) (quorate_replica_late) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The replica of machine {{ $labels.vm }} is late
+          description: See `clusterctl replica list`.
       - alert: QuorateNodeNotMeasured
         expr: up{job="quorate"} == 0
         for: 5m

@@ -1,9 +1,11 @@
 package vm
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -324,4 +326,23 @@ func (p FromPoint) publish(tmp string, unlock func()) error {
 		_ = os.RemoveAll(aside) // the next sweep removes what is left
 	}
 	return nil
+}
+
+// WithSettings returns the machine with other settings than those in the point. Their comments are lost.
+func (p FromPoint) WithSettings(change func(Settings) (Settings, error)) (FromPoint, error) {
+	s, err := parseIn(p.Folder, p.Files[pointSettings])
+	if err == nil {
+		s, err = change(s)
+	}
+	if err != nil {
+		return p, fmt.Errorf("%w: the settings in the point: %w", ErrSpec, err)
+	}
+	p.Files = maps.Clone(p.Files)
+	p.Files[pointSettings], err = s.Encode()
+	return p, err
+}
+
+// SameMachine tells whether another point has the same settings, and disks of the same sizes.
+func (p FromPoint) SameMachine(other FromPoint) bool {
+	return bytes.Equal(p.Files[pointSettings], other.Files[pointSettings]) && maps.Equal(p.Sizes, other.Sizes)
 }

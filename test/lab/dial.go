@@ -10,32 +10,44 @@ import (
 )
 
 // Dial connects to an address as the administrator's machine does, for programs that run outside of the lab.
-func (l *Lab) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (l *Lab) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
+	err = l.asAdmin(func() (err error) {
+		conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address) // with one address it starts no goroutines
+		return err
+	})
+	return conn, err
+}
+
+// Listen accepts connections on the administrator's machine, for programs that run outside of the lab.
+func (l *Lab) Listen(address string) (listener net.Listener, err error) {
+	err = l.asAdmin(func() (err error) {
+		listener, err = net.Listen("tcp", address)
+		return err
+	})
+	return listener, err
+}
+
+// asAdmin makes a socket in the network namespace of the administrator's machine.
+func (l *Lab) asAdmin(do func() error) error {
 	pid, err := l.box(Admin).PID()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	there, err := netns.GetFromPid(pid)
 	if err != nil {
-		return nil, fmt.Errorf("network namespace of %s: %w", Admin, err)
+		return fmt.Errorf("network namespace of %s: %w", Admin, err)
 	}
 	defer there.Close()
-	type result struct {
-		conn net.Conn
-		err  error
-	}
-	done := make(chan result, 1)
+	done := make(chan error, 1)
 	go func() {
 		// A socket belongs to the namespace of the thread that makes it. The thread is not unlocked, so that it
-		// ends with this goroutine and nothing else runs there. A dialer with one address makes no others.
+		// ends with this goroutine and nothing else runs there.
 		runtime.LockOSThread()
 		if err := netns.Set(there); err != nil {
-			done <- result{nil, err}
+			done <- err
 			return
 		}
-		conn, err := (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address)
-		done <- result{conn, err}
+		done <- do()
 	}()
-	r := <-done
-	return r.conn, r.err
+	return <-done
 }

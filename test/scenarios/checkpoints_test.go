@@ -10,7 +10,6 @@ import (
 	"syscall"
 
 	"quorate/test/lab/box"
-	"quorate/test/lab/guest"
 	"quorate/test/stage"
 )
 
@@ -42,15 +41,8 @@ func makeCheckpoint(s *stage.Stage, name string, more ...string) moment {
 // hasItsRecords makes a machine of a checkpoint, and finds on its disk all records up to that moment, and no later one.
 func hasItsRecords(s *stage.Stage, m moment) {
 	s.Must("s2", "vm", "clone", stage.Machine, "copy", "--from-checkpoint", m.name, "--volume", volume)
-	f, err := os.CreateTemp("", "checkpoint-")
-	s.Check(err)
-	defer os.Remove(f.Name())
-	_, err = s.Lab.Exec(context.Background(), "s1", []string{"cat", "/ClusterStorage/" + volume + "/copy/disk0.raw"}, box.Stdio{Out: f, Err: os.Stderr})
-	s.Check(errors.Join(err, f.Close()))
-	report, err := guest.Verify(f.Name())
-	s.Check(err)
-	if len(report.Faults) > 0 || report.Last < m.before || report.Last > m.after {
-		s.Fatalf("%s was made between the records %d and %d, and has them up to %d: %v", m.name, m.before, m.after, report.Last, report.Faults)
+	if last := recordsOf(s, "copy").Last; last < m.before || last > m.after {
+		s.Fatalf("%s was made between the records %d and %d, and has them up to %d", m.name, m.before, m.after, last)
 	}
 	s.Must("s1", "vm", "delete", "copy", "--yes")
 }
@@ -168,9 +160,7 @@ func revertToCheckpoints(s *stage.Stage) {
 	makeCheckpoint(s, "running", "--memory")
 	s.Home("s2")
 	hasItsRecords(s, disks)
-	if _, errs, code := s.Ctl("s1", "vm", "disk", "add", stage.Machine, "--size", "1GiB"); code == 0 || !strings.Contains(errs, "checkpoint delete") {
-		s.Fatalf("a disk is added in spite of the checkpoints: %s", errs)
-	}
+	refusedWith(s, "checkpoint delete", "vm", "disk", "add", stage.Machine, "--size", "1GiB")
 
 	// The guest repeats its numbers from here on, so the lines of its console are counted.
 	writes := func(boots int) {

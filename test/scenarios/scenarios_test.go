@@ -47,7 +47,7 @@ type scenario struct {
 
 // scenarios are all of them, in the order in which they are played.
 func scenarios() []scenario {
-	return slices.Concat(faults(), splits(), daemons(), moves(), storage(), luns(), volumes(), writers(), operations(), power(), loneliness(), votes(), witnesses(), membership(), storageMoves(), maintenance(), balances(), groups(), databases(), guests(), hardware(), checkpoints(), backups(), recovery())
+	return slices.Concat(faults(), splits(), daemons(), moves(), storage(), luns(), volumes(), writers(), operations(), power(), loneliness(), votes(), witnesses(), membership(), storageMoves(), maintenance(), balances(), groups(), databases(), guests(), hardware(), checkpoints(), replicas(), backups(), recovery())
 }
 
 // TestScenarios plays them. Those that leave a cluster as they found it share one.

@@ -249,6 +249,40 @@ const (
 	// ClusterServiceVmDiscardStateProcedure is the fully-qualified name of the ClusterService's
 	// VmDiscardState RPC.
 	ClusterServiceVmDiscardStateProcedure = "/quorate.api.v1.ClusterService/VmDiscardState"
+	// ClusterServicePeerEnrollProcedure is the fully-qualified name of the ClusterService's PeerEnroll
+	// RPC.
+	ClusterServicePeerEnrollProcedure = "/quorate.api.v1.ClusterService/PeerEnroll"
+	// ClusterServicePeerAddProcedure is the fully-qualified name of the ClusterService's PeerAdd RPC.
+	ClusterServicePeerAddProcedure = "/quorate.api.v1.ClusterService/PeerAdd"
+	// ClusterServicePeerSetProcedure is the fully-qualified name of the ClusterService's PeerSet RPC.
+	ClusterServicePeerSetProcedure = "/quorate.api.v1.ClusterService/PeerSet"
+	// ClusterServicePeerRemoveProcedure is the fully-qualified name of the ClusterService's PeerRemove
+	// RPC.
+	ClusterServicePeerRemoveProcedure = "/quorate.api.v1.ClusterService/PeerRemove"
+	// ClusterServicePeerConfirmProcedure is the fully-qualified name of the ClusterService's
+	// PeerConfirm RPC.
+	ClusterServicePeerConfirmProcedure = "/quorate.api.v1.ClusterService/PeerConfirm"
+	// ClusterServiceReplicaListProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaList RPC.
+	ClusterServiceReplicaListProcedure = "/quorate.api.v1.ClusterService/ReplicaList"
+	// ClusterServiceReplicaPointsProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaPoints RPC.
+	ClusterServiceReplicaPointsProcedure = "/quorate.api.v1.ClusterService/ReplicaPoints"
+	// ClusterServiceReplicaEnableProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaEnable RPC.
+	ClusterServiceReplicaEnableProcedure = "/quorate.api.v1.ClusterService/ReplicaEnable"
+	// ClusterServiceReplicaDisableProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaDisable RPC.
+	ClusterServiceReplicaDisableProcedure = "/quorate.api.v1.ClusterService/ReplicaDisable"
+	// ClusterServiceReplicaSyncProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaSync RPC.
+	ClusterServiceReplicaSyncProcedure = "/quorate.api.v1.ClusterService/ReplicaSync"
+	// ClusterServiceReplicaFailoverProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaFailover RPC.
+	ClusterServiceReplicaFailoverProcedure = "/quorate.api.v1.ClusterService/ReplicaFailover"
+	// ClusterServiceReplicaTestProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaTest RPC.
+	ClusterServiceReplicaTestProcedure = "/quorate.api.v1.ClusterService/ReplicaTest"
 	// ClusterServiceCheckpointListProcedure is the fully-qualified name of the ClusterService's
 	// CheckpointList RPC.
 	ClusterServiceCheckpointListProcedure = "/quorate.api.v1.ClusterService/CheckpointList"
@@ -1414,6 +1448,26 @@ type ClusterServiceClient interface {
 	// VmSave answers when the machine is saved and off, if wait is set.
 	VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error)
 	VmDiscardState(context.Context, *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error)
+	// PeerEnroll makes the line with which one other cluster becomes a peer.
+	PeerEnroll(context.Context, *connect.Request[apipb.PeerEnrollRequest]) (*connect.Response[apipb.PeerEnrollResponse], error)
+	// PeerAdd makes this cluster and the one of a line peers.
+	PeerAdd(context.Context, *connect.Request[apipb.PeerAddRequest]) (*connect.Response[apipb.PeerInfo], error)
+	PeerSet(context.Context, *connect.Request[apipb.PeerSetRequest]) (*connect.Response[apipb.PeerInfo], error)
+	PeerRemove(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error)
+	// PeerConfirm lets the machines start that wait for a peer after an outage of this cluster.
+	PeerConfirm(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error)
+	ReplicaList(context.Context, *connect.Request[apipb.ReplicaListRequest]) (*connect.Response[apipb.ReplicaListResponse], error)
+	// ReplicaPoints has the points that this cluster has received of a machine, the oldest first.
+	ReplicaPoints(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaPointsResponse], error)
+	ReplicaEnable(context.Context, *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaDisable answers with the replica as it was.
+	ReplicaDisable(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaSync answers when the peer has stored a new point.
+	ReplicaSync(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaFailover makes this cluster the one that runs a machine.
+	ReplicaFailover(context.Context, *connect.Request[apipb.ReplicaFailoverRequest]) (*connect.ServerStreamForClient[apipb.ReplicaUpdate], error)
+	// ReplicaTest makes another machine of a point, and starts it.
+	ReplicaTest(context.Context, *connect.Request[apipb.ReplicaTestRequest]) (*connect.ServerStreamForClient[apipb.ReplicaUpdate], error)
 	// CheckpointList has the checkpoints of a machine, the oldest first.
 	CheckpointList(context.Context, *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error)
 	// CheckpointCreate answers when the checkpoint is complete.
@@ -1903,6 +1957,78 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("VmDiscardState")),
 			connect.WithClientOptions(opts...),
 		),
+		peerEnroll: connect.NewClient[apipb.PeerEnrollRequest, apipb.PeerEnrollResponse](
+			httpClient,
+			baseURL+ClusterServicePeerEnrollProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PeerEnroll")),
+			connect.WithClientOptions(opts...),
+		),
+		peerAdd: connect.NewClient[apipb.PeerAddRequest, apipb.PeerInfo](
+			httpClient,
+			baseURL+ClusterServicePeerAddProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PeerAdd")),
+			connect.WithClientOptions(opts...),
+		),
+		peerSet: connect.NewClient[apipb.PeerSetRequest, apipb.PeerInfo](
+			httpClient,
+			baseURL+ClusterServicePeerSetProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PeerSet")),
+			connect.WithClientOptions(opts...),
+		),
+		peerRemove: connect.NewClient[apipb.PeerRequest, apipb.PeerInfo](
+			httpClient,
+			baseURL+ClusterServicePeerRemoveProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PeerRemove")),
+			connect.WithClientOptions(opts...),
+		),
+		peerConfirm: connect.NewClient[apipb.PeerRequest, apipb.PeerInfo](
+			httpClient,
+			baseURL+ClusterServicePeerConfirmProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PeerConfirm")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaList: connect.NewClient[apipb.ReplicaListRequest, apipb.ReplicaListResponse](
+			httpClient,
+			baseURL+ClusterServiceReplicaListProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaList")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaPoints: connect.NewClient[apipb.ReplicaRequest, apipb.ReplicaPointsResponse](
+			httpClient,
+			baseURL+ClusterServiceReplicaPointsProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaPoints")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaEnable: connect.NewClient[apipb.ReplicaEnableRequest, apipb.ReplicaInfo](
+			httpClient,
+			baseURL+ClusterServiceReplicaEnableProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaEnable")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaDisable: connect.NewClient[apipb.ReplicaRequest, apipb.ReplicaInfo](
+			httpClient,
+			baseURL+ClusterServiceReplicaDisableProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaDisable")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaSync: connect.NewClient[apipb.ReplicaRequest, apipb.ReplicaInfo](
+			httpClient,
+			baseURL+ClusterServiceReplicaSyncProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaSync")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaFailover: connect.NewClient[apipb.ReplicaFailoverRequest, apipb.ReplicaUpdate](
+			httpClient,
+			baseURL+ClusterServiceReplicaFailoverProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaFailover")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaTest: connect.NewClient[apipb.ReplicaTestRequest, apipb.ReplicaUpdate](
+			httpClient,
+			baseURL+ClusterServiceReplicaTestProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaTest")),
+			connect.WithClientOptions(opts...),
+		),
 		checkpointList: connect.NewClient[apipb.CheckpointListRequest, apipb.CheckpointListResponse](
 			httpClient,
 			baseURL+ClusterServiceCheckpointListProcedure,
@@ -2357,6 +2483,18 @@ type clusterServiceClient struct {
 	vmStop               *connect.Client[apipb.VmStopRequest, apipb.VmStopResponse]
 	vmSave               *connect.Client[apipb.VmSaveRequest, apipb.VmSaveResponse]
 	vmDiscardState       *connect.Client[apipb.VmDiscardStateRequest, apipb.VmDiscardStateResponse]
+	peerEnroll           *connect.Client[apipb.PeerEnrollRequest, apipb.PeerEnrollResponse]
+	peerAdd              *connect.Client[apipb.PeerAddRequest, apipb.PeerInfo]
+	peerSet              *connect.Client[apipb.PeerSetRequest, apipb.PeerInfo]
+	peerRemove           *connect.Client[apipb.PeerRequest, apipb.PeerInfo]
+	peerConfirm          *connect.Client[apipb.PeerRequest, apipb.PeerInfo]
+	replicaList          *connect.Client[apipb.ReplicaListRequest, apipb.ReplicaListResponse]
+	replicaPoints        *connect.Client[apipb.ReplicaRequest, apipb.ReplicaPointsResponse]
+	replicaEnable        *connect.Client[apipb.ReplicaEnableRequest, apipb.ReplicaInfo]
+	replicaDisable       *connect.Client[apipb.ReplicaRequest, apipb.ReplicaInfo]
+	replicaSync          *connect.Client[apipb.ReplicaRequest, apipb.ReplicaInfo]
+	replicaFailover      *connect.Client[apipb.ReplicaFailoverRequest, apipb.ReplicaUpdate]
+	replicaTest          *connect.Client[apipb.ReplicaTestRequest, apipb.ReplicaUpdate]
 	checkpointList       *connect.Client[apipb.CheckpointListRequest, apipb.CheckpointListResponse]
 	checkpointCreate     *connect.Client[apipb.CheckpointCreateRequest, apipb.CheckpointInfo]
 	checkpointRevert     *connect.Client[apipb.CheckpointRevertRequest, apipb.CheckpointRevertResponse]
@@ -2717,6 +2855,66 @@ func (c *clusterServiceClient) VmSave(ctx context.Context, req *connect.Request[
 // VmDiscardState calls quorate.api.v1.ClusterService.VmDiscardState.
 func (c *clusterServiceClient) VmDiscardState(ctx context.Context, req *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error) {
 	return c.vmDiscardState.CallUnary(ctx, req)
+}
+
+// PeerEnroll calls quorate.api.v1.ClusterService.PeerEnroll.
+func (c *clusterServiceClient) PeerEnroll(ctx context.Context, req *connect.Request[apipb.PeerEnrollRequest]) (*connect.Response[apipb.PeerEnrollResponse], error) {
+	return c.peerEnroll.CallUnary(ctx, req)
+}
+
+// PeerAdd calls quorate.api.v1.ClusterService.PeerAdd.
+func (c *clusterServiceClient) PeerAdd(ctx context.Context, req *connect.Request[apipb.PeerAddRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return c.peerAdd.CallUnary(ctx, req)
+}
+
+// PeerSet calls quorate.api.v1.ClusterService.PeerSet.
+func (c *clusterServiceClient) PeerSet(ctx context.Context, req *connect.Request[apipb.PeerSetRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return c.peerSet.CallUnary(ctx, req)
+}
+
+// PeerRemove calls quorate.api.v1.ClusterService.PeerRemove.
+func (c *clusterServiceClient) PeerRemove(ctx context.Context, req *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return c.peerRemove.CallUnary(ctx, req)
+}
+
+// PeerConfirm calls quorate.api.v1.ClusterService.PeerConfirm.
+func (c *clusterServiceClient) PeerConfirm(ctx context.Context, req *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return c.peerConfirm.CallUnary(ctx, req)
+}
+
+// ReplicaList calls quorate.api.v1.ClusterService.ReplicaList.
+func (c *clusterServiceClient) ReplicaList(ctx context.Context, req *connect.Request[apipb.ReplicaListRequest]) (*connect.Response[apipb.ReplicaListResponse], error) {
+	return c.replicaList.CallUnary(ctx, req)
+}
+
+// ReplicaPoints calls quorate.api.v1.ClusterService.ReplicaPoints.
+func (c *clusterServiceClient) ReplicaPoints(ctx context.Context, req *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaPointsResponse], error) {
+	return c.replicaPoints.CallUnary(ctx, req)
+}
+
+// ReplicaEnable calls quorate.api.v1.ClusterService.ReplicaEnable.
+func (c *clusterServiceClient) ReplicaEnable(ctx context.Context, req *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return c.replicaEnable.CallUnary(ctx, req)
+}
+
+// ReplicaDisable calls quorate.api.v1.ClusterService.ReplicaDisable.
+func (c *clusterServiceClient) ReplicaDisable(ctx context.Context, req *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return c.replicaDisable.CallUnary(ctx, req)
+}
+
+// ReplicaSync calls quorate.api.v1.ClusterService.ReplicaSync.
+func (c *clusterServiceClient) ReplicaSync(ctx context.Context, req *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return c.replicaSync.CallUnary(ctx, req)
+}
+
+// ReplicaFailover calls quorate.api.v1.ClusterService.ReplicaFailover.
+func (c *clusterServiceClient) ReplicaFailover(ctx context.Context, req *connect.Request[apipb.ReplicaFailoverRequest]) (*connect.ServerStreamForClient[apipb.ReplicaUpdate], error) {
+	return c.replicaFailover.CallServerStream(ctx, req)
+}
+
+// ReplicaTest calls quorate.api.v1.ClusterService.ReplicaTest.
+func (c *clusterServiceClient) ReplicaTest(ctx context.Context, req *connect.Request[apipb.ReplicaTestRequest]) (*connect.ServerStreamForClient[apipb.ReplicaUpdate], error) {
+	return c.replicaTest.CallServerStream(ctx, req)
 }
 
 // CheckpointList calls quorate.api.v1.ClusterService.CheckpointList.
@@ -3149,6 +3347,26 @@ type ClusterServiceHandler interface {
 	// VmSave answers when the machine is saved and off, if wait is set.
 	VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error)
 	VmDiscardState(context.Context, *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error)
+	// PeerEnroll makes the line with which one other cluster becomes a peer.
+	PeerEnroll(context.Context, *connect.Request[apipb.PeerEnrollRequest]) (*connect.Response[apipb.PeerEnrollResponse], error)
+	// PeerAdd makes this cluster and the one of a line peers.
+	PeerAdd(context.Context, *connect.Request[apipb.PeerAddRequest]) (*connect.Response[apipb.PeerInfo], error)
+	PeerSet(context.Context, *connect.Request[apipb.PeerSetRequest]) (*connect.Response[apipb.PeerInfo], error)
+	PeerRemove(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error)
+	// PeerConfirm lets the machines start that wait for a peer after an outage of this cluster.
+	PeerConfirm(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error)
+	ReplicaList(context.Context, *connect.Request[apipb.ReplicaListRequest]) (*connect.Response[apipb.ReplicaListResponse], error)
+	// ReplicaPoints has the points that this cluster has received of a machine, the oldest first.
+	ReplicaPoints(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaPointsResponse], error)
+	ReplicaEnable(context.Context, *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaDisable answers with the replica as it was.
+	ReplicaDisable(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaSync answers when the peer has stored a new point.
+	ReplicaSync(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaFailover makes this cluster the one that runs a machine.
+	ReplicaFailover(context.Context, *connect.Request[apipb.ReplicaFailoverRequest], *connect.ServerStream[apipb.ReplicaUpdate]) error
+	// ReplicaTest makes another machine of a point, and starts it.
+	ReplicaTest(context.Context, *connect.Request[apipb.ReplicaTestRequest], *connect.ServerStream[apipb.ReplicaUpdate]) error
 	// CheckpointList has the checkpoints of a machine, the oldest first.
 	CheckpointList(context.Context, *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error)
 	// CheckpointCreate answers when the checkpoint is complete.
@@ -3632,6 +3850,78 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceVmDiscardStateProcedure,
 		svc.VmDiscardState,
 		connect.WithSchema(clusterServiceMethods.ByName("VmDiscardState")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePeerEnrollHandler := connect.NewUnaryHandler(
+		ClusterServicePeerEnrollProcedure,
+		svc.PeerEnroll,
+		connect.WithSchema(clusterServiceMethods.ByName("PeerEnroll")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePeerAddHandler := connect.NewUnaryHandler(
+		ClusterServicePeerAddProcedure,
+		svc.PeerAdd,
+		connect.WithSchema(clusterServiceMethods.ByName("PeerAdd")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePeerSetHandler := connect.NewUnaryHandler(
+		ClusterServicePeerSetProcedure,
+		svc.PeerSet,
+		connect.WithSchema(clusterServiceMethods.ByName("PeerSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePeerRemoveHandler := connect.NewUnaryHandler(
+		ClusterServicePeerRemoveProcedure,
+		svc.PeerRemove,
+		connect.WithSchema(clusterServiceMethods.ByName("PeerRemove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePeerConfirmHandler := connect.NewUnaryHandler(
+		ClusterServicePeerConfirmProcedure,
+		svc.PeerConfirm,
+		connect.WithSchema(clusterServiceMethods.ByName("PeerConfirm")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaListHandler := connect.NewUnaryHandler(
+		ClusterServiceReplicaListProcedure,
+		svc.ReplicaList,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaPointsHandler := connect.NewUnaryHandler(
+		ClusterServiceReplicaPointsProcedure,
+		svc.ReplicaPoints,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaPoints")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaEnableHandler := connect.NewUnaryHandler(
+		ClusterServiceReplicaEnableProcedure,
+		svc.ReplicaEnable,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaEnable")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaDisableHandler := connect.NewUnaryHandler(
+		ClusterServiceReplicaDisableProcedure,
+		svc.ReplicaDisable,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaDisable")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaSyncHandler := connect.NewUnaryHandler(
+		ClusterServiceReplicaSyncProcedure,
+		svc.ReplicaSync,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaSync")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaFailoverHandler := connect.NewServerStreamHandler(
+		ClusterServiceReplicaFailoverProcedure,
+		svc.ReplicaFailover,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaFailover")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaTestHandler := connect.NewServerStreamHandler(
+		ClusterServiceReplicaTestProcedure,
+		svc.ReplicaTest,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaTest")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceCheckpointListHandler := connect.NewUnaryHandler(
@@ -4144,6 +4434,30 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceVmSaveHandler.ServeHTTP(w, r)
 		case ClusterServiceVmDiscardStateProcedure:
 			clusterServiceVmDiscardStateHandler.ServeHTTP(w, r)
+		case ClusterServicePeerEnrollProcedure:
+			clusterServicePeerEnrollHandler.ServeHTTP(w, r)
+		case ClusterServicePeerAddProcedure:
+			clusterServicePeerAddHandler.ServeHTTP(w, r)
+		case ClusterServicePeerSetProcedure:
+			clusterServicePeerSetHandler.ServeHTTP(w, r)
+		case ClusterServicePeerRemoveProcedure:
+			clusterServicePeerRemoveHandler.ServeHTTP(w, r)
+		case ClusterServicePeerConfirmProcedure:
+			clusterServicePeerConfirmHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaListProcedure:
+			clusterServiceReplicaListHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaPointsProcedure:
+			clusterServiceReplicaPointsHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaEnableProcedure:
+			clusterServiceReplicaEnableHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaDisableProcedure:
+			clusterServiceReplicaDisableHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaSyncProcedure:
+			clusterServiceReplicaSyncHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaFailoverProcedure:
+			clusterServiceReplicaFailoverHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaTestProcedure:
+			clusterServiceReplicaTestHandler.ServeHTTP(w, r)
 		case ClusterServiceCheckpointListProcedure:
 			clusterServiceCheckpointListHandler.ServeHTTP(w, r)
 		case ClusterServiceCheckpointCreateProcedure:
@@ -4517,6 +4831,54 @@ func (UnimplementedClusterServiceHandler) VmSave(context.Context, *connect.Reque
 
 func (UnimplementedClusterServiceHandler) VmDiscardState(context.Context, *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.VmDiscardState is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PeerEnroll(context.Context, *connect.Request[apipb.PeerEnrollRequest]) (*connect.Response[apipb.PeerEnrollResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.PeerEnroll is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PeerAdd(context.Context, *connect.Request[apipb.PeerAddRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.PeerAdd is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PeerSet(context.Context, *connect.Request[apipb.PeerSetRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.PeerSet is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PeerRemove(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.PeerRemove is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PeerConfirm(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.PeerConfirm is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaList(context.Context, *connect.Request[apipb.ReplicaListRequest]) (*connect.Response[apipb.ReplicaListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaList is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaPoints(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaPointsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaPoints is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaEnable(context.Context, *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaEnable is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaDisable(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaDisable is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaSync(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaSync is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaFailover(context.Context, *connect.Request[apipb.ReplicaFailoverRequest], *connect.ServerStream[apipb.ReplicaUpdate]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaFailover is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaTest(context.Context, *connect.Request[apipb.ReplicaTestRequest], *connect.ServerStream[apipb.ReplicaUpdate]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaTest is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) CheckpointList(context.Context, *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error) {

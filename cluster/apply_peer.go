@@ -1,0 +1,251 @@
+package cluster
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+)
+
+// maxPeers is the most clusters with which one replicates machines.
+const maxPeers = 16
+
+func init() { subjects = append(subjects, (*Database).applyPeer) }
+
+// applyPeer applies commands about the clusters at other sites.
+func (d *Database) applyPeer(c *pb.Command) *pb.Result {
+	switch k := c.Kind.(type) {
+	case *pb.Command_PeerInvite:
+		d.s.Invitation = k.PeerInvite.Invitation
+		return ok()
+	case *pb.Command_PeerAdd:
+		return d.peerAdd(c, k.PeerAdd)
+	case *pb.Command_PeerSet:
+		return d.peerSet(c, k.PeerSet)
+	case *pb.Command_PeerRemove:
+		return d.peerRemove(c, k.PeerRemove)
+	case *pb.Command_PeerHeard:
+		return d.peerHeard(c, k.PeerHeard)
+	case *pb.Command_SiteAlive:
+		return d.siteAlive(c)
+	}
+	return nil
+}
+
+func noPeer(name string) *pb.Result {
+	return refuse(pb.Code_CODE_NOT_FOUND, "there is no peer %q: see `clusterctl replica peer list`", name)
+}
+
+// peerAdd adds a peer, or gives the one of that name new keys and addresses.
+func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
+	p, invited := k.Peer, d.s.Invitation
+	if err := CheckNewLabel(d.s, "peer", p.GetName(), others(d.s.Peers, p.GetName())); err != nil {
+		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	}
+	was := d.s.Peers[p.Name]
+	switch {
+	case p.Name == d.s.Cluster.Name:
+		return refuse(pb.Code_CODE_REFUSED, "both clusters are named %s: rename one with `clusterctl cluster rename`", p.Name)
+	case was == nil && len(d.s.Peers) >= maxPeers:
+		return refuse(pb.Code_CODE_REFUSED, "the cluster has %d peers, which is the limit: remove one with `clusterctl replica peer remove`", maxPeers)
+	case k.Secret == nil:
+	case invited.GetPeer().GetId() != p.Id || !bytes.Equal(invited.GetSecret(), k.Secret) || c.AtMs > invited.GetUntilMs():
+		return refuse(pb.Code_CODE_REFUSED, "the enrolment line was already used, or has expired: get a new one with `clusterctl replica peer enroll`")
+	default:
+		p.OwnKey, p.Volume, d.s.Invitation = invited.Peer.OwnKey, invited.Peer.Volume, nil
+	}
+	p.Unconfirmed, p.Silent, p.SilentMs = was.GetUnconfirmed(), "", 0
+	if was != nil && p.Bandwidth == 0 {
+		p.Bandwidth = was.Bandwidth
+	}
+	if was.GetVolume() != "" { // its points are there
+		p.Volume = was.Volume
+	}
+	if d.s.Peers == nil {
+		d.s.Peers = map[string]*pb.Peer{}
+	}
+	d.s.Peers[p.Name] = p
+	d.event(c, Info, "peer-added", p.Name, "the cluster %s is a peer, whose replicas are kept on %s", p.Name, p.Volume)
+	return ok()
+}
+
+func (d *Database) peerSet(c *pb.Command, k *pb.PeerSet) *pb.Result {
+	p := d.s.Peers[k.Name]
+	switch {
+	case p == nil:
+		return noPeer(k.Name)
+	case k.GetBandwidth() > maxRate || k.GetBandwidth() != 0 && k.GetBandwidth() < MinPeerBandwidth:
+		return refuse(pb.Code_CODE_INVALID, "the bandwidth must be between %d and %d bytes a second, or 0 for no limit", MinPeerBandwidth, uint64(maxRate))
+	}
+	if len(k.Addresses) > 0 {
+		p.Addresses = k.Addresses
+	}
+	if k.Bandwidth != nil {
+		p.Bandwidth = *k.Bandwidth
+	}
+	d.event(c, Info, "peer-set", p.Name, "the settings of the peer %s were changed", p.Name)
+	return ok()
+}
+
+// MinPeerBandwidth is the lowest limit of a line, in bytes a second. With less, the other cluster would
+// take the pauses between the parts of several transfers for a cut line.
+const MinPeerBandwidth = 64 << 10
+
+func (d *Database) peerRemove(c *pb.Command, k *pb.PeerRemove) *pb.Result {
+	if d.s.Peers[k.Name] == nil {
+		return noPeer(k.Name)
+	}
+	for _, st := range Standings(d.s, k.Name) {
+		if st.Role != ended {
+			return refuse(pb.Code_CODE_REFUSED, "%s is replicated with %s: end that first with `clusterctl replica disable %s`", st.Machine, k.Name, shell.Quote(st.Machine))
+		}
+	}
+	maps.DeleteFunc(d.s.Replicas, func(_ string, r *pb.Replica) bool { return r.Peer == k.Name })
+	delete(d.s.Peers, k.Name)
+	d.event(c, Info, "peer-removed", k.Name, "the cluster %s is no longer a peer", k.Name)
+	return ok()
+}
+
+// siteAlive records that the cluster is alive. After an outage, each peer must be heard before a machine
+// that is replicated to it starts.
+func (d *Database) siteAlive(c *pb.Command) *pb.Result {
+	was := d.s.Alive
+	d.s.Alive = &pb.Alive{AtMs: c.AtMs, Term: d.term, Outages: was.GetOutages()}
+	if gap := c.AtMs - was.GetAtMs(); was != nil && max(gap, -gap) > OutageAfter.Milliseconds() {
+		d.doubtPeers()
+	}
+	return ok()
+}
+
+// doubtPeers makes the machines that are replicated wait until their peers have been heard.
+func (d *Database) doubtPeers() {
+	d.s.Alive.Outages++
+	for _, p := range d.s.Peers {
+		p.Unconfirmed = d.s.Alive.Outages
+	}
+}
+
+// aliveNow makes the present count as a time at which the cluster was alive, if it has no machine that
+// could have been taken over in the time since it last recorded that.
+func (d *Database) aliveNow(c *pb.Command) {
+	for _, r := range d.s.Replicas {
+		if Sends(r) {
+			return
+		}
+	}
+	d.s.Alive = &pb.Alive{AtMs: c.AtMs, Term: d.term, Outages: d.s.Alive.GetOutages()}
+}
+
+// PeerNews reports whether what was heard of a peer changes anything.
+func PeerNews(s *pb.State, k *pb.PeerHeard) bool {
+	p := s.Peers[k.Peer]
+	if p == nil || k.Silent != "" {
+		return p != nil && p.Silent == ""
+	}
+	if p.Silent != "" && k.Asked || p.Unconfirmed != 0 && p.Unconfirmed == k.Outage {
+		return true
+	}
+	theirs := byMachine(k.Machines)
+	for name, r := range s.Replicas {
+		if r.Peer == k.Peer && !proto.Equal(r, afterHearing(r, theirs[name])) {
+			return true
+		}
+	}
+	return false
+}
+
+func byMachine(all []*pb.ReplicaStanding) map[string]*pb.ReplicaStanding {
+	out := map[string]*pb.ReplicaStanding{}
+	for _, st := range all {
+		out[st.Machine] = st
+	}
+	return out
+}
+
+// afterHearing returns the record of a machine after its peer has said how it stands there. theirs is nil if
+// the peer has no record. The result is nil if this one is not needed any more.
+func afterHearing(r *pb.Replica, theirs *pb.ReplicaStanding) *pb.Replica {
+	r = proto.CloneOf(r)
+	theyOwn := theirs != nil && theirs.Role != standby
+	switch {
+	case r.Role == ended && !(theyOwn && theirs.Generation < r.Generation): // otherwise they must still learn of it
+		return nil
+	case Sends(r) && theyOwn && theirs.Generation > r.Generation:
+		r.Role, r.LocalNewest, r.Final, r.Point, r.Fault, r.Off = standby, true, false, nil, "", false
+	}
+	if r.Role == standby && theirs.GetRole() == standby && theirs.Generation > r.Generation {
+		r.LocalNewest = true // this record is from an old backup of the cluster, which has run the machine since
+	}
+	r.Conflict = Sends(r) && theyOwn && theirs.Role != ended && theirs.Generation == r.Generation
+	r.Abandoned = r.Role == standby && (theirs == nil || theirs.Role == ended)
+	if r.Role != ended {
+		r.Generation = max(r.Generation, theirs.GetGeneration())
+	}
+	return r
+}
+
+func (d *Database) peerHeard(c *pb.Command, k *pb.PeerHeard) *pb.Result {
+	p := d.s.Peers[k.Peer]
+	switch {
+	case p == nil:
+		return noPeer(k.Peer)
+	case k.ByPerson:
+		p.Unconfirmed = 0
+		d.event(c, Warning, "peer-confirmed", p.Name, "machines that are replicated to %s may start, although it was not asked whether it runs them", p.Name)
+		return ok()
+	case k.Silent != "" && p.Silent == "":
+		p.Silent, p.SilentMs = k.Silent, c.AtMs
+		d.event(c, Warning, "peer-lost", p.Name, "the peer %s cannot be reached: %s", p.Name, k.Silent)
+		return ok()
+	case k.Silent != "":
+		return ok()
+	case k.Asked && p.Silent != "":
+		p.Silent, p.SilentMs = "", 0
+		d.event(c, Info, "peer-restored", p.Name, "the peer %s can be reached again", p.Name)
+	}
+	theirs := byMachine(k.Machines)
+	for _, name := range slices.Sorted(maps.Keys(d.s.Replicas)) {
+		if r := d.s.Replicas[name]; r.Peer == p.Name {
+			d.hear(c, r, theirs[name])
+		}
+	}
+	if k.Asked && k.Outage == p.Unconfirmed {
+		p.Unconfirmed = 0
+	}
+	return ok()
+}
+
+// hear changes the record of a machine by how its peer says that it stands there.
+func (d *Database) hear(c *pb.Command, r *pb.Replica, theirs *pb.ReplicaStanding) {
+	next := afterHearing(r, theirs)
+	if next == nil {
+		delete(d.s.Replicas, r.Machine)
+		return
+	}
+	d.s.Replicas[r.Machine] = next
+	if next.Conflict && !r.Conflict {
+		d.event(c, Error, "replica-conflict", r.Machine, "%s was failed over in both clusters. Stop it in the one whose data is to be discarded, and run `clusterctl replica failover %s --force` in the other", r.Machine, shell.Quote(r.Machine))
+	}
+	if next.Role == standby && r.Role != standby {
+		next.SinceMs, next.Late = c.AtMs, false
+		d.event(c, Error, "replica-taken", r.Machine, "%s was failed over to the cluster %s, so it stays off here. Its disks here keep what was not replicated, until it returns", r.Machine, r.Peer)
+		d.standDown(c, r)
+	}
+}
+
+// standDown stops a machine that belongs to the peer now, and ends its transfers.
+func (d *Database) standDown(c *pb.Command, r *pb.Replica) {
+	g := d.s.Groups[r.Machine]
+	if g == nil {
+		return
+	}
+	d.dropReplicaJobs(g)
+	if g.Migration != nil {
+		d.endMigration(c, g, Warning, "it belongs to the cluster "+r.Peer)
+	}
+	d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED, Hard: true})
+}

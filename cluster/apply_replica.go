@@ -1,0 +1,284 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+)
+
+// Limits of the replication of a machine. A week of hourly points is a chain that the store can read.
+const (
+	MinReplicaEvery = 5 * time.Second
+	MaxReplicaEvery = 24 * time.Hour
+	MaxReplicaKeep  = 7 * 24 * time.Hour
+	// maxReplicas is the most machines that a cluster replicates, so that their standings fit into one command.
+	maxReplicas = 4000
+)
+
+func init() { subjects = append(subjects, (*Database).applyReplica) }
+
+// applyReplica applies commands about machines that are replicated.
+func (d *Database) applyReplica(c *pb.Command) *pb.Result {
+	switch k := c.Kind.(type) {
+	case *pb.Command_ReplicaEnable:
+		return d.replicaEnable(c, k.ReplicaEnable)
+	case *pb.Command_ReplicaDisable:
+		return d.withReplica(k.ReplicaDisable.Machine, func(r *pb.Replica) *pb.Result { return d.replicaDisable(c, r) })
+	case *pb.Command_ReplicaDue:
+		return d.withReplica(k.ReplicaDue.Machine, func(r *pb.Replica) *pb.Result { return d.replicaDue(c, r) })
+	case *pb.Command_ReplicaLate:
+		return d.withReplica(k.ReplicaLate.Machine, func(r *pb.Replica) *pb.Result { return d.replicaLate(c, r) })
+	case *pb.Command_ReplicaReceive:
+		return d.replicaReceive(c, k.ReplicaReceive)
+	case *pb.Command_ReplicaLeave:
+		return d.withReplica(k.ReplicaLeave.Machine, func(r *pb.Replica) *pb.Result { return d.replicaLeave(c, r, k.ReplicaLeave) })
+	case *pb.Command_ReplicaTake:
+		return d.withReplica(k.ReplicaTake.Machine, func(r *pb.Replica) *pb.Result { return d.replicaTake(c, r, k.ReplicaTake) })
+	case *pb.Command_ReplicaRestore:
+		return d.replicaRestore(c, k.ReplicaRestore.Replica)
+	}
+	return nil
+}
+
+func (d *Database) withReplica(machine string, do func(*pb.Replica) *pb.Result) *pb.Result {
+	if r := d.s.Replicas[machine]; r != nil && r.Role != ended {
+		return do(r)
+	}
+	return refuse(pb.Code_CODE_NOT_FOUND, "%q is not replicated: see `clusterctl replica list`", machine)
+}
+
+// refuseReplicated refuses what would separate a machine from its replica. A copy of a machine that runs
+// at the other site may be removed.
+func refuseReplicated(s *pb.State, name string, removes bool) *pb.Result {
+	if r := s.Replicas[name]; Sends(r) || r.GetRole() == standby && !removes {
+		return refuse(pb.Code_CODE_REFUSED, "%s is replicated with %s: end that first with `clusterctl replica disable %s`", name, r.Peer, shell.Quote(name))
+	}
+	return nil
+}
+
+func refuseTimes(everyMS, keepMS int64) *pb.Result {
+	switch {
+	case everyMS < MinReplicaEvery.Milliseconds() || everyMS > MaxReplicaEvery.Milliseconds():
+		return refuse(pb.Code_CODE_INVALID, "a machine cannot be replicated every %d s: choose a time from %v to %v", everyMS/1000, MinReplicaEvery, MaxReplicaEvery)
+	case keepMS < 0 || keepMS > MaxReplicaKeep.Milliseconds():
+		return refuse(pb.Code_CODE_INVALID, "the points of a replica cannot be kept for %d h: choose up to 7 days, and use backups for more", keepMS/3600_000)
+	}
+	return nil
+}
+
+func (d *Database) putReplica(r *pb.Replica) *pb.Result {
+	if d.s.Replicas[r.Machine] == nil && len(d.s.Replicas) >= maxReplicas {
+		return refuse(pb.Code_CODE_REFUSED, "the cluster replicates %d machines, which is the limit", maxReplicas)
+	}
+	if d.s.Replicas == nil {
+		d.s.Replicas = map[string]*pb.Replica{}
+	}
+	d.s.Replicas[r.Machine] = r
+	return ok()
+}
+
+// replicaEnable begins to replicate a machine or changes how. It also cancels a handover that was cut off.
+func (d *Database) replicaEnable(c *pb.Command, k *pb.ReplicaEnable) *pb.Result {
+	g, r := d.s.Groups[k.Machine], d.s.Replicas[k.Machine]
+	switch {
+	case g == nil:
+		return notFound("group", k.Machine)
+	case g.Type != TypeVM:
+		return refuse(pb.Code_CODE_REFUSED, "%s is not a machine: only machines are replicated", g.Name)
+	case d.s.Peers[k.Peer] == nil:
+		return noPeer(k.Peer)
+	case r.GetRole() == standby:
+		return refuse(pb.Code_CODE_REFUSED, "%s cannot be replicated from here: %s", g.Name, replicaHolds(d.s, g.Name))
+	case Sends(r) && r.Peer != k.Peer:
+		return refuseReplicated(d.s, g.Name, false)
+	}
+	if res := refuseTimes(k.EveryMs, k.KeepMs); res != nil {
+		return res
+	}
+	d.aliveNow(c)
+	if !Sends(r) {
+		r = &pb.Replica{Machine: g.Name, Peer: k.Peer, Generation: max(r.GetGeneration(), k.Generation, 1), SinceMs: c.AtMs}
+	}
+	if res := d.putReplica(r); res.Code != pb.Code_CODE_OK {
+		return res
+	}
+	r.Role, r.Final, r.EveryMs, r.KeepMs = primary, false, k.EveryMs, k.KeepMs
+	d.event(c, Info, "replica-enabled", g.Name, "%s is replicated to %s every %v", g.Name, r.Peer, time.Duration(r.EveryMs)*time.Millisecond)
+	return ok()
+}
+
+// replicaDisable ends the replication of a machine in this cluster. A primary keeps its generation until
+// the peer knows it: that may be a former primary which has yet to learn of a failover.
+func (d *Database) replicaDisable(c *pb.Command, r *pb.Replica) *pb.Result {
+	if g := d.s.Groups[r.Machine]; g != nil {
+		d.dropReplicaJobs(g)
+	}
+	if Sends(r) {
+		d.s.Replicas[r.Machine] = &pb.Replica{Machine: r.Machine, Peer: r.Peer, Role: ended, Generation: r.Generation}
+	} else {
+		delete(d.s.Replicas, r.Machine)
+	}
+	d.event(c, Info, "replica-disabled", r.Machine, "%s is no longer replicated with %s", r.Machine, r.Peer)
+	return ok()
+}
+
+func (d *Database) dropReplicaJobs(g *pb.Group) {
+	if b := g.Backups; b != nil {
+		b.Jobs = slices.DeleteFunc(b.Jobs, func(j *pb.BackupJob) bool { return IsReplicaTarget(j.Target) })
+		if IsReplicaTarget(b.Attempt.GetTarget()) {
+			interrupt(g, "it is no longer sent")
+		}
+	}
+}
+
+// replicaDue queues the next point. The result is the number of its job.
+func (d *Database) replicaDue(c *pb.Command, r *pb.Replica) *pb.Result {
+	g := d.s.Groups[r.Machine]
+	if g == nil || !Sends(r) {
+		return refuse(pb.Code_CODE_REFUSED, "%s is sent by the cluster %s: run the command there", r.Machine, r.Peer)
+	}
+	r.DueMs = c.AtMs
+	d.queueBackup(c, g, replicaPrefix+r.Peer, "")
+	waiting := findJob(g, func(j *pb.BackupJob) bool { return j.Target == replicaPrefix+r.Peer && j.Attempts == 0 })
+	return &pb.Result{Number: waiting.Id}
+}
+
+func (d *Database) replicaLate(c *pb.Command, r *pb.Replica) *pb.Result {
+	if lag, limit := ReplicaLag(r, c.AtMs); lag > limit && !r.Late {
+		r.Late = true
+		d.event(c, Error, "replica-late", r.Machine, "the replica of %s is %v behind%s", r.Machine, lag.Round(time.Second), withReason(cmp.Or(r.Fault, d.s.Peers[r.Peer].GetSilent())))
+	}
+	return ok()
+}
+
+// arrived records the newest point of a replica.
+func (d *Database) arrived(c *pb.Command, r *pb.Replica, p *pb.BackupPoint, off bool) {
+	r.Point, r.Off, r.Fault = p, off, ""
+	if lag, limit := ReplicaLag(r, c.AtMs); r.Late && lag <= limit {
+		r.Late = false
+		d.event(c, Info, "replica-current", r.Machine, "the replica of %s is current again", r.Machine)
+	}
+}
+
+// replicaSent ends an attempt to send a point, and its job: the next attempt has a point of another name,
+// so that no earlier snapshot is taken for its own.
+func (d *Database) replicaSent(c *pb.Command, g *pb.Group, a *pb.BackupAttempt, k *pb.BackupEnd) {
+	r, job := d.s.Replicas[g.Name], BackupJobOf(g, a.Job)
+	g.Backups.Jobs = slices.DeleteFunc(g.Backups.Jobs, func(j *pb.BackupJob) bool { return j == job })
+	switch {
+	case job == nil || !Sends(r):
+	case k.Point != nil:
+		d.arrived(c, r, k.Point, a.Off)
+		r.Job, r.Final = job.Id, r.Role == leaving && a.Off && a.Interrupted == ""
+	case k.Failed && a.Interrupted == "" && BackupWaits(d.s, g) == "":
+		r.Job, r.Fault = job.Id, k.Reason
+	default:
+		d.queueBackup(c, g, job.Target, "")
+	}
+}
+
+// replicaReceive admits a point of a peer, or records that it is stored or why it is not.
+func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Result {
+	theirs, here := k.Machine, d.s.Cluster.Name
+	if d.s.Peers[k.Peer] == nil {
+		return noPeer(k.Peer)
+	}
+	if err := CheckLabel(d.s, "machine", theirs.GetMachine()); err != nil {
+		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	}
+	if res := refuseTimes(theirs.EveryMs, theirs.KeepMs); res != nil {
+		return res
+	}
+	r := d.s.Replicas[theirs.Machine]
+	switch {
+	case r == nil && (k.Point != nil || k.Fault != ""):
+		return refuse(pb.Code_CODE_REFUSED, "the replica of %s was removed from %s meanwhile", theirs.Machine, here)
+	case r == nil && CheckNewLabel(d.s, "machine", theirs.Machine, others(d.s.Groups, "")) != nil, r != nil && r.Peer != k.Peer:
+		return refuse(pb.Code_CODE_REFUSED, "%s has another machine named %s: rename or delete one of them", here, theirs.Machine)
+	case r == nil:
+		r = &pb.Replica{Machine: theirs.Machine, Peer: k.Peer, Role: standby, SinceMs: c.AtMs}
+		if res := d.putReplica(r); res.Code != pb.Code_CODE_OK {
+			return res
+		}
+		d.event(c, Info, "replica-enabled", r.Machine, "%s is replicated from %s", r.Machine, r.Peer)
+	case r.Role != standby || theirs.Generation < r.Generation:
+		return refuse(pb.Code_CODE_REFUSED, "%s was failed over to %s", r.Machine, here)
+	}
+	r.Generation, r.EveryMs, r.KeepMs, r.Abandoned = theirs.Generation, theirs.EveryMs, theirs.KeepMs, false
+	if k.Point != nil {
+		d.arrived(c, r, k.Point, k.Off)
+		r.LocalNewest = false
+	} else if k.Fault != "" {
+		r.Fault = k.Fault
+	}
+	return ok()
+}
+
+// replicaLeave is a step of a planned failover in the cluster that the machine leaves.
+func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave) *pb.Result {
+	g := d.s.Groups[r.Machine]
+	switch {
+	case g == nil || !Sends(r):
+		return refuse(pb.Code_CODE_REFUSED, "%s does not belong to %s", r.Machine, d.s.Cluster.Name)
+	case k.Cancel != "":
+		if r.Role == leaving {
+			r.Role, r.Final = primary, false
+			d.event(c, Warning, "replica-stays", r.Machine, "%s stays in this cluster, because its failover to %s has failed: %s", r.Machine, r.Peer, k.Cancel)
+			if r.Ran {
+				d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED})
+			}
+		}
+	case k.Done && !r.Final:
+		return refuse(pb.Code_CODE_REFUSED, "the last point of %s has not been sent", r.Machine)
+	case k.Done:
+		r.Role, r.LocalNewest, r.SinceMs, r.Final = standby, true, c.AtMs, false
+		d.dropReplicaJobs(g)
+		d.event(c, Info, "replica-handed-over", r.Machine, "%s is off, and belongs to the cluster %s now", r.Machine, r.Peer)
+	case r.Role == leaving:
+	case g.Saved != nil || g.Saving != nil:
+		return refuse(pb.Code_CODE_REFUSED, "%s is saved, and its memory is not replicated: start it first", r.Machine)
+	case g.Checkpoints.GetRequest() != nil:
+		return refuseCheckpointsBusy(g)
+	default:
+		ran := g.Desire == pb.Desire_DESIRE_STARTED
+		if res := d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED}); res.Code != pb.Code_CODE_OK {
+			return res
+		}
+		r.Role, r.Ran, r.Fault = leaving, ran, ""
+	}
+	return ok()
+}
+
+// replicaTake makes this cluster the primary of a machine, whose folder has the disks with which it is to run.
+func (d *Database) replicaTake(c *pb.Command, r *pb.Replica, k *pb.ReplicaTake) *pb.Result {
+	if r.Role != standby && !r.Conflict {
+		return refuse(pb.Code_CODE_REFUSED, "%s already belongs to this cluster", r.Machine)
+	}
+	d.aliveNow(c)
+	d.s.Replicas[r.Machine] = &pb.Replica{
+		Machine: r.Machine, Peer: r.Peer, Role: primary, Generation: r.Generation + 1, EveryMs: r.EveryMs, KeepMs: r.KeepMs, SinceMs: c.AtMs, Decided: d.s.Peers[r.Peer].GetUnconfirmed(),
+	}
+	level, how := Info, "without loss"
+	if k.Forced {
+		level, how = Warning, "by force, with "+k.From
+	}
+	d.event(c, level, "replica-failed-over", r.Machine, "%s was failed over from %s to this cluster %s", r.Machine, r.Peer, how)
+	return ok()
+}
+
+// replicaRestore brings a record back from a backup of the cluster. Much may have happened since.
+func (d *Database) replicaRestore(c *pb.Command, r *pb.Replica) *pb.Result {
+	switch {
+	case d.s.Peers[r.GetPeer()] == nil:
+		return noPeer(r.GetPeer())
+	case d.s.Replicas[r.Machine] != nil:
+		return ok()
+	}
+	d.aliveNow(c)
+	d.doubtPeers()
+	r.SinceMs = c.AtMs
+	return d.putReplica(r)
+}

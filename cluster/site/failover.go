@@ -1,0 +1,232 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/protect"
+	"quorate/cluster/sitelink"
+	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/shell"
+	"quorate/protection"
+	"quorate/resources/vm"
+)
+
+// silenceWaited is for how long a peer must have been silent before a machine is taken from it by force.
+// If it is down, it then counts as having had an outage, and asks before it starts the machine.
+const silenceWaited = cluster.OutageAfter + 5*time.Second
+
+// failover is one in progress.
+type failover struct {
+	*making
+	req            *apipb.ReplicaFailoverRequest
+	name           string
+	volume, folder string
+	// silentSince is since when the peer has not answered; zero if it does.
+	silentSince time.Time
+}
+
+// ReplicaFailover implements the service. Each step can be repeated, so after any error the same request
+// continues the failover.
+func (h *Sites) ReplicaFailover(ctx context.Context, r *connect.Request[apipb.ReplicaFailoverRequest], out *connect.ServerStream[apipb.ReplicaUpdate]) error {
+	name := r.Msg.Machine
+	if r.Msg.Point != "" && !r.Msg.Force {
+		return invalid(errors.New("a failover to an earlier point loses what was written since: use --force with --point"))
+	}
+	k, err := h.making(ctx, name, out)
+	if err != nil {
+		return err
+	}
+	f := &failover{making: k, req: r.Msg, name: name, volume: k.peer.Volume}
+	began := time.Now()
+	all, silent := exchange(ctx, k.m, k.peer.Name)
+	if k.replica, k.peer, err = replicaOf(k.m, name); err != nil { // with what the peer has said
+		return err
+	}
+	if silent != nil {
+		if f.silentSince = began; k.peer.Silent != "" && k.peer.SilentMs < began.UnixMilli() {
+			f.silentSince = time.UnixMilli(k.peer.SilentMs)
+		}
+	}
+	if lies, _ := k.m.Find(name, ""); lies != "" {
+		f.volume = lies
+	}
+	f.folder = k.m.Folder(f.volume, name)
+	done := &apipb.ReplicaUpdate{Machine: name}
+	if cluster.Sends(k.replica) && !k.replica.Conflict {
+		if k.m.Known(name) {
+			return refused("%s already belongs to this cluster: to fail it over to %s, run the command there", name, k.peer.Name)
+		}
+		return k.run(ctx, done, f.volume, !r.Msg.StayOff) // the failover was cut off
+	}
+	theirs := standingIn(all, name)
+	if err := f.refusal(theirs, silent); err != nil {
+		return err
+	}
+	take := &pb.ReplicaTake{Machine: name, Forced: r.Msg.Force, From: "the disks that it had here"}
+	if point, err := f.disks(ctx, theirs); err != nil {
+		return coded(err)
+	} else if point.ID != "" {
+		done.Point, take.From = pointInfo(point), "the point of "+point.Time.UTC().Format("2006-01-02 15:04:05 MST")
+	}
+	// From here on a caller who leaves does not leave half a failover.
+	return f.takeOver(context.WithoutCancel(ctx), take, done)
+}
+
+// refusal returns why the machine is not failed over without --force.
+func (f *failover) refusal(theirs *pb.ReplicaStanding, silent error) error {
+	force := "`clusterctl replica failover " + shell.Quote(f.name) + " --force`"
+	switch {
+	case f.req.Force:
+		return nil
+	case silent != nil:
+		return refused("%s. If that site is lost, make sure that %s does not run there, and run %s: what was not replicated is lost", plain(silent), f.name, force)
+	case f.replica.Conflict:
+		return refused("%s was failed over in both clusters: to keep the one here, run %s", f.name, force)
+	case theirs == nil || theirs.Role == pb.ReplicaRole_REPLICA_ROLE_ENDED:
+		return refused("%s no longer replicates %s, and may still run it: to run its last point here too, run %s", f.peer.Name, f.name, force)
+	}
+	return nil
+}
+
+// disks gives the machine's folder the disks with which it is to run, and returns their point. That is
+// empty if they are those that it had here.
+func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point protection.Point, err error) {
+	planned := !f.req.Force && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY
+	if !planned && f.req.Point == "" && (f.replica.LocalNewest || f.replica.Conflict) && f.m.Known(f.name) {
+		return point, nil
+	}
+	if err := f.replaceable(); err != nil {
+		return point, err
+	}
+	if planned {
+		f.say("Asking %s for a new point", f.peer.Name)
+		point, err = f.ask(ctx, &sitepb.Request{Subject: &sitepb.Request_Sync{Sync: f.name}})
+	} else {
+		point, err = f.point(ctx, f.req.Point)
+	}
+	if err != nil {
+		return point, err
+	}
+	p, err := f.machineOf(ctx, point)
+	if err == nil && planned {
+		return f.handedOver(ctx, p, point)
+	} else if err == nil {
+		_, err = p.Make()
+	}
+	return point, err
+}
+
+// replaceable refuses while the machine that this cluster had before cannot be replaced.
+func (f *failover) replaceable() (err error) {
+	f.m.DB.View(func(s *pb.State) {
+		if g := s.Groups[f.name]; g != nil {
+			err = protect.Replaceable(g, f.volume)
+		}
+	})
+	if err != nil {
+		return refused("this cluster's earlier copy of the machine cannot be replaced: %s", plain(err))
+	}
+	return nil
+}
+
+// ask asks the peer for a point, and returns it as it has arrived here.
+func (f *failover) ask(ctx context.Context, r *sitepb.Request) (protection.Point, error) {
+	a, err := sitelink.Ask(ctx, f.peer, r)
+	if err != nil {
+		return protection.Point{}, refused("%w; run the command again when that is solved", err)
+	}
+	return f.store.Point(ctx, f.name, a.Point.GetId())
+}
+
+// machineOf describes the machine of a point. It replaces the one that is in its folder, if that is the same machine.
+func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.FromPoint, error) {
+	p, err := f.fromPoint(ctx, point, f.folder)
+	p.Replace, p.Check = true, func(s vm.Settings) error {
+		if old, err := vm.Load(f.folder); err == nil && old.UUID != s.UUID {
+			return refused("%s contains another machine of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it", f.folder, shell.Quote(f.name))
+		}
+		for _, card := range s.Networks {
+			if _, err := f.m.NetworkFor(card.Name); err != nil {
+				return refused("%s needs the network %s: %s", f.name, card.Name, plain(err))
+			}
+		}
+		return nil
+	}
+	return p, err
+}
+
+// errChanged means that a machine has other settings or disks than when its copy began.
+var errChanged = errors.New("the machine was changed")
+
+// handedOver copies a point while the machine still runs at the peer. Only then is the machine stopped
+// there, so that it is off only for what has changed since.
+func (f *failover) handedOver(ctx context.Context, p vm.FromPoint, first protection.Point) (last protection.Point, err error) {
+	copyFirst := p.Write
+	p.Write = func(paths map[string]string) error {
+		if err := copyFirst(paths); err != nil {
+			return err
+		}
+		f.say("Shutting %s down in %s, and copying what it has changed", f.name, f.peer.Name)
+		if last, err = f.ask(ctx, &sitepb.Request{Subject: &sitepb.Request_HandOver{HandOver: f.name}}); err != nil {
+			return err
+		}
+		ctx = context.WithoutCancel(ctx) // it runs nowhere now
+		final, err := f.fromPoint(ctx, last, f.folder)
+		if err != nil || !p.SameMachine(final) || f.patch(ctx, first, last, paths) != nil {
+			return errChanged
+		}
+		maps.Copy(p.Files, final.Files) // its TPM
+		return nil
+	}
+	if _, err = p.Make(); errors.Is(err, errChanged) {
+		if p, err = f.machineOf(ctx, last); err == nil {
+			_, err = p.Make()
+		}
+	}
+	if err != nil && last.ID != "" {
+		err = fmt.Errorf("%s is off in %s, and was not made here: %w; run the command again, here or there", f.name, f.peer.Name, err)
+	}
+	return last, err
+}
+
+// takeOver makes this cluster the machine's primary, and starts it when the peer cannot be expected to run it.
+func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake, done *apipb.ReplicaUpdate) error {
+	if _, err := os.Stat(f.folder); err != nil {
+		return err
+	}
+	if _, err := f.m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaTake{ReplicaTake: take}}); err != nil {
+		return err
+	}
+	for said := false; take.Forced; said = true {
+		asked := time.Now()
+		all, err := exchange(ctx, f.m, f.peer.Name)
+		theirs := standingIn(all, f.name)
+		if err == nil {
+			f.silentSince = time.Time{}
+		} else if f.silentSince.IsZero() {
+			f.silentSince = asked
+		}
+		if err == nil && (!theirs.GetRunning() || theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY) || err != nil && time.Since(f.silentSince) >= silenceWaited {
+			break
+		}
+		if !said {
+			f.say("Waiting until %s has stopped %s, or has been silent for %v", f.peer.Name, f.name, silenceWaited)
+		}
+		select {
+		case <-f.m.Ctx.Done():
+			return errors.New("clusterd stops: run the command again")
+		case <-time.After(askEvery / 6):
+		}
+	}
+	return f.run(ctx, done, f.volume, !f.req.StayOff)
+}

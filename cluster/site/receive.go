@@ -1,0 +1,147 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/sys/unix"
+
+	"quorate/cluster"
+	"quorate/cluster/backupjob"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/cluster/sitelink"
+	"quorate/cluster/sitelink/sitepb"
+	"quorate/protection"
+	"quorate/protection/store"
+)
+
+// receive stores the point that a peer offers. after removes those that have expired by it.
+func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn, p *pb.Peer, offer *sitepb.Offer) (point *pb.BackupPoint, after func(), err error) {
+	theirs := known(offer.Machine)
+	report := func(k *pb.ReplicaReceive) error {
+		k.Peer, k.Machine = p.Name, theirs
+		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaReceive{ReplicaReceive: k}})
+		return err
+	}
+	if err := report(&pb.ReplicaReceive{}); err != nil {
+		return nil, nil, err
+	}
+	release, err := h.use(ctx, theirs.Machine)
+	if err != nil {
+		return nil, nil, err
+	}
+	st, err := storeOf(ctx, m, p)
+	var stored protection.Point
+	if err == nil {
+		similar := &similarDisks{ctx: ctx, m: m, store: st, machine: theirs.Machine}
+		in := sitelink.Receiving{Conn: c, Similar: similar.of}
+		stored, err = st.Write(ctx, store.Request{Machine: theirs.Machine, ID: offer.Point, BeforePublish: func(context.Context) error {
+			if err := in.Committed(); err != nil {
+				return err
+			}
+			return report(&pb.ReplicaReceive{}) // the machine may have been failed over meanwhile
+		}}, in.Source)
+		similar.close()
+	}
+	if err != nil {
+		release()
+		_ = report(&pb.ReplicaReceive{Fault: plain(err)}) // the peer is told too
+		return nil, nil, err
+	}
+	point = backupjob.Summary(stored)
+	point.Note = ""
+	return point, func() {
+		defer release()
+		if err := prune(ctx, st, theirs); err != nil && ctx.Err() == nil {
+			m.Log.Warn("old points of a replica were not removed", zap.String("machine", theirs.Machine), zap.Error(err))
+		}
+	}, report(&pb.ReplicaReceive{Point: point, Off: stored.Consistency == protection.Off})
+}
+
+// prune removes the points of a replica that have expired.
+func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
+	points, err := st.List(ctx, of.Machine)
+	if err != nil {
+		return err
+	}
+	var times []time.Time
+	for _, p := range points {
+		times = append(times, p.Time)
+	}
+	var ids []string
+	for _, i := range cluster.ExpiredPoints(times, time.Duration(of.KeepMs)*time.Millisecond) {
+		ids = append(ids, points[i].ID)
+	}
+	return st.Remove(ctx, of.Machine, ids...)
+}
+
+// similarDisks finds what this cluster has of a machine's disks, so that the line need not carry that: the
+// machine's own files if they are newer than its points, or else its newest point.
+type similarDisks struct {
+	ctx     context.Context
+	m       *member.Member
+	store   *store.Store
+	machine string
+
+	mu     sync.Mutex
+	opened []io.Closer
+	closed bool
+}
+
+func (d *similarDisks) of(disk string) io.ReaderAt {
+	r, closer, err := d.open(disk)
+	if err != nil {
+		return nil // then all of it is sent
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed {
+		_ = closer.Close() // nothing was written
+		return nil
+	}
+	d.opened = append(d.opened, closer)
+	return r
+}
+
+func (d *similarDisks) open(disk string) (io.ReaderAt, io.Closer, error) {
+	if r, _, err := replicaOf(d.m, d.machine); err == nil && r.LocalNewest && d.m.Known(d.machine) {
+		// The peer learns the checksums of this file, so it must be one of the machine's folder.
+		root, err := os.OpenRoot(d.m.HomeOf(d.machine))
+		if err != nil {
+			return nil, nil, err
+		}
+		defer root.Close()
+		if f, err := root.OpenFile(disk, os.O_RDONLY|unix.O_NONBLOCK, 0); err == nil {
+			return f, f, nil
+		}
+	}
+	points, err := d.store.List(d.ctx, d.machine)
+	if len(points) == 0 {
+		return nil, nil, errors.Join(store.ErrNotFound, err)
+	}
+	o, err := d.store.Open(d.ctx, store.Reading{Machine: d.machine, ID: points[len(points)-1].ID})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, img := range o.Images {
+		if img.Disk == disk {
+			return img.Content, o, nil
+		}
+	}
+	return nil, nil, errors.Join(store.ErrNotFound, o.Close())
+}
+
+func (d *similarDisks) close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range d.opened {
+		_ = c.Close() // nothing was written
+	}
+	d.closed = true
+}

@@ -1,0 +1,169 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/internal/shell"
+	"quorate/protection"
+)
+
+// How often a machine is replicated, and how long its points are kept, if nothing else is asked for.
+const (
+	defaultEvery = 5 * time.Minute
+	defaultKeep  = 24 * time.Hour
+)
+
+// ReplicaList implements the service. Without quorum it answers from this node's replica of the database.
+func (h *Sites) ReplicaList(_ context.Context, _ *connect.Request[apipb.ReplicaListRequest]) (*connect.Response[apipb.ReplicaListResponse], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	m.Current()
+	res := &apipb.ReplicaListResponse{}
+	m.DB.View(func(s *pb.State) { res.Replicas, res.Peers = answer.Replicas(s, time.Now()), answer.Peers(s) })
+	return connect.NewResponse(res), nil
+}
+
+func replicaInfo(m *member.Member, machine string) *connect.Response[apipb.ReplicaInfo] {
+	info := &apipb.ReplicaInfo{Machine: machine}
+	m.DB.View(func(s *pb.State) {
+		if r := s.Replicas[machine]; r != nil {
+			info = answer.Replica(s, r, time.Now())
+		}
+	})
+	return connect.NewResponse(info)
+}
+
+// ReplicaEnable implements the service. The peer must answer, unless the machine is replicated already.
+func (h *Sites) ReplicaEnable(ctx context.Context, r *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	m, err := h.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	name := r.Msg.Machine
+	had, _, _ := replicaOf(m, name)
+	p, err := peerNamed(m, cmp.Or(r.Msg.Peer, had.GetPeer()))
+	if err != nil {
+		return nil, err
+	}
+	enable := &pb.ReplicaEnable{Machine: name, Peer: p.Name, EveryMs: cmp.Or(r.Msg.EveryMs, had.GetEveryMs(), defaultEvery.Milliseconds()), KeepMs: defaultKeep.Milliseconds()}
+	if had != nil {
+		enable.KeepMs = had.KeepMs
+	}
+	if r.Msg.KeepMs != nil {
+		enable.KeepMs = *r.Msg.KeepMs
+	}
+	if had == nil && m.Known(name) {
+		all, err := exchange(ctx, m, p.Name)
+		if err != nil {
+			return nil, refused("%s cannot be replicated now: %s", name, plain(err))
+		}
+		theirs := standingIn(all, name)
+		if theirs != nil && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY {
+			return nil, refused("%s belongs to the cluster %s: to replicate this one instead, run `clusterctl replica disable %s` there and delete its machine", name, p.Name, shell.Quote(name))
+		}
+		enable.Generation = theirs.GetGeneration()
+	}
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaEnable{ReplicaEnable: enable}}); err != nil {
+		return nil, err
+	}
+	return replicaInfo(m, name), nil
+}
+
+// ReplicaDisable implements the service. It deletes the points that this cluster has of the machine.
+func (h *Sites) ReplicaDisable(ctx context.Context, r *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	m, err := h.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	name := r.Msg.Machine
+	had, p, err := replicaOf(m, name)
+	if err != nil {
+		return nil, err
+	}
+	if !cluster.Sends(had) && !had.Abandoned && !r.Msg.Force {
+		return nil, refused("%s is sent by the cluster %s: end the replication there first, or use --force if that cluster is gone", name, p.Name)
+	}
+	info := replicaInfo(m, name)
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaDisable{ReplicaDisable: &pb.ReplicaDisable{Machine: name}}}); err != nil {
+		return nil, err
+	}
+	if err := h.removePoints(ctx, m, p, name); err != nil {
+		return nil, refused("%s is no longer replicated, but its points were not deleted from %s: %s", name, m.Folder(p.Volume, replicasFolder), plain(err))
+	}
+	return info, nil
+}
+
+func (h *Sites) removePoints(ctx context.Context, m *member.Member, p *pb.Peer, machine string) error {
+	release, err := h.use(ctx, machine)
+	if err != nil {
+		return err
+	}
+	defer release()
+	st, err := storeOf(ctx, m, p)
+	if err != nil {
+		return err
+	}
+	points, err := st.List(ctx, machine)
+	if len(points) == 0 {
+		return err
+	}
+	var ids []string
+	for _, point := range slices.Backward(points) {
+		ids = append(ids, point.ID)
+	}
+	return errors.Join(err, st.Remove(ctx, machine, ids...))
+}
+
+// ReplicaSync implements the service.
+func (h *Sites) ReplicaSync(ctx context.Context, r *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := syncNow(ctx, m, r.Msg.Machine); err != nil {
+		return nil, err
+	}
+	return replicaInfo(m, r.Msg.Machine), nil
+}
+
+// ReplicaPoints implements the service.
+func (h *Sites) ReplicaPoints(ctx context.Context, r *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaPointsResponse], error) {
+	m, err := h.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_, p, err := replicaOf(m, r.Msg.Machine)
+	if err != nil {
+		return nil, err
+	}
+	st, err := storeOf(ctx, m, p)
+	if err != nil {
+		return nil, err
+	}
+	points, err := st.List(ctx, r.Msg.Machine)
+	if len(points) == 0 && err != nil {
+		return nil, err
+	}
+	res := &apipb.ReplicaPointsResponse{}
+	for _, point := range points {
+		res.Points = append(res.Points, pointInfo(point))
+	}
+	return connect.NewResponse(res), nil
+}
+
+func pointInfo(p protection.Point) *apipb.ReplicaPointInfo {
+	return &apipb.ReplicaPointInfo{Id: p.ID, AtMs: p.Time.UnixMilli(), Consistency: string(p.Consistency), Stored: p.Stored()}
+}

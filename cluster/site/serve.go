@@ -1,0 +1,190 @@
+package site
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/cluster/sitelink"
+	"quorate/cluster/sitelink/sitepb"
+)
+
+const (
+	// requestTimeout is how long a peer may take to say what it wants.
+	requestTimeout = 10 * time.Second
+	// longest limits what takes as long as a machine needs to stop, or a line to carry its disks.
+	longest = 30 * 24 * time.Hour
+)
+
+// peerWithID returns a copy of the peer that a connection is for, or of the invited one, which has no name.
+func peerWithID(m *member.Member, id string) (p *pb.Peer) {
+	m.DB.View(func(s *pb.State) {
+		if invited := s.Invitation; invited != nil && invited.Peer.Id == id && time.Now().UnixMilli() <= invited.UntilMs {
+			p = proto.CloneOf(invited.Peer)
+		}
+		for _, have := range s.Peers {
+			if have.Id == id {
+				p = proto.CloneOf(have)
+			}
+		}
+	})
+	return p
+}
+
+// PeerTLS returns the configuration for a connection of a peer.
+func (h *Sites) PeerTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	p := peerWithID(m, hello.ServerName)
+	if p == nil {
+		return nil, errors.New("the other cluster is no peer, and has no open enrolment line")
+	}
+	return sitelink.TLS(p)
+}
+
+// ServePeer answers the request on a connection for which PeerTLS was used.
+func (h *Sites) ServePeer(conn *tls.Conn) {
+	m, err := h.member()
+	if err != nil {
+		_ = conn.Close()
+		return
+	}
+	c, state := sitelink.NewConn(m.Ctx, conn), conn.ConnectionState()
+	defer c.Close()
+	r := &sitepb.Request{}
+	if err := c.Read(r, requestTimeout); err != nil {
+		return
+	}
+	a, after, err := h.answer(m, c, state, r)
+	if err != nil {
+		m.Log.Info("the request of a peer was refused", zap.Stringer("from", conn.RemoteAddr()), zap.Error(err))
+		a = &sitepb.Answer{Refusal: plain(err)}
+	}
+	_ = c.Write(a) // the peer asks again
+	if after != nil {
+		after()
+	}
+}
+
+// answer carries out the request of a peer. after is what is left to do when the peer has the answer; it may be nil.
+func (h *Sites) answer(m *member.Member, c *sitelink.Conn, state tls.ConnectionState, r *sitepb.Request) (a *sitepb.Answer, after func(), err error) {
+	ctx := m.Ctx
+	if err := m.Barrier(ctx); err != nil {
+		return nil, nil, err
+	}
+	p, key := peerWithID(m, state.ServerName), sitelink.KeyOf(state)
+	if p != nil && p.Name == "" && r.GetJoin() != nil {
+		a, err = join(ctx, m, p.Id, key, r.GetJoin())
+		return a, nil, err
+	}
+	if p == nil || len(p.Key) == 0 || !bytes.Equal(p.Key, key) {
+		return nil, nil, errors.New("your cluster is not its peer: enrol it with `clusterctl replica peer enroll`")
+	}
+	a = &sitepb.Answer{}
+	switch subject := r.Subject.(type) {
+	case *sitepb.Request_Standings:
+		err = record(ctx, m, &pb.PeerHeard{Peer: p.Name, Machines: subject.Standings.GetMachines()})
+		a.Standings = &sitepb.Standings{Machines: standings(m, p.Name)}
+	case *sitepb.Request_Offer:
+		a.Point, after, err = h.receive(ctx, m, c, p, subject.Offer)
+	case *sitepb.Request_Sync:
+		if err = shared(m, p, subject.Sync); err == nil {
+			a.Point, err = syncNow(ctx, m, subject.Sync)
+		}
+	case *sitepb.Request_HandOver:
+		if err = shared(m, p, subject.HandOver); err == nil {
+			a.Point, err = handOver(ctx, m, subject.HandOver)
+		}
+	default:
+		err = errors.New("its version does not know the request: upgrade it")
+	}
+	return a, after, err
+}
+
+// join makes the cluster that has the secret of the invitation a peer.
+func join(ctx context.Context, m *member.Member, id string, key []byte, j *sitepb.Join) (*sitepb.Answer, error) {
+	addresses, err := sitelink.Addresses(j.Addresses)
+	if err != nil {
+		return nil, err
+	}
+	secret, a := sha256.Sum256(j.Secret), &sitepb.Answer{}
+	m.DB.View(func(s *pb.State) {
+		if a.Name = s.Cluster.Name; !bytes.Equal(s.Invitation.GetSecret(), secret[:]) { // so that a stranger adds nothing to the log
+			err = errors.New("the secret in the enrolment line is wrong: copy the whole line again")
+		}
+	})
+	if err == nil {
+		add := &pb.PeerAdd{Peer: &pb.Peer{Name: j.Name, Id: id, Key: key, Addresses: addresses}, Secret: secret[:]}
+		_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_PeerAdd{PeerAdd: add}})
+	}
+	return a, err
+}
+
+// shared refuses a machine that is not replicated with a peer.
+func shared(m *member.Member, p *pb.Peer, machine string) error {
+	if r, _, err := replicaOf(m, machine); err != nil || r.Peer != p.Name {
+		return fmt.Errorf("it does not replicate %.80q with your cluster", machine)
+	}
+	return nil
+}
+
+// syncNow sends a new point of a machine, and returns it when the peer has stored it.
+func syncNow(ctx context.Context, m *member.Member, machine string) (point *pb.BackupPoint, err error) {
+	res, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaDue{ReplicaDue: &pb.ReplicaDue{Machine: machine}}})
+	if err != nil {
+		return nil, err
+	}
+	err = m.Until(ctx, longest, machine+" is replicated", func(s *pb.State) (bool, error) {
+		switch r := s.Replicas[machine]; {
+		case !cluster.Sends(r):
+			return false, refused("%s is no longer sent by %s", machine, s.Cluster.Name)
+		case r.Job < res.Number:
+			return false, nil
+		case r.Fault != "":
+			return false, refused("%s was not replicated: %s", machine, r.Fault)
+		default:
+			point = proto.CloneOf(r.Point)
+			return true, nil
+		}
+	})
+	return point, err
+}
+
+// handOver stops a machine, sends its last point, and gives it up. If that fails, it runs here again.
+func handOver(ctx context.Context, m *member.Member, machine string) (point *pb.BackupPoint, err error) {
+	leave := func(step *pb.ReplicaLeave) error {
+		step.Machine = machine
+		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaLeave{ReplicaLeave: step}})
+		return err
+	}
+	if err := leave(&pb.ReplicaLeave{}); err != nil {
+		return nil, err
+	}
+	err = m.Until(ctx, longest, "the last point of "+machine+" is sent", func(s *pb.State) (bool, error) {
+		switch r := s.Replicas[machine]; {
+		case r.GetRole() != pb.ReplicaRole_REPLICA_ROLE_LEAVING:
+			return false, errors.New("somebody has cancelled the failover there")
+		case r.Fault != "":
+			return false, errors.New(r.Fault)
+		default:
+			point = proto.CloneOf(r.Point)
+			return r.Final, nil
+		}
+	})
+	if err != nil {
+		return nil, errors.Join(err, leave(&pb.ReplicaLeave{Cancel: plain(err)}))
+	}
+	return point, leave(&pb.ReplicaLeave{Done: true})
+}

@@ -1,0 +1,165 @@
+// Package site is this cluster's side of the replication to other sites: it enrols peers, exchanges with
+// them how the replicated machines stand, stores the points that they send, and fails machines over.
+//
+// cluster/api embeds its handlers, and cluster/node passes it the connections of peers. Points are sent by
+// cluster/backupjob, as backups to a target of another kind. Who may run a machine is decided in the
+// database (cluster/replica_role.go).
+//
+// Traps: any node may receive a point, because the points lie on a shared volume. The settings in a point
+// are those of another cluster, so a machine that is made of them gets only files that a request over the
+// network could give it.
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/agent"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/protection/store"
+)
+
+// Machines are the requests of the API that a failover uses.
+type Machines interface {
+	VmAdd(context.Context, *connect.Request[apipb.VmAddRequest]) (*connect.Response[apipb.VmAddResponse], error)
+	VmStart(context.Context, *connect.Request[apipb.VmStartRequest]) (*connect.Response[apipb.VmStartResponse], error)
+}
+
+// Sites implements the rpcs of apipb whose names begin with Replica or Peer, and serves peers.
+type Sites struct {
+	member   func() (*member.Member, error)
+	machines Machines
+
+	mu sync.Mutex
+	// busy has, for each machine whose points are written or removed on this node, a channel that is
+	// closed when that has ended.
+	busy map[string]chan struct{}
+}
+
+// New makes the Sites of a node. joined returns its part in its cluster, or why it has none.
+func New(joined func() (*member.Member, error), machines Machines) *Sites {
+	return &Sites{member: joined, machines: machines, busy: map[string]chan struct{}{}}
+}
+
+// current returns this node's part in its cluster when its replica has all that is committed.
+func (h *Sites) current(ctx context.Context) (*member.Member, error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	return m, m.Barrier(ctx)
+}
+
+// use waits until this node neither writes nor removes points of a machine, and keeps others from that.
+func (h *Sites) use(ctx context.Context, machine string) (release func(), err error) {
+	for {
+		h.mu.Lock()
+		other := h.busy[machine]
+		if other == nil {
+			mine := make(chan struct{})
+			h.busy[machine] = mine
+			h.mu.Unlock()
+			return func() {
+				h.mu.Lock()
+				defer h.mu.Unlock()
+				delete(h.busy, machine)
+				close(mine)
+			}, nil
+		}
+		h.mu.Unlock()
+		select {
+		case <-other:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+func refused(format string, a ...any) error {
+	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, a...))
+}
+
+func invalid(err error) error { return connect.NewError(connect.CodeInvalidArgument, err) }
+
+// plain is the text of an error without the code of the API before it.
+func plain(err error) string {
+	if coded := new(connect.Error); errors.As(err, &coded) {
+		return coded.Message()
+	}
+	return err.Error()
+}
+
+// peerNamed returns a copy of a peer, or of the only one for an empty name.
+func peerNamed(m *member.Member, name string) (p *pb.Peer, err error) {
+	m.DB.View(func(s *pb.State) {
+		for _, have := range s.Peers {
+			if have.Name == name || name == "" && len(s.Peers) == 1 {
+				p = proto.CloneOf(have)
+			}
+		}
+		switch {
+		case p != nil:
+		case len(s.Peers) == 0:
+			err = refused("the cluster has no peer: run `clusterctl replica peer enroll` on the other cluster, and `clusterctl replica peer add` here")
+		case name == "":
+			err = invalid(errors.New("the cluster has several peers: name one with --to, from `clusterctl replica peer list`"))
+		default:
+			err = connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no peer %q: see `clusterctl replica peer list`", name))
+		}
+	})
+	return p, err
+}
+
+// replicaOf returns copies of the record of a replicated machine and of its peer.
+func replicaOf(m *member.Member, machine string) (r *pb.Replica, p *pb.Peer, err error) {
+	m.DB.View(func(s *pb.State) {
+		r = proto.CloneOf(s.Replicas[machine])
+		p = proto.CloneOf(s.Peers[r.GetPeer()])
+	})
+	if p == nil || r.Role == pb.ReplicaRole_REPLICA_ROLE_ENDED {
+		return nil, nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is not replicated: see `clusterctl replica list`", machine))
+	}
+	return r, p, nil
+}
+
+// replicasFolder is the folder on a volume with the points of peers. No machine has such a name.
+const replicasFolder = ".replicas"
+
+// storeOf returns the store with the points of a peer, and makes it if it does not exist.
+func storeOf(ctx context.Context, m *member.Member, p *pb.Peer) (*store.Store, error) {
+	var err error
+	m.DB.View(func(s *pb.State) {
+		if v := s.Volumes[p.Volume]; v == nil {
+			err = fmt.Errorf("the volume %s, on which the replicas of %s are kept, is no longer in the cluster %s", p.Volume, p.Name, s.Cluster.Name)
+		} else if state := v.Status[m.ID.NodeID].GetState(); state != "redirected" {
+			err = agent.NotDirect(p.Volume, state)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	dir := m.Folder(p.Volume, replicasFolder)
+	for _, folder := range []string{dir, filepath.Join(dir, p.Name)} { // not MkdirAll: the volume must be mounted
+		if err := os.Mkdir(folder, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+			return nil, err
+		}
+	}
+	st := store.New(store.Options{Dir: filepath.Join(dir, p.Name)})
+	return st, st.Init(ctx)
+}
+
+// standings are those of the machines that this cluster replicates with a peer.
+func standings(m *member.Member, peer string) (out []*pb.ReplicaStanding) {
+	m.DB.View(func(s *pb.State) { out = cluster.Standings(s, peer) })
+	return out
+}

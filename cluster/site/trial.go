@@ -1,0 +1,75 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/names"
+	"quorate/internal/shell"
+	"quorate/resources/vm"
+	"quorate/resources/vm/changes"
+)
+
+// ReplicaTest implements the service. The machine that it makes is one like any other, with an identity
+// of its own, and the replication does not know it.
+func (h *Sites) ReplicaTest(ctx context.Context, r *connect.Request[apipb.ReplicaTestRequest], out *connect.ServerStream[apipb.ReplicaUpdate]) error {
+	k, err := h.making(ctx, r.Msg.Machine, out)
+	if err != nil {
+		return err
+	}
+	name, network := cmp.Or(names.Clean(r.Msg.NewName), r.Msg.Machine+"-test"), r.Msg.Network
+	if err := vm.CheckName(name); err != nil {
+		return invalid(fmt.Errorf("%w: choose another name with --as", err))
+	}
+	taken := false
+	k.m.DB.View(func(s *pb.State) { taken = s.Groups[name] != nil || s.Replicas[name] != nil })
+	if taken {
+		return refused("there is already a machine %s: delete it with `clusterctl vm delete %s`, or choose another name with --as", name, shell.Quote(name))
+	}
+	if network != "" {
+		if network, err = k.m.NetworkFor(network); err != nil {
+			return err
+		}
+	}
+	point, err := k.point(ctx, r.Msg.Point)
+	if err != nil {
+		return err
+	}
+	p, err := k.fromPoint(ctx, point, k.m.Folder(k.peer.Volume, name))
+	if err != nil {
+		return err
+	}
+	p.Renew = true
+	// The cards are changed before the machine appears, so that no crash leaves it on a real network.
+	if p, err = isolated(p, network); err != nil {
+		return coded(err)
+	}
+	if _, err := p.Make(); err != nil {
+		return coded(err)
+	}
+	k.m.Moves.TellEvent(cluster.Info, "replica-tested", r.Msg.Machine, fmt.Sprintf("%s was made of the point %s of the replica of %s", name, point.ID, r.Msg.Machine))
+	return k.run(ctx, &apipb.ReplicaUpdate{Machine: name, Point: pointInfo(point)}, k.peer.Volume, true)
+}
+
+// isolated connects the cards of a machine to a network, or removes them for an empty name.
+func isolated(p vm.FromPoint, network string) (vm.FromPoint, error) {
+	return p.WithSettings(func(s vm.Settings) (next vm.Settings, err error) {
+		next = s
+		for _, card := range s.Networks {
+			var c changes.Change = changes.RemoveCard{Card: card.MAC}
+			if network != "" {
+				c = changes.SetCard{Card: card.MAC, Network: &network}
+			}
+			if next, err = changes.With(next, c, nil); err != nil {
+				return s, err
+			}
+		}
+		return next, nil
+	})
+}

@@ -1,0 +1,2 @@
+// Package sitepb has the messages between two clusters that replicate machines. Package sitelink sends them.
+package sitepb

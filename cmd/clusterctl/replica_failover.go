@@ -1,0 +1,133 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/client"
+	"quorate/internal/shell"
+)
+
+type cmdReplicaFailover struct {
+	app *app
+	req apipb.ReplicaFailoverRequest
+	yes bool
+}
+
+func (c *cmdReplicaFailover) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "failover MACHINE", Short: "Bring a replicated machine to this cluster", Args: cobra.ExactArgs(1),
+		Long: `Makes this cluster the one that runs a replicated machine. The machine is copied here, shut down in the
+other cluster, and started here with all that it wrote. From then on it is replicated in the other
+direction, and the same command there brings it back.
+
+If the other site is lost, --force starts the machine from its newest point, or from the one that
+--point names. What it wrote after that is lost. Make sure that it does not run there: a cluster
+that is only cut off stops it when the line is back.
+
+The command asks you to type the machine's name.`,
+		Example: `  clusterctl replica failover vWS08-SQL01
+  clusterctl replica failover vWS08-SQL01 --force --point 20261225-183000-17`,
+		ValidArgsFunction: first(c.app.replicated(false)),
+		RunE:              c.app.long(c.run),
+	}
+	f := cmd.Flags()
+	f.BoolVar(&c.req.Force, "force", false, "do not wait for the other cluster's last changes")
+	f.StringVar(&c.req.Point, "point", "", "with --force: the `point` to start from (default: the newest)")
+	f.BoolVar(&c.req.StayOff, "stay-off", false, "do not start the machine")
+	f.BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
+	complete(cmd, "point", cobra.NoFileCompletions)
+	return cmd
+}
+
+func (c *cmdReplicaFailover) run(ctx context.Context, cl *client.Client, args []string) error {
+	c.req.Machine = args[0]
+	warning := clean(args[0]) + " will be shut down in the other cluster, and started here.\n"
+	if c.req.Force {
+		warning = "What " + clean(args[0]) + " wrote after the point will be lost. Make sure that it does not run in the other cluster.\n"
+	}
+	if !c.yes {
+		if err := c.app.confirmMachine(args[0], warning); err != nil {
+			return err
+		}
+	}
+	stream, err := cl.Cluster.ReplicaFailover(ctx, connect.NewRequest(&c.req))
+	done, err := c.app.followReplica(stream, err)
+	if err != nil || c.app.asJSON() {
+		return err
+	}
+	c.app.printf("%s belongs to this cluster now, and is %s on %s.\n", clean(done.Machine), clean(done.Group.GetState()), clean(done.Group.GetOwner()))
+	return nil
+}
+
+// followReplica shows the steps of a failover, and returns its last update. It prints that as JSON if asked to.
+func (a *app) followReplica(stream *connect.ServerStreamForClient[apipb.ReplicaUpdate], err error) (*apipb.ReplicaUpdate, error) {
+	if err != nil {
+		return nil, err
+	}
+	defer stream.Close()
+	p := progress{line: a.live(a.err), now: a.now, name: "copied", began: a.now()}
+	defer p.line.clear()
+	for stream.Receive() {
+		switch up := stream.Msg(); {
+		case up.Done && a.asJSON():
+			return up, a.printJSON(message(up))
+		case up.Done:
+			return up, nil
+		case a.asJSON():
+		case up.Step != "":
+			p.line.clear()
+			p.began = a.now()
+			a.printf("%s\n", clean(up.Step))
+		default:
+			p.size = up.Total
+			p.say(up.Copied)
+		}
+	}
+	return nil, cmp.Or(stream.Err(), errors.New("the node ended its answer early: see `clusterctl replica list`, and run the command again"))
+}
+
+type cmdReplicaTest struct {
+	app *app
+	req apipb.ReplicaTestRequest
+}
+
+func (c *cmdReplicaTest) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "test MACHINE", Short: "Start a copy of a replica, isolated", Args: cobra.ExactArgs(1),
+		Long: `Makes a new machine of a point of a replica, and starts it, while the replication goes on. It has its own
+UUID and MAC addresses, and no network cards unless you name a network for them. Choose one that
+leads nowhere else: the guest has the same IP addresses as the real one.
+
+Delete the machine when the test is over.`,
+		Example:           "  clusterctl replica test vWS08-SQL01\n  clusterctl replica test vWS08-SQL01 --as SQL01-drill --network isolated",
+		ValidArgsFunction: first(c.app.replicated(false)),
+		RunE:              c.app.long(c.run),
+	}
+	f := cmd.Flags()
+	f.StringVar(&c.req.NewName, "as", "", "`name` of the new machine (default: the machine's with -test)")
+	f.StringVar(&c.req.Point, "point", "", "the `point` to start from (default: the newest)")
+	f.StringVar(&c.req.Network, "network", "", "`network` for all its cards (default: it has none)")
+	for _, flag := range []string{"as", "point", "network"} {
+		complete(cmd, flag, cobra.NoFileCompletions)
+	}
+	return cmd
+}
+
+func (c *cmdReplicaTest) run(ctx context.Context, cl *client.Client, args []string) error {
+	c.req.Machine = args[0]
+	stream, err := cl.Cluster.ReplicaTest(ctx, connect.NewRequest(&c.req))
+	done, err := c.app.followReplica(stream, err)
+	if err != nil || c.app.asJSON() {
+		return err
+	}
+	name := clean(done.Machine)
+	c.app.printf("%s is %s on %s. When the test is over, run `clusterctl vm stop %s` and `clusterctl vm delete %s`.\n",
+		name, clean(done.Group.GetState()), clean(done.Group.GetOwner()), shell.Quote(name), shell.Quote(name))
+	return nil
+}

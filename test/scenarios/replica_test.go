@@ -1,0 +1,246 @@
+package scenarios
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"quorate/test/lab/box"
+	"quorate/test/lab/guest"
+	"quorate/test/stage"
+)
+
+func replicas() []scenario {
+	return []scenario{{
+		name: "replica-planned", story: "a machine that writes is failed over to a second site and back, and loses nothing", nodes: 2, fresh: true, quick: true,
+		play: plannedFailover,
+	}, {
+		name: "replica-test", story: "a replica is tried at the second site while it is replicated, also after its node has lost power with the line cut", nodes: 2, fresh: true,
+		play: testFailover,
+	}, {
+		name: "replica-unplanned", story: "a site is lost, its machine is started from an earlier point, and the site finds that out when it comes back", nodes: 2, fresh: true,
+		play: unplannedFailover,
+	}}
+}
+
+const siteB = "site-b"
+
+// twoSites makes a second cluster, and replicates the machine to it.
+func twoSites(a *stage.Stage, nodes int, every string) (b *stage.Stage, line *stage.Line) {
+	b, line = a.Beside(nodes)
+	a.Create()
+	a.Furnish()
+	b.Create("--name", siteB)
+	b.Must("s1", "csv", "enable")
+	b.Must("s1", "csv", "add")
+	enrolment := strings.TrimSpace(b.Must("s1", "replica", "peer", "enroll", "--address", b.AddressesAcross()))
+	a.Tell("%s", a.Must("s2", "replica", "peer", "add", enrolment, "--address", a.AddressesAcross()))
+	refusedWith(a, "works once", "replica", "peer", "add", enrolment)
+	a.Must("s1", "replica", "enable", stage.Machine, "--to", strings.ToUpper(siteB), "--every", every)
+	a.Tell("%s", a.Must("s1", "replica", "sync", stage.Machine))
+	return b, line
+}
+
+func refusedWith(s *stage.Stage, want string, args ...string) {
+	if out, errs, code := s.Ctl("s1", args...); code == 0 || !strings.Contains(errs, want) {
+		s.Fatalf("%v: exit status %d, want a refusal with %q: %s%s", args[:2], code, want, out, errs)
+	}
+}
+
+// recordsOf reads the disk of a machine that is off.
+func recordsOf(s *stage.Stage, machine string) guest.Report {
+	f, err := os.CreateTemp("", "records-")
+	s.Check(err)
+	defer os.Remove(f.Name())
+	_, err = s.Lab.Exec(context.Background(), "s1", []string{"cat", "/ClusterStorage/" + volume + "/" + machine + "/disk0.raw"}, box.Stdio{Out: f, Err: os.Stderr})
+	s.Check(errors.Join(err, f.Close()))
+	report, err := guest.Verify(f.Name())
+	s.Check(err)
+	if len(report.Faults) > 0 {
+		s.Fatalf("the disk of %s: %v", machine, report.Faults)
+	}
+	return report
+}
+
+// nothingLost compares the disk at one site with what the guest has acknowledged at all of them.
+func nothingLost(at *stage.Stage, sites ...*stage.Stage) {
+	var consoles []guest.Console
+	for _, s := range sites {
+		consoles = append(consoles, s.Console())
+	}
+	said := guest.Merge(consoles...)
+	if lost := guest.Lost(said, recordsOf(at, stage.Machine)); len(lost) > 0 {
+		at.Fatalf("lost: %v", lost)
+	}
+	at.Tell("%d acknowledged writes over %d starts of the guest, none lost", len(said.Ticks), len(said.Boots))
+}
+
+type replicaInfo struct {
+	Role, State, Point string
+	PointBytes         int64 `json:"point_bytes"`
+}
+
+// syncReplica sends a point, and returns it with the guest's last numbers before and after that.
+func syncReplica(s *stage.Stage, node string) (r replicaInfo, m moment) {
+	s.Counts()
+	m.before = s.Console().Last()
+	s.Check(json.Unmarshal([]byte(s.Must(node, "replica", "sync", stage.Machine, "-o", "json")), &r))
+	s.Counts()
+	m.name, m.after = r.Point, s.Console().Last()
+	return r, m
+}
+
+// smallIncrement is more than the guest writes in a minute, compressed, and less than a tenth of its disk.
+const smallIncrement = 2 << 20
+
+func incremental(s *stage.Stage, what string, r replicaInfo) {
+	s.Tell("%s, the line carried %d bytes", what, r.PointBytes)
+	if r.PointBytes > smallIncrement {
+		s.Fatalf("that is no increment")
+	}
+}
+
+func plannedFailover(a *stage.Stage) {
+	b, _ := twoSites(a, 1, "1h")
+	r, _ := syncReplica(a, "s1")
+	incremental(a, "for the second point", r)
+	refusedWith(a, "run the command there", "replica", "failover", stage.Machine, "--yes")
+
+	b.Tell("%s", b.Must("s1", "replica", "failover", stage.Machine, "--yes", "--stay-off"))
+	nothingLost(b, a)
+	refusedWith(a, "belongs to the cluster "+siteB, "vm", "start", stage.Machine)
+	b.Must("s1", "vm", "start", stage.Machine)
+	r, _ = syncReplica(b, "s1")
+	incremental(b, "for the first point in the other direction", r)
+
+	a.Tell("%s", a.Must("s2", "replica", "failover", stage.Machine, "--yes"))
+	if n := b.Processes("s1"); n != 0 {
+		b.Fatalf("the machine still has %d processes at the second site", n)
+	}
+	r, _ = syncReplica(a, "s1")
+	incremental(a, "after the return", r)
+	a.Must("s1", "vm", "stop", stage.Machine)
+	nothingLost(a, a, b)
+	refusedWith(a, "replica disable", "vm", "set", stage.Machine, "--name", "other")
+	refusedWith(a, "replica disable", "vm", "delete", stage.Machine, "--yes")
+
+	refusedWith(b, "end the replication there first", "replica", "disable", stage.Machine)
+	a.Must("s1", "replica", "disable", stage.Machine)
+	b.Eventually("the second site deletes its replica", func() error {
+		if _, errs, code := b.Ctl("s1", "replica", "disable", stage.Machine); code != 0 {
+			return errors.New(errs)
+		}
+		return nil
+	})
+	if out, _ := b.Sh("s1", "find /ClusterStorage/"+volume+"/.replicas -name '*.qcow2'"); out != "" {
+		b.Fatalf("left: %s", out)
+	}
+	a.Must("s1", "replica", "peer", "remove", siteB)
+}
+
+func testFailover(a *stage.Stage) {
+	b, line := twoSites(a, 2, "5s")
+	_, earlier := syncReplica(a, "s1")
+	b.Tell("%s", b.Must("s2", "replica", "test", stage.Machine, "--point", earlier.name))
+	// The copy goes on counting from its point, which shows what it has found on its disk.
+	var first uint64
+	b.Eventually("the copy writes", func() error {
+		for _, n := range b.Lab.Nodes() {
+			out, _ := b.Sh(n, "cat /run/quorate/machines/sql-test/console.log")
+			if c, err := guest.ParseConsole(strings.NewReader(out)); err == nil && len(c.Ticks) > 0 {
+				first = c.Ticks[0].Seq
+				return nil
+			}
+		}
+		return errors.New("its console has no record")
+	})
+	if first <= earlier.before || first > earlier.after+1 {
+		b.Fatalf("the point was made between the records %d and %d, and the copy goes on with %d", earlier.before, earlier.after, first)
+	}
+	r, _ := syncReplica(a, "s1")
+	incremental(a, "while the copy runs", r)
+	b.Must("s1", "vm", "stop", "sql-test")
+	recordsOf(b, "sql-test")
+	b.Must("s1", "vm", "delete", "sql-test", "--yes")
+
+	// A cut line keeps nothing from failing over within its site.
+	line.Cut()
+	_, _, before := a.MustStatus("s2").Owner()
+	a.Kill("s1")
+	a.MovedTo("s2", before)
+	a.Counts()
+	a.Eventually("the status tells of the line", func() error {
+		if out, _, _ := a.Ctl("s2", "status"); !strings.Contains(out, "the peer "+siteB+" cannot be reached") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	a.Start("s1")
+	b.Kill("s1") // the node that received so far
+	carried := line.Carried()
+	line.Mend()
+	a.Eventually("a point arrives", func() error {
+		if _, errs, code := a.Ctl("s2", "replica", "sync", stage.Machine); code != 0 {
+			return errors.New(errs)
+		}
+		return nil
+	})
+	incremental(a, "after the failover within the site", replicaInfo{PointBytes: line.Carried() - carried})
+	b.Start("s1")
+	b.Tell("%s%s", b.Must("s2", "replica", "list"), b.Must("s2", "replica", "points", stage.Machine))
+}
+
+func unplannedFailover(a *stage.Stage) {
+	b, line := twoSites(a, 1, "1h")
+	_, earlier := syncReplica(a, "s1")
+	syncReplica(a, "s1")
+	a.Kill("s1")
+	a.Kill("s2")
+	lost := time.Now()
+	refusedWith(b, "--force", "replica", "failover", stage.Machine, "--yes")
+	b.Tell("%s", b.Must("s1", "replica", "failover", stage.Machine, "--yes", "--force", "--point", earlier.name, "--stay-off"))
+	if has := recordsOf(b, stage.Machine).Last; has < earlier.before || has > earlier.after {
+		b.Fatalf("the point was made between the records %d and %d, and has them up to %d", earlier.before, earlier.after, has)
+	}
+	b.Must("s1", "vm", "start", stage.Machine)
+	b.Tell("the machine was started at the second site %v after the loss of the first", time.Since(lost).Round(time.Second))
+	b.Counts()
+
+	// The first site comes back, and cannot ask.
+	line.Cut()
+	boots := len(a.Console().Boots)
+	a.Start("s1")
+	a.Start("s2")
+	a.Eventually("the machine waits for the other site", func() error {
+		if out, _, _ := a.Ctl("s1", "status"); !strings.Contains(out, "replica peer confirm "+siteB) || !strings.Contains(out, "does not answer") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	line.Mend()
+	a.Eventually("the first site finds out", func() error {
+		var all []replicaInfo
+		out, _, _ := a.Ctl("s1", "replica", "list", "-o", "json")
+		if err := json.Unmarshal([]byte(out), &all); err != nil || all[0].Role != "standby" {
+			return fmt.Errorf("%s: %w", out, err)
+		}
+		return nil
+	})
+	if n := len(a.Console().Boots); n != boots || a.Processes("s1")+a.Processes("s2") != 0 {
+		a.Fatalf("the machine has started at the first site too")
+	}
+	a.Eventually("the first site has its volume", func() error {
+		if !a.Mounted("s1", "/ClusterStorage/"+volume) || !a.Mounted("s2", "/ClusterStorage/"+volume) {
+			return errors.New("it is not mounted")
+		}
+		return nil
+	})
+	r, _ := syncReplica(b, "s1")
+	incremental(b, "for the first point in the other direction", r)
+	a.Tell("%s", a.Must("s1", "replica", "failover", stage.Machine, "--yes", "--stay-off"))
+	nothingLost(a, b)
+}

@@ -1,0 +1,115 @@
+package stage
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"quorate/test/lab"
+)
+
+// Line connects two labs as the routers of two sites do: in each, ports of the administrator's machine lead
+// to the nodes of the other one.
+type Line struct {
+	carried atomic.Int64
+	wg      sync.WaitGroup
+
+	mu   sync.Mutex
+	cut  bool
+	open map[net.Conn]bool
+}
+
+// firstLinePort leads to the other lab's first node, and the next ports to its others.
+const firstLinePort = 17401
+
+// Beside raises another lab, and lays a line to it.
+func (s *Stage) Beside(nodes int) (*Stage, *Line) {
+	s.t.Helper()
+	other, line := Raise(s.t, nodes), &Line{open: map[net.Conn]bool{}}
+	other.began = s.began
+	s.t.Cleanup(func() { line.Cut(); line.wg.Wait() })
+	for from, to := range map[*Stage]*Stage{s: other, other: s} {
+		for i := range to.Lab.Nodes() {
+			l, err := from.Lab.Listen(fmt.Sprintf("%s:%d", lab.AdminAddress, firstLinePort+i))
+			s.Check(err)
+			s.t.Cleanup(func() { _ = l.Close() })
+			line.wg.Go(func() { line.forward(l, to.Lab, fmt.Sprintf("192.168.100.%d:7400", 11+i)) })
+		}
+	}
+	return other, line
+}
+
+// AddressesAcross are those under which the other end of a line reaches this lab's nodes, separated by commas.
+func (s *Stage) AddressesAcross() string {
+	var all []string
+	for i := range s.Lab.Nodes() {
+		all = append(all, fmt.Sprintf("%s:%d", lab.AdminAddress, firstLinePort+i))
+	}
+	return strings.Join(all, ",")
+}
+
+func (l *Line) forward(from net.Listener, to *lab.Lab, address string) {
+	for {
+		near, err := from.Accept()
+		if err != nil {
+			return
+		}
+		l.wg.Go(func() {
+			defer near.Close()
+			ctx, cancel := context.WithTimeout(context.Background(), Settle/20)
+			defer cancel()
+			far, err := to.Dial(ctx, "tcp", address)
+			if err != nil {
+				return
+			}
+			defer far.Close()
+			if !l.add(near) {
+				return
+			}
+			l.wg.Go(func() { l.copy(near, far) })
+			l.copy(far, near)
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			delete(l.open, near)
+		})
+	}
+}
+
+func (l *Line) add(c net.Conn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.cut {
+		l.open[c] = true
+	}
+	return !l.cut
+}
+
+func (l *Line) copy(to, from net.Conn) {
+	n, _ := io.Copy(to, from)
+	l.carried.Add(n)
+	_ = to.Close()
+}
+
+// Cut ends all connections, and refuses new ones until Mend.
+func (l *Line) Cut() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cut = true
+	for c := range l.open {
+		_ = c.Close()
+	}
+}
+
+// Mend lets it carry connections again.
+func (l *Line) Mend() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cut = false
+}
+
+// Carried is how many bytes the connections that have ended have carried, in both directions.
+func (l *Line) Carried() int64 { return l.carried.Load() }
