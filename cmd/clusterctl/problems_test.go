@@ -15,6 +15,7 @@ func TestProblemsSayWhatToDo(t *testing.T) {
 		Quorum:    &apipb.QuorumInfo{State: "at-risk", Witness: &apipb.Witness{Disk: "Cluster Disk 1", State: "offline"}},
 		Networks:  []*apipb.NetworkInfo{{Name: "LAN", State: "up"}, {Name: "SAN", State: "partitioned", Detail: "s2 is not reached"}},
 		Shortages: []*apipb.ShortageInfo{{Text: "no room for web"}},
+		Backups:   []*apipb.BackupStanding{{Machine: "w", Overdue: "nightly"}, {Machine: "a b", Overdue: "nightly"}, {Machine: "off", Failed: "no space left"}},
 		Disarmed:  &apipb.DisarmInfo{Why: "a new switch"},
 		Update:    &apipb.UpdateInfo{State: "stopped"},
 		Nodes:     []*apipb.NodeInfo{{Name: "s0", State: "up", Version: "0.9.1", KeeperVersion: "0.9.0", Watchdog: &apipb.WatchdogInfo{Fault: "no device"}}},
@@ -43,7 +44,7 @@ func TestProblemsSayWhatToDo(t *testing.T) {
 			checkFlags(t, "problems", command, cmd)
 		}
 	}
-	if len(all) != 19 {
+	if len(all) != 21 {
 		t.Errorf("%d problems: %v", len(all), all)
 	}
 	well := &apipb.StatusResponse{Quorum: &apipb.QuorumInfo{State: "ok"}, Nodes: []*apipb.NodeInfo{{Name: "s1", State: "up"}}, Volumes: []*apipb.VolumeInfo{{Name: "V1", State: "online", Size: 100, Used: 10}}}

@@ -1,0 +1,29 @@
+package backup
+
+import (
+	"testing"
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+)
+
+func TestTargetsAndSchedulesComeBack(t *testing.T) {
+	s := settings()
+	s.BackupTargets = map[string]*pb.BackupTarget{"nas": {Name: "nas", Directory: "/mnt/nas", HoldMs: 5}}
+	s.BackupSchedules = map[string]*pb.BackupSchedule{"nightly": {Name: "nightly", Target: "nas", EveryMs: 60_000, SlotMs: 7}}
+	file, err := Of(s, time.Now(), false).Write("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := Read(file, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	steps := Policies(&pb.State{}, b.State)
+	if len(steps) != 2 || steps[0].Command.GetBackupTargetSet().GetTarget().GetHoldMs() != 5 || steps[1].Command.GetBackupScheduleSet().GetSchedule().GetEveryMs() != 60_000 {
+		t.Errorf("%v", steps)
+	}
+	if again := backupsOfMachines(s, b.State); len(again) != 0 {
+		t.Errorf("the cluster has them, and gets %v", again)
+	}
+}

@@ -1,0 +1,38 @@
+package backupjob
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/protection"
+)
+
+func TestOnlyPointsOfTheSchedulesExpire(t *testing.T) {
+	var points []protection.Point
+	add := func(id string, day, hour int, cluster, schedule string) {
+		points = append(points, protection.Point{ID: id, Time: time.Date(2026, 5, day, hour, 0, 0, 0, time.UTC), Labels: map[string]string{LabelCluster: cluster, LabelSchedule: schedule}})
+	}
+	add("of another cluster", 1, 1, "other", "nightly")
+	add("asked for", 1, 2, "cl", "")
+	add("of a removed schedule", 1, 3, "cl", "weekly")
+	add("old", 1, 22, "cl", "nightly")
+	add("the night before", 2, 22, "cl", "nightly")
+	add("morning", 3, 8, "cl", "hourly")
+	add("noon", 3, 12, "cl", "hourly")
+	add("afternoon", 3, 14, "cl", "hourly")
+	add("by a clock that is behind", 1, 4, "cl", "hourly")
+	keepers := []*pb.BackupSchedule{{Name: "nightly", Keep: &pb.BackupKeep{Days: 2}}, {Name: "hourly", Keep: &pb.BackupKeep{Hours: 2}}}
+	if got := expired(points, "cl", keepers); !slices.Equal(got, []string{"old", "morning"}) {
+		t.Errorf("%q expire", got)
+	}
+	keepers[0].Zone = "Asia/Tokyo" // where the five points before the last lie on two days
+	if got := expired(points, "cl", keepers); !slices.Equal(got, []string{"the night before", "morning"}) {
+		t.Errorf("in Tokyo, %q expire", got)
+	}
+	keepers[0].Keep = nil
+	if got := expired(points, "cl", keepers); got != nil {
+		t.Errorf("a schedule keeps all, and %q expire", got)
+	}
+}
