@@ -33,8 +33,9 @@ type disk struct {
 	node string
 	// changesOn is the node with the bitmap of the changes; empty: the disk is offered whole.
 	changesOn string
-	// filtered says that QEMU preserves its blocks until they are released.
-	filtered bool
+	// scratch is the file in which QEMU preserves its blocks until they are released; empty: the
+	// machine is off.
+	scratch string
 	// check adds what has gone wrong with the snapshot to the result of a request.
 	check func(error) error
 
@@ -91,7 +92,7 @@ func export(ctx context.Context, q *qmp.Monitor, disks []*disk) error {
 	defer cancel()
 	for _, d := range disks {
 		// A snapshot refuses writes, but only a writable export takes a trim.
-		options, status := map[string]any{"type": "nbd", "id": d.node, "node-name": d.node, "writable": d.filtered}, nbd.Allocation
+		options, status := map[string]any{"type": "nbd", "id": d.node, "node-name": d.node, "writable": d.scratch != ""}, nbd.Allocation
 		if d.changesOn != "" {
 			options["bitmaps"], status = []any{map[string]string{"node": d.changesOn, "name": changesBitmap}}, nbd.Bitmap+changesBitmap
 		}
@@ -131,15 +132,27 @@ func (d *disk) Name() string { return d.name }
 // Size implements protection.Disk.
 func (d *disk) Size() int64 { return d.size }
 
+// If a request to a snapshot begins with preserved blocks and goes on with others, QEMU 7.2 answers
+// from the guest's present disk (fixed by "hbitmap: fix hbitmap_status() return value for first dirty
+// bit case"). So each read has one block. Block status cannot be asked like that for a large disk: it
+// may report zeros where the guest has trimmed meanwhile, but then the scratch file has data there.
+
+// appendBlocks adds a range to a list, in whole blocks up to the size of a disk.
+func appendBlocks(list []protection.Extent, from, to, size int64) []protection.Extent {
+	const block = protection.BlockSize
+	from, to = from/block*block, min(size, (to+block-1)/block*block)
+	if from >= to {
+		return list
+	}
+	return protection.AppendExtent(list, protection.Extent{Offset: from, Length: to - from})
+}
+
 // Extents implements protection.Disk.
 func (d *disk) Extents(ctx context.Context) (list []protection.Extent, changed bool, err error) {
-	const block = protection.BlockSize
 	changed = d.changesOn != ""
 	add := func(offset, length int64, flags uint32) {
 		if changed && flags&nbd.Dirty != 0 || !changed && flags&nbd.Zero == 0 {
-			from := offset / block * block
-			d.last = min(d.size, (offset+length+block-1)/block*block)
-			list = protection.AppendExtent(list, protection.Extent{Offset: from, Length: d.last - from})
+			list = appendBlocks(list, offset, offset+length, d.size)
 		}
 	}
 	for at := int64(0); at < d.size && err == nil; {
@@ -149,12 +162,18 @@ func (d *disk) Extents(ctx context.Context) (list []protection.Extent, changed b
 		}
 		at, err = d.client.Status(ctx, at, min(nbd.MaxRequest, d.size-at), add)
 	}
+	if err == nil && !changed && d.scratch != "" {
+		list, err = withPreserved(ctx, list, d.scratch, d.size)
+	}
+	if len(list) > 0 {
+		d.last = list[len(list)-1].End()
+	}
 	return list, changed, d.check(err)
 }
 
 // Read implements protection.Disk.
 func (d *disk) Read(ctx context.Context, b []byte, offset int64) error {
-	err := d.client.Read(ctx, b, offset)
+	err := d.client.Read(ctx, b, offset, protection.BlockSize)
 	if err == nil && offset+int64(len(b)) >= d.last {
 		err = d.release(ctx, d.size)
 	} else if err == nil && offset-d.released >= releaseEvery {
@@ -166,7 +185,7 @@ func (d *disk) Read(ctx context.Context, b []byte, offset int64) error {
 // release lets the guest write before an offset at full speed, and frees that part of the scratch file.
 func (d *disk) release(ctx context.Context, until int64) error {
 	until = until / protection.BlockSize * protection.BlockSize // QEMU 7.2 aborts on a part of a cluster
-	for d.filtered && d.released < until {
+	for d.scratch != "" && d.released < until {
 		n := min(nbd.MaxRequest, until-d.released)
 		// A refusal only means that the scratch file keeps its size.
 		if err, refusal := d.client.Trim(ctx, d.released, n), (*nbd.Refusal)(nil); err != nil && !errors.As(err, &refusal) {

@@ -143,7 +143,7 @@ func (s *running) prepare(ctx context.Context, q *qmp.Monitor, base protection.B
 			return fmt.Errorf("the guest does not have the disk %s", of.Name)
 		}
 		top := nodes[at]
-		d := &disk{name: of.Name, size: top.Image.VirtualSize, node: fmt.Sprint(snapshotPrefix, i), filtered: true, check: s.explain}
+		d := &disk{name: of.Name, size: top.Image.VirtualSize, node: fmt.Sprint(snapshotPrefix, i), scratch: scratchPath(s.machine.Folder(), i), check: s.explain}
 		if base.Sizes[d.name] == d.size && slices.ContainsFunc(top.Bitmaps, func(b qmp.Bitmap) bool { return b.Name == since && b.Sound() }) {
 			d.changesOn = top.Name
 		}

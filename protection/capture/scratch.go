@@ -1,12 +1,14 @@
 package capture
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -86,6 +88,37 @@ func addScratch(ctx context.Context, q *qmp.Monitor, folder string, i int, size 
 		"cache": map[string]bool{"direct": true, "no-flush": true},
 		"file":  map[string]any{"driver": "file", "filename": fmt.Sprint("/dev/fdset/", set), "aio": "threads", "locking": "off"},
 	})
+}
+
+// withPreserved adds to a list of extents where a scratch file has data.
+func withPreserved(ctx context.Context, list []protection.Extent, scratch string, size int64) (all []protection.Extent, err error) {
+	var preserved []protection.Extent
+	_, err = patiently(ctx, func() (*os.File, error) {
+		f, err := os.Open(scratch)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		for from, to := int64(0), int64(0); err == nil; {
+			if from, err = f.Seek(to, unix.SEEK_DATA); err == nil {
+				to, err = f.Seek(from, unix.SEEK_HOLE)
+				preserved = appendBlocks(preserved, from, to, size)
+			}
+		}
+		if errors.Is(err, unix.ENXIO) { // no data follows (lseek(2))
+			return nil, nil
+		}
+		return nil, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	list = append(list, preserved...)
+	slices.SortFunc(list, func(a, b protection.Extent) int { return cmp.Compare(a.Offset, b.Offset) })
+	for _, e := range list {
+		all = protection.AppendExtent(all, e)
+	}
+	return all, nil
 }
 
 func closeScratch(ctx context.Context, q *qmp.Monitor) error {

@@ -3,7 +3,7 @@
 // protection/capture calls it. It exists because no library for Go asks for block status. It trusts
 // no length that the server sends.
 //
-// Traps: it sends one request at a time. QEMU before 9.2 aborts if two reads of a snapshot overlap.
+// Traps: QEMU before 9.2 aborts if two reads of a snapshot overlap. Those of one Client never do.
 package nbd
 
 import (
@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"time"
 )
 
@@ -58,6 +59,9 @@ const (
 	// maxStatus is the largest block status: 2^20 descriptors ("Structured reply types").
 	maxStatus = 4 + 8<<20
 )
+
+// maxRequests is how many requests QEMU works on at once (MAX_NBD_REQUESTS in its nbd/server.c).
+const maxRequests = 16
 
 var be = binary.BigEndian
 
@@ -165,25 +169,40 @@ func (c *Client) option(option uint32, data []byte, take func(kind uint32, b []b
 	}
 }
 
-// request sends a request, and lets take read the payload of each chunk that is no error.
-func (c *Client) request(flags, command uint16, offset, length int64, take func(kind uint16, length uint32) error) error {
-	c.cookie++
-	b := be.AppendUint16(be.AppendUint16(be.AppendUint32(nil, requestMagic), flags), command)
-	if _, err := c.conn.Write(be.AppendUint32(be.AppendUint64(be.AppendUint64(b, c.cookie), uint64(offset)), uint32(length))); err != nil {
+// span is the range of a request.
+type span struct{ offset, length int64 }
+
+// request sends a request for each span, and lets take read the payload of each chunk that is no error.
+func (c *Client) request(flags, command uint16, spans []span, take func(i int, kind uint16, length uint32) error) error {
+	first, waiting := c.cookie, map[uint64]bool{}
+	var b []byte
+	for _, s := range spans {
+		b = be.AppendUint16(be.AppendUint16(be.AppendUint32(b, requestMagic), flags), command)
+		b = be.AppendUint32(be.AppendUint64(be.AppendUint64(b, c.cookie), uint64(s.offset)), uint32(s.length))
+		waiting[c.cookie] = true
+		c.cookie++
+	}
+	if _, err := c.conn.Write(b); err != nil {
 		return err
 	}
 	var refusal error
-	for {
+	for len(waiting) > 0 {
 		head, err := c.next(16)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case be.Uint64(head[8:]) != c.cookie || be.Uint32(head) != simpleMagic && be.Uint32(head) != structuredMagic:
+		}
+		magic, cookie := be.Uint32(head), be.Uint64(head[8:])
+		if !waiting[cookie] || magic != simpleMagic && magic != structuredMagic {
 			return fmt.Errorf("%w: it answers with %x", ErrProtocol, head)
-		case be.Uint32(head) == simpleMagic && be.Uint32(head[4:]) != 0:
-			return &Refusal{Code: be.Uint32(head[4:])}
-		case be.Uint32(head) == simpleMagic:
-			return nil
+		}
+		if magic == simpleMagic || be.Uint16(head[4:])&chunkDone != 0 {
+			delete(waiting, cookie)
+		}
+		if magic == simpleMagic {
+			if code := be.Uint32(head[4:]); code != 0 {
+				refusal = &Refusal{Code: code}
+			}
+			continue
 		}
 		if b, err = c.next(4); err != nil {
 			return err
@@ -193,49 +212,63 @@ func (c *Client) request(flags, command uint16, offset, length int64, take func(
 			b, err = c.next(size)
 			refusal = &Refusal{be.Uint32(b), string(b[6:min(len(b), 6+int(be.Uint16(b[4:])))])}
 		case kind != chunkNone || size != 0:
-			err = take(kind, size)
+			err = take(int(cookie-first), kind, size)
 		}
 		if err != nil {
 			return err
 		}
-		if be.Uint16(head[4:])&chunkDone != 0 {
-			return refusal
-		}
 	}
+	return refusal
 }
 
-func unexpected(kind uint16, length uint32) error {
+func unexpected(_ int, kind uint16, length uint32) error {
 	return fmt.Errorf("%w: it sends a chunk of type %d with %d bytes", ErrProtocol, kind, length)
 }
 
-// Read fills b, which has at most 32 MiB.
-func (c *Client) Read(ctx context.Context, b []byte, offset int64) error {
+// Read fills b by requests of unit bytes, which is at most 32 MiB.
+func (c *Client) Read(ctx context.Context, b []byte, offset int64, unit int) error {
 	return c.within(ctx, func() error {
-		filled := false
-		err := c.request(dontFragment, cmdRead, offset, int64(len(b)), func(kind uint16, length uint32) error {
-			if filled || (kind != chunkData || int64(length) != 8+int64(len(b))) && (kind != chunkHole || length != 12) {
-				return unexpected(kind, length)
-			}
-			filled = true
-			at, err := c.next(8)
-			if err != nil || be.Uint64(at) != uint64(offset) {
-				return errors.Join(unexpected(kind, length), err)
-			}
-			if kind == chunkData {
-				_, err = io.ReadFull(c.in, b)
+		for batch := range slices.Chunk(b, unit*maxRequests) {
+			if err := c.readAll(slices.Collect(slices.Chunk(batch, unit)), offset); err != nil {
 				return err
 			}
-			if hole, err := c.next(4); err != nil || int64(be.Uint32(hole)) != int64(len(b)) {
-				return errors.Join(unexpected(kind, length), err)
-			}
-			clear(b)
-			return nil
-		})
-		if err == nil && !filled {
-			err = fmt.Errorf("%w: it answers a read without data", ErrProtocol)
+			offset += int64(len(batch))
 		}
-		return err
+		return nil
 	})
+}
+
+// readAll fills buffers with what follows an offset.
+func (c *Client) readAll(buffers [][]byte, offset int64) error {
+	var spans []span
+	for _, b := range buffers {
+		spans = append(spans, span{offset, int64(len(b))})
+		offset += int64(len(b))
+	}
+	filled := map[int]bool{}
+	err := c.request(dontFragment, cmdRead, spans, func(i int, kind uint16, length uint32) error {
+		if filled[i] || (kind != chunkData || int64(length) != 8+spans[i].length) && (kind != chunkHole || length != 12) {
+			return unexpected(i, kind, length)
+		}
+		filled[i] = true
+		at, err := c.next(8)
+		if err != nil || be.Uint64(at) != uint64(spans[i].offset) {
+			return errors.Join(unexpected(i, kind, length), err)
+		}
+		if kind == chunkData {
+			_, err = io.ReadFull(c.in, buffers[i])
+			return err
+		}
+		if hole, err := c.next(4); err != nil || int64(be.Uint32(hole)) != spans[i].length {
+			return errors.Join(unexpected(i, kind, length), err)
+		}
+		clear(buffers[i])
+		return nil
+	})
+	if err == nil && len(filled) < len(spans) {
+		err = fmt.Errorf("%w: it answers a read without data", ErrProtocol)
+	}
+	return err
 }
 
 // Status passes on the flags of the parts of a range, from its beginning, and returns where they end.
@@ -243,9 +276,9 @@ func (c *Client) Read(ctx context.Context, b []byte, offset int64) error {
 func (c *Client) Status(ctx context.Context, offset, length int64, take func(offset, length int64, flags uint32)) (end int64, err error) {
 	end = offset
 	err = c.within(ctx, func() error {
-		err := c.request(0, cmdStatus, offset, length, func(kind uint16, size uint32) error {
+		err := c.request(0, cmdStatus, []span{{offset, length}}, func(i int, kind uint16, size uint32) error {
 			if kind != chunkStatus || size > maxStatus || size%8 != 4 || end != offset {
-				return unexpected(kind, size)
+				return unexpected(i, kind, size)
 			}
 			b, err := c.next(size)
 			for b = b[4:]; err == nil && len(b) > 0; b = b[8:] {
@@ -266,5 +299,5 @@ func (c *Client) Status(ctx context.Context, offset, length int64, take func(off
 
 // Trim tells the server that a range will not be read again.
 func (c *Client) Trim(ctx context.Context, offset, length int64) error {
-	return c.within(ctx, func() error { return c.request(0, cmdTrim, offset, length, unexpected) })
+	return c.within(ctx, func() error { return c.request(0, cmdTrim, []span{{offset, length}}, unexpected) })
 }

@@ -1,0 +1,166 @@
+package capture_test
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"quorate/internal/qga"
+	"quorate/protection"
+	"quorate/protection/capture"
+	"quorate/resources/vm"
+	"quorate/test/lab/minivm"
+)
+
+// guestScript writes numbered records to three disks, and a file that it never syncs to a fourth.
+const guestScript = `
+until [ -b /dev/sdb -a -b /dev/vdb ]; do sleep 0.1; done
+mkdir -p /mnt /state
+mount -t ext4 /dev/vdb /mnt
+echo "only in the cache" > /mnt/note
+/bin/qemu-ga -t /state -f /state/pid -p /dev/vport*p1 &
+/bin/writer records /dev/vda /dev/sda /dev/sdb
+`
+
+// newGuest runs Linux with QEMU's own guest agent.
+func newGuest(t *testing.T) *lab {
+	_, cache := minivm.ForTest(t.Context(), t)
+	k, err := minivm.FetchUsual(t.Context(), cache)
+	must(t, err)
+	agent, err := exec.LookPath("qemu-ga")
+	if err != nil {
+		t.Skip("qemu-ga is not here; install Debian's qemu-guest-agent")
+	}
+	var files minivm.Files
+	must(t, errors.Join(files.Put("bin/qemu-ga", agent), files.Build(t.Context(), "bin/writer", "build", "quorate/test/bench/backup/writer")))
+	l := newLab(t, t.TempDir(), vm.Hardware{TPM: new(true)})
+	l.addDisk("scsi.raw", "raw", vm.SCSI, 16<<20)
+	l.addDisk("sata.qcow2", "qcow2", vm.SATA, 16<<20)
+	l.addDisk("files.raw", "raw", vm.VirtIO, 16<<20)
+	run(t, "mkfs.ext4", "-q", filepath.Join(l.folder, "files.raw"))
+	l.settings.Kernel, l.settings.Initrd, l.settings.Append = k.Image, filepath.Join(l.folder, "initrd"), "console=ttyS0 quiet"
+	l.settings.GuestAgent = true
+	modules := []string{"virtio_pci", "virtio_blk", "virtio_scsi", "virtio_console", "ahci", "sd_mod", "crc32c_generic", "ext4"}
+	must(t, k.Write(l.settings.Initrd, minivm.Initrd{Modules: modules, Files: files.All, Script: guestScript}))
+	l.start()
+	t.Cleanup(func() {
+		if text, _ := os.ReadFile(l.m.ConsoleLog()); t.Failed() {
+			t.Logf("the guest said:\n%.2000s", text)
+		}
+	})
+	until(t, "the guest writes, and has its agent", func() bool {
+		there, _ := l.m.AgentThere(t.Context())
+		return there && l.acknowledged() > 0
+	})
+	return l
+}
+
+var wrote = regexp.MustCompile(`wrote (\d+)\r?\n`)
+
+// acknowledged is a number that is on all disks.
+func (l *lab) acknowledged() (n uint64) {
+	text, _ := os.ReadFile(l.m.ConsoleLog())
+	if all := wrote.FindAllSubmatch(text, -1); len(all) > 0 {
+		n, _ = strconv.ParseUint(string(all[len(all)-1][1]), 10, 64)
+	}
+	return n
+}
+
+func (l *lab) writesOn() {
+	from := l.acknowledged()
+	until(l.t, "the guest writes on", func() bool { return l.acknowledged() >= from+30 })
+}
+
+// newest returns the last number on a disk, which must have all earlier ones that its slots can hold.
+func newest(t *testing.T, file string) (last uint64) {
+	const slots = 256
+	b, err := os.ReadFile(file)
+	must(t, err)
+	for slot := range slots {
+		last = max(last, binary.BigEndian.Uint64(b[slot*block:]))
+	}
+	for n := last; n > 0 && n+slots > last; n-- {
+		if got := binary.BigEndian.Uint64(b[n%slots*block:]); got != n {
+			t.Fatalf("%s has the number %d, and %d in place of %d", file, last, got, n)
+		}
+	}
+	return last
+}
+
+func (l *lab) frozen() bool {
+	c, err := qga.Dial(l.t.Context(), l.m.AgentPath())
+	must(l.t, err)
+	defer c.Close()
+	is, err := c.Frozen(l.t.Context())
+	must(l.t, err)
+	return is
+}
+
+func TestRealGuest(t *testing.T) {
+	l := newGuest(t)
+	o := l.options()
+	o.Files = func(context.Context) (map[string][]byte, error) {
+		state, err := vm.TPMState(l.folder)
+		return map[string][]byte{"tpm": state}, err
+	}
+	if state, err := vm.TPMState(l.folder); err != nil || len(state) == 0 {
+		t.Errorf("the TPM has %d bytes: %v", len(state), err)
+	}
+	for i, want := 0, protection.Full; i < 4; i, want = i+1, protection.Bitmap {
+		o.NoFreeze = i%2 == 1
+		least, most, events := l.acknowledged(), uint64(0), l.monitor().Subscribe("STOP", "RESUME")
+		p := l.backUp(then(capture.Running(l.m, o), func() { most = l.acknowledged() + 20; l.writesOn() }), want)
+		stopped, resumed := <-events.C(), <-events.C()
+		events.Cancel()
+		t.Logf("%s: paused for %v", p.ID, resumed.At.Sub(stopped.At))
+		dir := l.restore(p)
+		a, b, c := newest(t, filepath.Join(dir, "disk0.raw")), newest(t, filepath.Join(dir, "scsi.raw")), newest(t, filepath.Join(dir, "sata.qcow2"))
+		if min(b, c) < least || a > most || a < max(b, c) || a > min(b, c)+1 {
+			t.Fatalf("%s has the numbers %d, %d and %d; its moment was between %d and %d", p.ID, a, b, c, least, most)
+		}
+		if (p.Consistency == protection.Frozen) == o.NoFreeze || p.Warning != "" || l.frozen() {
+			t.Fatalf("%s is %s (%s); the guest is frozen: %v", p.ID, p.Consistency, p.Warning, l.frozen())
+		}
+		if files := filepath.Join(dir, "files.raw"); !o.NoFreeze {
+			if has := run(t, "dumpe2fs", "-h", files) + run(t, "debugfs", "-R", "cat /note", files); strings.Contains(has, "needs_recovery") || !strings.Contains(has, "only in the cache") {
+				t.Fatalf("the file system of %s is not clean, or lacks its file:\n%s", p.ID, has)
+			}
+		}
+	}
+
+	d := l.dyingAfter(func(command string) bool { return strings.Contains(command, `"qom-set"`) })
+	l.write(capture.Running(d, l.options()))
+	must(t, l.m.Cont(t.Context()))
+	if !l.frozen() {
+		t.Fatal("the crash did not leave the guest frozen")
+	}
+	must(t, l.m.Pause(t.Context()))
+	if must(t, capture.Clean(t.Context(), l.m)); l.frozen() {
+		t.Error("the guest stays frozen")
+	}
+	l.writesOn()
+
+	// Somebody else has the agent's port.
+	c, err := qga.Dial(t.Context(), l.m.AgentPath())
+	must(t, err)
+	must(t, c.Ping(t.Context()))
+	if p := l.backUp(l.source(), protection.Bitmap); p.Consistency != protection.Crash || p.Warning == "" {
+		t.Errorf("without an answer of the agent, the point is %s (%s)", p.Consistency, p.Warning)
+	}
+	c.Close()
+	began := time.Now()
+	s, err := l.source()(t.Context(), protection.Base{})
+	must(t, err)
+	t.Logf("a snapshot with freeze and thaw took %v", time.Since(began))
+	if must(t, s.Close(t.Context(), false)); l.frozen() {
+		t.Error("the guest stays frozen")
+	}
+}

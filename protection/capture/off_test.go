@@ -1,0 +1,81 @@
+package capture_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"quorate/protection"
+	"quorate/protection/capture"
+	"quorate/resources/vm"
+)
+
+func (l *lab) off() protection.Source {
+	var disks []capture.OffDisk
+	for _, d := range l.settings.Disks {
+		files, formats, err := l.host.OpenDisk(l.folder, d)
+		must(l.t, err)
+		disk := capture.OffDisk{Name: d.Path}
+		for i, f := range files {
+			l.t.Cleanup(func() { f.Close() })
+			disk.Layers = append(disk.Layers, capture.Layer{File: f, Format: formats[i]})
+		}
+		disks = append(disks, disk)
+	}
+	return capture.Off(disks, map[string][]byte{"settings.yaml": []byte("name: mail")})
+}
+
+func TestMachineThatIsOff(t *testing.T) {
+	l := newLab(t, t.TempDir(), vm.Hardware{})
+	l.addDisk("top.qcow2", "qcow2", vm.SCSI, 16<<20)
+	in := func(file string) string { return filepath.Join(l.folder, file) }
+	run(t, "qemu-img", "create", in("основа.raw"), "8M")
+	run(t, "qemu-io", "-f", "raw", "-c", "write -P 7 0 6M", in("основа.raw"))
+	run(t, "qemu-img", "rebase", "-u", "-b", "основа.raw", "-F", "raw", in("top.qcow2"))
+	l.start()
+	l.scribble()
+	l.equal(l.backUp(l.source(), protection.Full), l.now())
+	if _, err := l.write(l.off()); !errors.Is(err, capture.ErrInUse) {
+		t.Errorf("while it runs: %v", err)
+	}
+	l.scribble()
+	moment := l.now()
+	must(t, l.m.Quit(t.Context()))
+	p := l.backUp(l.off(), protection.Compare)
+	if l.equal(p, moment); p.Consistency != protection.Off || len(p.Files) != 1 || p.Stored() > 3<<20 {
+		t.Errorf("%+v", p)
+	}
+	for what, meanwhile := range map[string]func(){
+		"runs": l.start,
+		"ran":  func() { l.start(); l.scribble(); must(t, l.m.Quit(t.Context())) },
+	} {
+		if _, err := l.write(then(l.off(), meanwhile)); !errors.Is(err, capture.ErrInUse) {
+			t.Errorf("the machine %s: %v", what, err)
+		}
+		must(t, l.m.Kill(t.Context()))
+	}
+}
+
+// TestImageOpensNoOtherFile: an image that names other files gets none of them.
+func TestImageOpensNoOtherFile(t *testing.T) {
+	l := newLab(t, t.TempDir(), vm.Hardware{})
+	secret, image := filepath.Join(l.folder, "secret"), filepath.Join(l.folder, "image")
+	source := func() protection.Source {
+		f, err := os.Open(image)
+		must(t, err)
+		t.Cleanup(func() { f.Close() })
+		return capture.Off([]capture.OffDisk{{Name: "image", Layers: []capture.Layer{{File: f, Format: "qcow2"}}}}, nil)
+	}
+	run(t, "qemu-img", "create", "-f", "qcow2", "-o", "data_file_raw=on,data_file="+secret, image, "1M")
+	must(t, os.Chmod(secret, 0o600))
+	if _, err := l.write(source()); err == nil || !strings.Contains(err.Error(), "Permission denied") {
+		t.Errorf("with a data file: %v", err)
+	}
+	must(t, os.WriteFile(secret, []byte(strings.Repeat("secret..", 1<<17)), 0o600))
+	run(t, "qemu-img", "create", "-f", "qcow2", "-b", secret, "-F", "raw", image)
+	if p := l.backUp(source(), protection.Full); p.Disks[0].Read != 0 {
+		t.Errorf("with a backing file: %+v", p.Disks)
+	}
+}
