@@ -62,6 +62,10 @@ type Point struct {
 	Files []string `json:"files,omitempty"`
 	// Checksums has the SHA-256, in hexadecimal, of the files in the point's folder that never change.
 	Checksums map[string]string `json:"checksums,omitempty"`
+	// Verified is when the point was last read back, and Damage what was wrong then. They are not in
+	// the index, because that may be immutable.
+	Verified time.Time `json:"-"`
+	Damage   string    `json:"-"`
 }
 
 // PointDisk describes a disk of a point.

@@ -97,7 +97,7 @@ func identitiesFor(p protection.Point, text string) ([]age.Identity, error) {
 }
 
 // maxSmallFiles limits the archive of a point's small files, in bytes.
-const maxSmallFiles = 16 << 20
+const maxSmallFiles = 128 << 20
 
 // smallFile reads a file of a point that never changes, checks it, and decrypts it if it must.
 func (c *chains) smallFile(p protection.Point, file string) ([]byte, error) {

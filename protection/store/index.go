@@ -50,6 +50,8 @@ func (d dir) index(id string) (p protection.Point, err error) {
 		return protection.Point{}, damaged(name, err)
 	}
 	p.ID, p.Machine = id, path.Base(d.Name())
+	v := d.verdict(p)
+	p.Verified, p.Damage = v.Verified, v.Damage
 	return p, nil
 }
 

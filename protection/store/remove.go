@@ -112,6 +112,7 @@ func (d dir) collect(j *job) error {
 		}
 		free, err := d.release(j, all, all[i])
 		if free {
+			_ = d.Remove(verdictFile(all[i].ID)) // there may be none
 			if err = d.discard(j, all[i].ID); err == nil {
 				all = slices.Delete(all, i, i+1)
 			}

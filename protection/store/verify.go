@@ -4,15 +4,18 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"io"
 	"path"
+	"time"
 
 	"quorate/protection"
 )
 
 // Verify reads all that a point needs from the target, and returns ErrDamaged if it is not what was
 // written. For an encrypted point without Identities it checks the encrypted files of its chain.
+// It records the result for List. No new point is based on one that it found damaged.
 func (s *Store) Verify(ctx context.Context, r Reading) error {
 	if err := protection.CheckID(r.ID); err != nil {
 		return err
@@ -22,22 +25,51 @@ func (s *Store) Verify(ctx context.Context, r Reading) error {
 		if err != nil {
 			return none{}, err
 		}
-		if point.Key != "" && r.Identities == "" {
-			return none{}, verifyEncrypted(&chains{job: j, dir: d}, point)
+		err = verifyPoint(j, d, point, r)
+		if _, now := d.point(r.ID); errors.Is(now, ErrNotFound) { // a merge may have changed its files
+			return none{}, now
 		}
-		p, err := openPoint(j, d, r, allDisks)
-		if err != nil {
+		v := verdict{Point: point.Time, Verified: time.Now().UTC()}
+		if errors.Is(err, ErrDamaged) {
+			v.Damage = err.Error()
+		} else if err != nil {
 			return none{}, err
 		}
-		defer p.Close()
-		if err = p.verify(); errors.Is(err, ErrDamaged) {
-			if _, now := d.point(r.ID); errors.Is(now, ErrNotFound) { // a merge has changed its files meanwhile
-				return none{}, now
-			}
-		}
+		_ = d.replaceJSON(j, verdictFile(r.ID), v) // a target that is read-only or full can be verified too
 		return none{}, err
 	})
 	return err
+}
+
+// verdict is the result of the last Verify of a point.
+type verdict struct {
+	// Point is the point's Time, because a later one may get its ID.
+	Point    time.Time `json:"point"`
+	Verified time.Time `json:"verified"`
+	Damage   string    `json:"damage,omitempty"`
+}
+
+func verdictFile(id string) string { return ".verified-" + id + ".json" }
+
+// verdict is empty if there is none, or it cannot be read.
+func (d dir) verdict(p protection.Point) (v verdict) {
+	text, err := d.read(verdictFile(p.ID), maxIndex)
+	if err != nil || json.Unmarshal(text, &v) != nil || !v.Point.Equal(p.Time) {
+		return verdict{}
+	}
+	return v
+}
+
+func verifyPoint(j *job, d dir, point protection.Point, r Reading) error {
+	if point.Key != "" && r.Identities == "" {
+		return verifyEncrypted(&chains{job: j, dir: d}, point)
+	}
+	p, err := openPoint(j, d, r, allDisks)
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	return p.verify()
 }
 
 func (p *reader) verify() error {

@@ -176,6 +176,9 @@ func (d *draft) usable(disk protection.PointDisk) (sums, error) {
 	if err != nil || len(links) >= maxChain || d.parent.Key != "" && len(links) >= maxEncryptedChain {
 		return nil, err
 	}
+	if slices.ContainsFunc(links, func(l link) bool { return l.point.Damage != "" }) {
+		return nil, nil
+	}
 	images := chains{job: d.job, dir: d.dir}
 	defer images.Close()
 	if d.parent.Key == "" {

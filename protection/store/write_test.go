@@ -243,7 +243,7 @@ func TestDamageIsFound(t *testing.T) {
 	base.backUp("two")
 	for what, c := range map[string]struct {
 		damage func(*target)
-		full   bool // the next backup notices by itself
+		full   bool // the next backup notices it without Verify
 	}{
 		"a bit of data":   {func(g *target) { flip(t, g.path("one", "disk0.qcow2"), block+7) }, false},
 		"a table entry":   {func(g *target) { flip(t, g.path("two", "disk0.qcow2"), 2*block+8+5) }, false},
@@ -256,6 +256,7 @@ func TestDamageIsFound(t *testing.T) {
 	} {
 		g := base.copied()
 		c.damage(g)
+		unverified := g.copied()
 		if err := g.Verify(t.Context(), g.reading("two")); !errors.Is(err, store.ErrDamaged) {
 			t.Errorf("%s: verify: %v", what, err)
 		}
@@ -264,11 +265,18 @@ func TestDamageIsFound(t *testing.T) {
 		if _, left := os.Stat(raw); what != "the small files" && (!errors.Is(err, store.ErrDamaged) || left == nil) {
 			t.Errorf("%s: restore: %v, and its file: %v", what, err, left)
 		}
+		if p, _ := g.Point(t.Context(), name, "two"); p.Verified.IsZero() || p.Damage == "" {
+			t.Errorf("%s: the point does not show it: %+v", what, p)
+		}
 		if c.full {
-			if p := g.backUp("three"); p.Disks[0].Method != protection.Full {
-				t.Errorf("%s: the next point is based on it", what)
-			}
-			g.restores("three")
+			g = unverified
+		}
+		if p := g.backUp("three"); p.Disks[0].Method != protection.Full {
+			t.Errorf("%s: the next point is based on it", what)
+		}
+		g.restores("three")
+		if p, _ := g.Point(t.Context(), name, "three"); p.Verified.IsZero() || p.Damage != "" {
+			t.Errorf("%s: the next point is %+v", what, p)
 		}
 	}
 }
