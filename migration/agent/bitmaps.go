@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"regexp"
+	"sync/atomic"
 	"time"
 
 	"quorate/internal/qmp"
@@ -12,8 +13,9 @@ import (
 // same disk in a new process does not have it.
 var movedSuffix = regexp.MustCompile(`-m\d+`)
 
-// bitmapRate is how many bits of dirty bitmaps may move for each second of the allowed pause.
-const bitmapRate = 20 << 20
+// maxBitmapBits is how many bits of dirty bitmaps move with a machine. They are sent while it is
+// paused: at most 1 MiB, which takes 8 ms at 1 Gbit/s.
+const maxBitmapBits = 8 << 20
 
 // bitmapAlias is BitmapMigrationNodeAlias of QEMU's qapi/migration.json.
 type bitmapAlias struct {
@@ -25,9 +27,9 @@ type bitmapAlias struct {
 // bitmapsToCarry returns the bitmaps of backups that move with a machine. The target needs no setting
 // for them, and drops them if it has no node of that name. A bitmap that stays behind only makes the
 // next backup read the whole disk.
-func bitmapsToCarry(ctx context.Context, mon *qmp.Monitor, pause time.Duration, rate int64) ([]bitmapAlias, error) {
+func bitmapsToCarry(ctx context.Context, mon *qmp.Monitor) ([]bitmapAlias, error) {
 	nodes, err := mon.QueryTrackedNodes(ctx)
-	out, room := []bitmapAlias{}, int64(pause.Seconds()*float64(min(bitmapRate, bandwidth(rate)/4)))
+	out, room := []bitmapAlias{}, int64(maxBitmapBits)
 	for _, n := range nodes {
 		a := bitmapAlias{Node: n.Name, Alias: movedSuffix.ReplaceAllString(n.Name, "")}
 		for _, b := range n.Bitmaps {
@@ -41,4 +43,49 @@ func bitmapsToCarry(ctx context.Context, mon *qmp.Monitor, pause time.Duration, 
 		}
 	}
 	return out, err
+}
+
+// Limits of bitmapStall.
+const (
+	// stallTime is for how long little memory must have been left.
+	stallTime = 500 * time.Millisecond
+	// littleMemory is in bytes. It is more if the link carries more in littlePause.
+	littleMemory = 1 << 20
+	littlePause  = 15 * time.Millisecond
+	// anyPause is QEMU's highest downtime-limit, in milliseconds (MAX_MIGRATE_DOWNTIME).
+	anyPause = 2_000_000
+)
+
+// bitmapStall notices a migration that only its bitmaps keep from ending. QEMU counts each of their
+// bits as a byte that is left (dirty_bitmap_save_pending in its migration/block-dirty-bitmap.c), sends
+// none before the pause, and pauses only if all that is left fits the limit at its recent rate. Once
+// the memory is sent that rate is low, so it would wait for ever.
+type bitmapStall struct {
+	carried atomic.Bool
+	// Used by the watcher's goroutine.
+	peak  float64   // the highest rate, in bytes per second
+	since time.Time // since when little memory is left
+}
+
+// stalled tells whether QEMU's limit of the pause must be lifted now.
+func (b *bitmapStall) stalled(now time.Time, info qmp.MigrationInfo) bool {
+	b.peak = max(b.peak, info.RAM.Mbps*1e6/8)
+	little := info.Status == qmp.MigrationActive && float64(info.RAM.Remaining) <= max(littleMemory, b.peak*littlePause.Seconds())
+	if !little || !b.carried.Load() {
+		b.since = time.Time{}
+		return false
+	}
+	if b.since.IsZero() {
+		b.since = now
+	}
+	return now.Sub(b.since) >= stallTime
+}
+
+// endStall lets QEMU finish a migration that has stalled. After an error the next report tries again.
+func (s *Source) endStall(ctx context.Context, r report) {
+	if s.bitmaps.stalled(time.Now(), r.info) {
+		_ = s.qmp(ctx, func(m *qmp.Monitor) error {
+			return m.MigrateSetParameters(ctx, map[string]any{"downtime-limit": anyPause})
+		})
+	}
 }

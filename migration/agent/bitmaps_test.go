@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"quorate/internal/qmp"
 	"quorate/migration"
 	"quorate/protection"
 	"quorate/protection/capture"
@@ -63,7 +64,6 @@ func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
 	}
 	backUp(protection.Full)
 	move()
-	move()
 	backUp(protection.Bitmap)
 
 	// There and back, so that the folder is the same and the node is not.
@@ -76,6 +76,10 @@ func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
 		must(m.EndMirror(t.Context(), uint64(n), to))
 		l.runs(on, 20)
 	}
+	// As many bits as 16 large disks have.
+	q, err := m.Monitor(t.Context())
+	must(err)
+	must(q.Transaction(t.Context(), qmp.AddBitmap(fmt.Sprint("disk", l.settings.DiskNumber(1)), qmp.Bitmap{Name: qmp.OwnBitmap + "more", Granularity: 512 << 10, Recording: true})))
 	must(m.Close())
 	move()
 	backUp(protection.Bitmap)

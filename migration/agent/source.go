@@ -111,6 +111,7 @@ type Source struct {
 	}
 
 	begun    atomic.Bool // QEMU has started this migration
+	bitmaps  bitmapStall
 	unpaused error       // why the machine, which was to be paused first, may run
 	result   Result
 	began    time.Time
@@ -240,6 +241,7 @@ func (s *Source) pauseFirst(ctx context.Context) bool {
 
 // look passes a report to the loop.
 func (s *Source) look(ctx context.Context, r report) {
+	s.endStall(ctx, r)
 	select {
 	case s.looks <- r:
 	case <-ctx.Done():

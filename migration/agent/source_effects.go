@@ -216,9 +216,10 @@ func (s *Source) start(ctx context.Context, e migration.StartTransfer) error {
 			// Almost nothing, until it is needed (SetThrottle).
 			params["cpu-throttle-initial"], params["max-cpu-throttle"] = 1, 1
 		}
-		bitmaps, err := bitmapsToCarry(ctx, m, e.PauseLimit, e.Bandwidth)
+		bitmaps, err := bitmapsToCarry(ctx, m)
 		if caps["dirty-bitmaps"] = err == nil && len(bitmaps) > 0; caps["dirty-bitmaps"] {
 			params["block-bitmap-mapping"] = bitmaps
+			s.bitmaps.carried.Store(true)
 		}
 		if err := setUp(ctx, m, e.Carriage, caps, params); err != nil {
 			return err
