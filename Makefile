@@ -115,6 +115,7 @@ bench: build ## figures beside what a user would pick instead
 	$(BIN)/consensus
 	GOGC=400 $(GO) test -run '^$$' -bench Commit -benchtime 2s ./cluster/consensus
 	$(GO) run ./test/bench/planner
+	$(GO) run ./test/bench/backup
 	$(GO) test -run '^$$' -bench Balance ./cluster
 
 .PHONY: bench-failover

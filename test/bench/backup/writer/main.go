@@ -68,16 +68,18 @@ func records(names []string) {
 	}
 }
 
-// random prints how long each write took, in microseconds, once a second.
+// random prints how long each write took, in microseconds, five times a second.
 func random(disk *os.File, blocks, rate int64) {
-	b, source := aligned(block), rand.NewChaCha8([32]byte{})
+	b := aligned(block)
 	line, printed := "took", time.Now()
 	for range time.Tick(time.Second / time.Duration(rate)) {
-		must(source.Read(b[:record]))
+		for at := 0; at < block/2; at += 8 { // it compresses to a half
+			binary.BigEndian.PutUint64(b[at:], rand.Uint64())
+		}
 		began := time.Now()
 		must(disk.WriteAt(b, rand.Int64N(blocks)*block))
 		line += fmt.Sprint(" ", time.Since(began).Microseconds())
-		if time.Since(printed) >= time.Second {
+		if time.Since(printed) >= 200*time.Millisecond {
 			fmt.Println(line)
 			line, printed = "took", time.Now()
 		}

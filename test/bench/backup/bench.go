@@ -1,0 +1,204 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"text/tabwriter"
+	"time"
+
+	"quorate/protection"
+	"quorate/resources/vm"
+	"quorate/test/lab/minivm"
+
+	"github.com/prometheus/procfs"
+)
+
+// bench is a running machine, and what was measured.
+type bench struct {
+	dataMiB int64
+	rate    int
+	phase   time.Duration
+	dir     string
+
+	work     string // a folder of its own in dir
+	settings vm.Settings
+	machine  *vm.Machine
+	rows     []row
+	// idle is how long the guest's writes took between the backups.
+	idle []time.Duration
+}
+
+type row struct {
+	what   string
+	took   time.Duration
+	busy   time.Duration
+	space  int64
+	writes []time.Duration
+}
+
+func (b *bench) path(parts ...string) string { return filepath.Join(b.work, filepath.Join(parts...)) }
+func (b *bench) disk() string                { return b.path("machine", b.settings.Disks[0].Path) }
+
+func (b *bench) start(ctx context.Context) (err error) {
+	if b.work, err = os.MkdirTemp(b.dir, "bench-backup-"); err != nil {
+		return err
+	}
+	if b.settings, err = vm.Create(ctx, b.work, vm.Spec{Name: "machine", MemoryMiB: 256, CPUs: 1, DiskSize: 2 * b.dataMiB << 20}); err != nil {
+		return err
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return err
+	}
+	kernel, err := minivm.Fetch(ctx, filepath.Join(cache, "quorate"))
+	if err != nil {
+		return err
+	}
+	var files minivm.Files
+	if err := errors.Join(files.Build(ctx, "bin/writer", "build", "quorate/test/bench/backup/writer"), b.fill()); err != nil {
+		return err
+	}
+	b.settings.Kernel, b.settings.Initrd, b.settings.Append = kernel.Image, b.path("initrd"), "console=ttyS0 quiet"
+	script := fmt.Sprintf("until [ -b /dev/vda ]; do sleep 0.1; done; /bin/writer random /dev/vda %d %d", b.dataMiB, b.rate)
+	if err := kernel.Write(b.settings.Initrd, minivm.Initrd{Modules: []string{"virtio_pci", "virtio_blk"}, Files: files.All, Script: script}); err != nil {
+		return err
+	}
+	host, err := vm.NewHost(vm.Options{RunDir: b.path("run"), QMPTimeout: time.Minute})
+	if err != nil {
+		return err
+	}
+	if b.machine, err = host.Start(ctx, b.settings, b.path("machine")); err != nil {
+		return err
+	}
+	for began := time.Now(); len(b.writes()) < b.rate; {
+		if err := wait(ctx, time.Second); err != nil || time.Since(began) > 3*time.Minute {
+			return errors.Join(errors.New("the guest does not write"), err)
+		}
+	}
+	return nil
+}
+
+func (b *bench) fill() error {
+	f, err := os.OpenFile(b.disk(), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	data := make([]byte, 1<<20)
+	for range b.dataMiB {
+		for block := range slices.Chunk(data, protection.BlockSize) {
+			_, _ = rand.Read(block[:len(block)/2]) // never fails
+		}
+		if _, err := f.Write(data); err != nil {
+			return err
+		}
+	}
+	return f.Sync()
+}
+
+func (b *bench) end() (err error) {
+	if b.machine != nil {
+		err = b.machine.Kill(context.Background())
+	}
+	return errors.Join(err, os.RemoveAll(b.work))
+}
+
+func wait(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
+
+var tookLine = regexp.MustCompile(`took ([\d ]+)\r?\n`)
+
+// writes is how long each write of the guest has taken so far.
+func (b *bench) writes() (all []time.Duration) {
+	text, _ := os.ReadFile(b.machine.ConsoleLog()) // none: there are no writes
+	for _, line := range tookLine.FindAllStringSubmatch(string(text), -1) {
+		for _, field := range strings.Fields(line[1]) {
+			n, _ := strconv.Atoi(field)
+			all = append(all, time.Duration(n)*time.Microsecond)
+		}
+	}
+	return all
+}
+
+// space is what the files below a folder take, in bytes.
+func space(folder string) (bytes int64) {
+	_ = filepath.WalkDir(folder, func(path string, _ fs.DirEntry, _ error) error { // a missing one takes none
+		var st syscall.Stat_t
+		if syscall.Lstat(path, &st) == nil {
+			bytes += st.Blocks * 512
+		}
+		return nil
+	})
+	return bytes
+}
+
+// busy is the processor time of this program, of those that it has run, and of QEMU with its guest.
+func (b *bench) busy() (sum time.Duration) {
+	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
+		var u syscall.Rusage
+		_ = syscall.Getrusage(who, &u) // it fails only for wrong arguments
+		sum += time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	}
+	if qemu, err := procfs.NewProc(b.machine.PID()); err == nil {
+		stat, _ := qemu.Stat()
+		sum += time.Duration(stat.CPUTime() * float64(time.Second))
+	}
+	return sum
+}
+
+// measure adds a row for a job that writes to a folder.
+func (b *bench) measure(what, folder string, job func() error) error {
+	first, before, wasBusy, began := len(b.writes()), space(folder), b.busy(), time.Now()
+	if err := job(); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	b.rows = append(b.rows, row{what, time.Since(began), b.busy() - wasBusy, space(folder) - before, b.writes()[first:]})
+	return nil
+}
+
+// rest lets the guest write without a backup.
+func (b *bench) rest(ctx context.Context) error {
+	first := len(b.writes())
+	err := wait(ctx, b.phase)
+	b.idle = append(b.idle, b.writes()[first:]...)
+	return err
+}
+
+func mean(all []time.Duration) (sum time.Duration) {
+	for _, d := range all {
+		sum += d
+	}
+	return sum / time.Duration(max(1, len(all)))
+}
+
+func (b *bench) print() {
+	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "\tseconds\tprocessor s\tMiB\twrites\tmedian ms\tmean ms\t99% ms\tlongest ms\tmean / no backup")
+	for _, r := range append([]row{{what: "no backup", writes: b.idle}}, b.rows...) {
+		fmt.Fprintf(w, "%s\t%.1f\t%.1f\t%d\t%d", r.what, r.took.Seconds(), r.busy.Seconds(), r.space>>20, len(r.writes))
+		if sorted := slices.Sorted(slices.Values(r.writes)); len(sorted) > 0 {
+			for _, d := range []time.Duration{sorted[len(sorted)/2], mean(sorted), sorted[len(sorted)*99/100], sorted[len(sorted)-1]} {
+				fmt.Fprintf(w, "\t%.1f", d.Seconds()*1000)
+			}
+			fmt.Fprintf(w, "\t%.2f", float64(mean(sorted))/float64(mean(b.idle)))
+		}
+		fmt.Fprintln(w)
+	}
+	_ = w.Flush() // there is nowhere to say so
+}
