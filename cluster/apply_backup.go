@@ -15,8 +15,6 @@ import (
 const (
 	// maxEndedBackups is the number of jobs that are kept after their end.
 	maxEndedBackups = 500
-	// maxBackupChecks is the number of a machine's points of which it is remembered that they were verified.
-	maxBackupChecks = 32
 	// maxBackupAttempts is the number of attempts after which a job has failed, even if all were only
 	// interrupted: the backup itself may be what interrupts them.
 	maxBackupAttempts = 20
@@ -347,17 +345,16 @@ func (d *Database) backupLatest(k *pb.BackupLatest) *pb.Result {
 	return ok()
 }
 
-// backupRead records a check of a point. That of a machine which the cluster does not have is only an event.
+// backupRead tells what was found in a point. The target records that too, where it can be written.
 func (d *Database) backupRead(c *pb.Command, k *pb.BackupRead) *pb.Result {
-	check := k.Check
-	if d.s.BackupTargets[check.GetTarget()] == nil {
-		return notFound("backup target", check.GetTarget())
+	if d.s.BackupTargets[k.Target] == nil {
+		return notFound("backup target", k.Target)
 	}
-	if check.AtMs = c.AtMs; check.Damage == "" {
-		d.event(c, Info, "backup-verified", k.Machine, "the point %s of %s in %s is whole", check.Point, k.Machine, check.Target)
-	} else {
-		d.event(c, Error, "backup-damaged", k.Machine, "the point %s of %s in %s cannot be restored: %s", check.Point, k.Machine, check.Target, check.Damage)
+	if k.Damage == "" {
+		d.event(c, Info, "backup-verified", k.Machine, "the point %s of %s in %s is whole", k.Point, k.Machine, k.Target)
+		return ok()
 	}
+	d.event(c, Error, "backup-damaged", k.Machine, "the point %s of %s in %s cannot be restored: %s", k.Point, k.Machine, k.Target, k.Damage)
 	g := d.s.Groups[k.Machine]
 	if g == nil {
 		return ok()
@@ -365,17 +362,11 @@ func (d *Database) backupRead(c *pb.Command, k *pb.BackupRead) *pb.Result {
 	if g.Backups == nil {
 		g.Backups = &pb.Backups{}
 	}
-	b := g.Backups
-	b.Checks = append(slices.DeleteFunc(b.Checks, func(old *pb.BackupCheck) bool { return old.Target == check.Target && old.Point == check.Point }), check)
-	b.Checks = b.Checks[max(len(b.Checks)-maxBackupChecks, 0):]
-	if check.Damage == "" {
-		return ok()
-	}
-	forgetDamage(g, check.Target)
-	b.Damaged = append(b.Damaged, check.Target)
-	if b.Latest[check.Target].GetId() == check.Point {
-		delete(b.Latest, check.Target)
-		setFailed(g, check.Target, "its latest point is damaged")
+	forgetDamage(g, k.Target)
+	g.Backups.Damaged = append(g.Backups.Damaged, k.Target)
+	if g.Backups.Latest[k.Target].GetId() == k.Point {
+		delete(g.Backups.Latest, k.Target)
+		setFailed(g, k.Target, "its latest point is damaged")
 	}
 	return ok()
 }

@@ -140,7 +140,7 @@ func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
 		replace(b.Except, g.Name, name)
 	}
 	if b := g.Backups; b != nil {
-		b.Latest, b.Checks, b.AddedMs = nil, nil, c.AtMs
+		b.Latest, b.AddedMs = nil, c.AtMs
 		interrupt(g, "it was renamed")
 	}
 }

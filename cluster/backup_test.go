@@ -179,7 +179,7 @@ func TestScheduleQueuesOnceAndTellsWhatWasMissed(t *testing.T) {
 	if late := Overdue(d.s, at(6, 12), nil); len(late) != 0 {
 		t.Errorf("overdue: %v", late)
 	}
-	d.must(&pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: "sql", Check: &pb.BackupCheck{Target: "nas", Point: "p", Damage: "a checksum"}}}})
+	d.must(&pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: "sql", Target: "nas", Point: "p", Damage: "a checksum"}}})
 	if late := Overdue(d.s, at(6, 12), nil); len(late) != 1 {
 		t.Error("a damaged point counts as recent")
 	}

@@ -38,22 +38,16 @@ func millis(t time.Time) int64 {
 	return t.UnixMilli()
 }
 
-func (p stored) info(m *member.Member) *apipb.BackupPointInfo {
+func (p stored) info() *apipb.BackupPointInfo {
 	out := &apipb.BackupPointInfo{
 		Machine: p.Machine, Id: p.ID, Target: p.target.Name, AtMs: millis(p.Time), Full: !p.Incremental(), Stored: p.Stored(), Consistency: string(p.Consistency),
 		Warning: p.Warning, Schedule: p.Labels[backupjob.LabelSchedule], Encrypted: p.Key != "", HeldUntilMs: millis(p.HoldUntil),
+		VerifiedMs: millis(p.Verified), Damage: p.Damage,
 	}
 	for _, d := range p.Disks {
 		out.Size += d.Size
 		out.Disks = append(out.Disks, &apipb.BackupDiskInfo{Name: d.Name, Size: d.Size, Method: string(d.Method), Read: d.Read, Stored: d.Stored})
 	}
-	m.DB.View(func(s *pb.State) {
-		for _, c := range s.Groups[p.Machine].GetBackups().GetChecks() {
-			if c.Target == p.target.Name && c.Point == p.ID {
-				out.VerifiedMs, out.Damage = c.AtMs, c.Damage
-			}
-		}
-	})
 	return out
 }
 
@@ -112,7 +106,7 @@ func (h *Handlers) BackupList(ctx context.Context, r *connect.Request[apipb.Back
 	points, faults := pointsOf(ctx, targets, r.Msg.Machine)
 	res := &apipb.BackupListResponse{}
 	for _, p := range points {
-		res.Points = append(res.Points, p.info(m))
+		res.Points = append(res.Points, p.info())
 	}
 	for _, err := range faults {
 		res.Faults = append(res.Faults, err.Error())
@@ -165,7 +159,7 @@ func (h *Handlers) BackupShow(ctx context.Context, r *connect.Request[apipb.Back
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(p.info(m)), nil
+	return connect.NewResponse(p.info()), nil
 }
 
 // BackupRemove implements the service.
@@ -190,5 +184,5 @@ func (h *Handlers) BackupRemove(ctx context.Context, r *connect.Request[apipb.Ba
 	}
 	record(ctx, m, &pb.Command{Kind: &pb.Command_BackupLatest{BackupLatest: latest}})
 	record(ctx, m, note("backup-removed", p.Machine, "the point %s of %s was removed from %s", p.ID, p.Machine, p.target.Name))
-	return connect.NewResponse(p.info(m)), nil
+	return connect.NewResponse(p.info()), nil
 }

@@ -51,7 +51,7 @@ func (r reading) during(ctx context.Context, phase string, do func(*store.Store,
 	over := make(chan struct{})
 	var sender sync.WaitGroup
 	sender.Go(func() {
-		for info := r.info(r.m); ; {
+		for info := r.info(); ; {
 			mu.Lock()
 			up := &apipb.BackupUpdate{Phase: phase, Point: info, Read: now.Done, Total: now.Total}
 			mu.Unlock()
@@ -83,8 +83,7 @@ func (r reading) noticed(ctx context.Context, err error) error {
 
 // checked records what was found in the point.
 func (r reading) checked(ctx context.Context, damage string) {
-	check := &pb.BackupCheck{Target: r.target.Name, Point: r.ID, Damage: damage}
-	record(ctx, r.m, &pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: r.Machine, Check: check}}})
+	record(ctx, r.m, &pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: r.Machine, Target: r.target.Name, Point: r.ID, Damage: damage}}})
 }
 
 // machine describes the machine that the point makes in a folder.
@@ -140,7 +139,7 @@ func replaceable(g *pb.Group, volume string) error {
 // place decides where a machine is restored to, and whether another is in its way.
 func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
 	m := r.m
-	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(r.m), Name: cmp.Or(names.Clean(req.NewName), r.Machine)}
+	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(), Name: cmp.Or(names.Clean(req.NewName), r.Machine)}
 	if err := vm.CheckName(to.Name); err != nil {
 		return nil, invalid("%w", err)
 	}

@@ -48,13 +48,14 @@ func (h *Handlers) BackupVerify(ctx context.Context, req *connect.Request[apipb.
 	if err != nil {
 		return coded(err)
 	}
+	r.Verified, r.Damage = time.Now(), ""
 	r.checked(ctx, "")
 	if req.Msg.Boot {
 		if err := try(ctx, r, req.Msg); err != nil {
 			return coded(err)
 		}
 	}
-	return out.Send(&apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(r.m)})
+	return out.Send(&apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info()})
 }
 
 // try restores a point to a scratch folder and boots it there without networks, one at a time on a node.
@@ -80,7 +81,7 @@ func try(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) error {
 	p.Check = hasMemory
 	return p.Try(func(s vm.Settings, folder string) error {
 		s.Networks, s.Template = nil, false
-		if err := cmp.Or(endTrials(ctx, host), hasMemory(s), r.out.Send(&apipb.BackupUpdate{Phase: "booting", Point: r.info(r.m)})); err != nil {
+		if err := cmp.Or(endTrials(ctx, host), hasMemory(s), r.out.Send(&apipb.BackupUpdate{Phase: "booting", Point: r.info()})); err != nil {
 			return err
 		}
 		if err := os.Truncate(host.ConsoleLog(trialName), 0); err != nil && !errors.Is(err, os.ErrNotExist) { // it has the last trial's

@@ -52,7 +52,11 @@ func TestBackupAndRestore(t *testing.T) {
 	fails(s, 4, "other storage", "backup", "target", "add", "/ClusterStorage/Volume1")
 	s.Tell("%s", s.Must("s1", "backup", "target", "add", nas))
 
-	s.Tell("%s", s.Must("s2", "backup", "run", "SQL"))
+	// The guest's agent, which cannot freeze, is reached although the node watches it.
+	s.Must("s1", "group", "set", stage.Machine, "--watch", "agent", "--watch-action", "event")
+	if out := s.Must("s2", "backup", "run", "SQL"); !strings.Contains(out, "has not been found") {
+		t.Errorf("the agent has not answered: %s", out)
+	}
 	s.Home("s2")
 	s.Tell("%s", s.Must("s1", "backup", "schedule", "--every", "1 day", "--keep", "7d,4w"))
 	s.Eventually("the schedule has made a point", func() error {
