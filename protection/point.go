@@ -80,6 +80,8 @@ type PointDisk struct {
 	// Method and Read, in bytes, say how the disk was read. A merge does not change them.
 	Method Method `json:"method"`
 	Read   int64  `json:"read"`
+	// Increments counts the points since the disk was last stored in full, also the removed ones.
+	Increments int `json:"increments,omitempty"`
 	// Stored is the size of its image in the store, in bytes. It grows when its parent is removed.
 	Stored int64 `json:"stored"`
 }

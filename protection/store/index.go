@@ -70,12 +70,14 @@ func parseIndex(text []byte) (p protection.Point, err error) {
 	return p, nil
 }
 
+// removed reads the folder, because a client of NFS remembers for a minute that a name did not exist,
+// but asks the server whenever a folder is opened (nfs(5), "Directory entry caching").
 func (d dir) removed(id string) (bool, error) {
-	_, err := d.Lstat(path.Join(id, removedFile))
+	files, err := fs.ReadDir(d.FS(), id)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return err == nil, err
+	return slices.ContainsFunc(files, func(f fs.DirEntry) bool { return f.Name() == removedFile }), err
 }
 
 // point is index for a point that was not removed.

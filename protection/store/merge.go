@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -46,27 +47,32 @@ func (d dir) merge(j *job, parent protection.Point, child *protection.Point, las
 	return nil
 }
 
-// mergeDisk returns the new size of the upper image.
+// mergeDisk returns the new size of the upper image. It closes each file before it replaces it: a
+// client of NFS would otherwise rename it away first, and a crash could leave no file of that name.
 func (d dir) mergeDisk(j *job, upper, lower link, last bool) (int64, error) {
-	c := chains{job: j, dir: d}
-	defer c.Close()
-	both, err := c.sums([]link{upper, lower})
+	sums, images := chains{job: j, dir: d}, chains{job: j, dir: d}
+	defer sums.Close()
+	defer images.Close()
+	both, err := sums.sums([]link{upper, lower})
 	if err != nil {
 		return 0, err
 	}
-	top, err := c.image(upper.point.ID, upper.disk.File)
+	top, err := images.image(upper.point.ID, upper.disk.File)
 	if err != nil {
 		return 0, err
 	}
 	switch {
 	case top.Backing != backingName(lower.point.ID, lower.disk.File): // done before a crash
 	case last && lower.disk.Size == upper.disk.Size:
-		err = d.commitImage(j, top, lower.name(imageSuffix))
+		err = images.commitImage(top, lower.name(imageSuffix))
 	default:
-		err = c.rewriteImage(top, lower)
+		err = images.rewriteImage(top, lower)
 	}
 	if err == nil {
-		err = d.replace(j, upper.name(sumsSuffix), func(out *output) error { return writeSums(out, both, upper.disk.Size) })
+		err = d.replace(j, upper.name(sumsSuffix), func(out *output) error {
+			defer sums.Close()
+			return writeSums(out, both, upper.disk.Size)
+		})
 	}
 	if err != nil {
 		return 0, err
@@ -81,17 +87,17 @@ func (d dir) mergeDisk(j *job, upper, lower link, last bool) (int64, error) {
 // commitImage writes an image into its backing image, which then takes its place. That takes as long
 // as the upper one is large, and little space. The name of the next backing file is right in both
 // folders.
-func (d dir) commitImage(j *job, top layer, base string) error {
+func (c *chains) commitImage(top layer, base string) error {
 	// If an NFS server has given this lock to another node, it refuses the writes to this descriptor.
-	f, err := d.lock(base, 0)
+	f, err := c.dir.lock(base, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if err := qcow2.Commit(inPlace{f, j}, top.Image, j.step); err != nil {
+	if err := qcow2.Commit(inPlace{f, c.job}, top.Image, c.job.step); err != nil {
 		return layer{name: base + " or " + top.name}.explain(err)
 	}
-	return d.move(j, base, top.name)
+	return errors.Join(c.Close(), c.dir.move(c.job, base, top.name))
 }
 
 // rewriteImage replaces an image by one that has the blocks of its backing image too.
@@ -101,6 +107,7 @@ func (c *chains) rewriteImage(top layer, lower link) error {
 		return err
 	}
 	return c.dir.replace(c.job, top.name, func(out *output) error {
+		defer c.Close()
 		h := qcow2.Header{Size: top.Size, Backing: base.Backing, BackingFormat: "qcow2"}
 		_, err := writeImage(out, h, func(w *qcow2.Writer) error { return qcow2.Union(w, top.Image, base.Image, c.job.step) })
 		return layer{name: base.name + " or " + top.name}.explain(err)

@@ -106,6 +106,18 @@ func TestOldestPointDoesNotGrow(t *testing.T) {
 	g.allRestore()
 }
 
+func TestFullPointFollowsIncrementsThatWereMerged(t *testing.T) {
+	g := newTarget(t)
+	for i := range 5 {
+		r := g.request(fmt.Sprint("p", i))
+		r.FullAfter = 2
+		if p, err := g.Write(t.Context(), r, g.source(r.ID)); err != nil || p.Incremental() != (i%3 != 0) {
+			t.Errorf("point %d: %+v: %v", i, p.Disks, err)
+		}
+		must(t, g.Remove(t.Context(), name, fmt.Sprint("p", i-1)))
+	}
+}
+
 func TestPointWithTwoChildrenIsMergedIntoBoth(t *testing.T) {
 	g := newTarget(t)
 	g.backUp("a")

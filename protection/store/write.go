@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"quorate/protection"
+
+	"golang.org/x/sys/unix"
 )
 
 // Request describes a new point.
@@ -22,6 +24,9 @@ type Request struct {
 	Machine, ID string
 	// Full makes a point that needs no other one.
 	Full bool
+	// FullAfter stores a disk in full again after so many increments; 0: no limit. A target with an
+	// Archive needs it, because chains are never merged there.
+	FullAfter int
 	// Labels and HoldUntil are as in protection.Point.
 	Labels    map[string]string
 	HoldUntil time.Time
@@ -116,7 +121,7 @@ func (s *Store) begin(j *job, r Request, encrypt encryption) (*draft, error) {
 		err = machine.sweep(j, earlier)
 	}
 	if err == nil {
-		err = d.chooseParent(r.Full)
+		err = d.chooseParent(r)
 	}
 	if err != nil {
 		d.close()
@@ -144,14 +149,14 @@ func (s *Store) createMachine(name string) (dir, error) {
 	return target.machine(name)
 }
 
-func (d *draft) chooseParent(full bool) error {
+func (d *draft) chooseParent(r Request) error {
 	all, err := d.dir.entries(d.job)
 	if err != nil {
 		return err
 	}
 	for _, e := range all {
 		d.point.Sequence = max(d.point.Sequence, e.Sequence+1)
-		if !e.removed && e.damage == nil && !full {
+		if !e.removed && e.damage == nil && !r.Full {
 			d.parent = e.Point
 		}
 	}
@@ -159,6 +164,9 @@ func (d *draft) chooseParent(full bool) error {
 		d.parent = protection.Point{}
 	}
 	for _, disk := range d.parent.Disks {
+		if r.FullAfter > 0 && disk.Increments >= r.FullAfter {
+			continue
+		}
 		known, err := d.usable(disk)
 		if err != nil && !errors.Is(err, ErrDamaged) {
 			return err
@@ -243,12 +251,12 @@ func (d *draft) write(snapshot protection.Snapshot, approve func(context.Context
 
 // explain tells whether another job has caused an error.
 func (d *draft) explain(err error) error {
-	if _, statErr := d.dir.Lstat(d.point.ID); statErr == nil && (errors.Is(err, fs.ErrExist) || errors.Is(err, fs.ErrNotExist)) {
+	folders, listErr := d.dir.folders()
+	switch {
+	case listErr != nil || !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ESTALE):
+	case slices.Contains(folders, d.point.ID):
 		return d.errExists()
-	} else if statErr == nil {
-		return err
-	}
-	if _, statErr := d.dir.Lstat(d.folder); errors.Is(statErr, fs.ErrNotExist) {
+	case !slices.Contains(folders, d.folder):
 		return fmt.Errorf("%w: %s of %s", ErrSuperseded, d.point.ID, d.point.Machine)
 	}
 	return err

@@ -62,7 +62,7 @@ func (d *draft) planDisk(disk protection.Disk) (diskPlan, error) {
 	p := diskPlan{from: disk, PointDisk: protection.PointDisk{Name: disk.Name(), Size: disk.Size(), File: before.File, Method: protection.Full}}
 	// A chain never shrinks, so that no merge brings back what was cut off.
 	if known := d.known[p.Name]; known != nil && p.Size >= before.Size {
-		p.Parent, p.Method, p.known = d.parent.ID, protection.Compare, known
+		p.Parent, p.Method, p.known, p.Increments = d.parent.ID, protection.Compare, known, before.Increments+1
 	}
 	d.job.atSource.Store(true)
 	extents, changed, err := disk.Extents(d.job.ctx)

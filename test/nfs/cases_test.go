@@ -17,6 +17,7 @@ func inside(t *testing.T) {
 	b.mount(t, "share", plain, 0)
 	t.Run("LocksEndWithTheirHolder", func(t *testing.T) { locksEndWithTheirHolder(t, a, b) })
 	t.Run("DirectoryIsTested", func(t *testing.T) { directoryIsTested(t, a, b) })
+	t.Run("Backups", func(t *testing.T) { backups(t, a, b) })
 	t.Run("LockIsBrokenAndLost", func(t *testing.T) { lockIsBrokenAndLost(t, a, b) })
 	t.Run("ShareChangesHands", func(t *testing.T) { shareChangesHands(t, a, b) })
 	t.Run("LockIsReclaimed", func(t *testing.T) { lockIsReclaimed(t, s, a, b) })

@@ -34,8 +34,8 @@ type bench struct {
 	settings vm.Settings
 	machine  *vm.Machine
 	rows     []row
-	// idle is how long the guest's writes took between the backups.
-	idle []time.Duration
+	// rests has how long the guest's writes took in each time without a backup.
+	rests [][]time.Duration
 }
 
 type row struct {
@@ -44,6 +44,9 @@ type row struct {
 	busy   time.Duration
 	space  int64
 	writes []time.Duration
+	// rest is the index of the next rest. The load of the host changes, so a row is compared with that
+	// one and the one before.
+	rest int
 }
 
 func (b *bench) path(parts ...string) string { return filepath.Join(b.work, filepath.Join(parts...)) }
@@ -168,7 +171,7 @@ func (b *bench) measure(what, folder string, job func() error) error {
 	if err := job(); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	b.rows = append(b.rows, row{what, time.Since(began), b.busy() - wasBusy, space(folder) - before, b.writes()[first:]})
+	b.rows = append(b.rows, row{what, time.Since(began), b.busy() - wasBusy, space(folder) - before, b.writes()[first:], len(b.rests)})
 	return nil
 }
 
@@ -176,7 +179,7 @@ func (b *bench) measure(what, folder string, job func() error) error {
 func (b *bench) rest(ctx context.Context) error {
 	first := len(b.writes())
 	err := wait(ctx, b.phase)
-	b.idle = append(b.idle, b.writes()[first:]...)
+	b.rests = append(b.rests, b.writes()[first:])
 	return err
 }
 
@@ -189,14 +192,15 @@ func mean(all []time.Duration) (sum time.Duration) {
 
 func (b *bench) print() {
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "\tseconds\tprocessor s\tMiB\twrites\tmedian ms\tmean ms\t99% ms\tlongest ms\tmean / no backup")
-	for _, r := range append([]row{{what: "no backup", writes: b.idle}}, b.rows...) {
+	fmt.Fprintln(w, "\tseconds\tprocessor s\tMiB\twrites\tmedian ms\tmean ms\t99% ms\tlongest ms\tmean ms without\tratio")
+	for _, r := range b.rows {
 		fmt.Fprintf(w, "%s\t%.1f\t%.1f\t%d\t%d", r.what, r.took.Seconds(), r.busy.Seconds(), r.space>>20, len(r.writes))
 		if sorted := slices.Sorted(slices.Values(r.writes)); len(sorted) > 0 {
 			for _, d := range []time.Duration{sorted[len(sorted)/2], mean(sorted), sorted[len(sorted)*99/100], sorted[len(sorted)-1]} {
 				fmt.Fprintf(w, "\t%.1f", d.Seconds()*1000)
 			}
-			fmt.Fprintf(w, "\t%.2f", float64(mean(sorted))/float64(mean(b.idle)))
+			without := mean(slices.Concat(b.rests[r.rest-1 : min(r.rest+1, len(b.rests))]...))
+			fmt.Fprintf(w, "\t%.1f\t%.2f", without.Seconds()*1000, float64(mean(sorted))/float64(without))
 		}
 		fmt.Fprintln(w)
 	}

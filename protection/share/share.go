@@ -1,0 +1,141 @@
+// Package share mounts the NFS export of a backup target that is given as nfs://SERVER/PATH.
+//
+// clusterd calls it before it uses protection/store. It speaks only NFS version 4, which needs no
+// helper programs and has the locks that the store needs.
+//
+// Traps: the mount is hard, so an access waits as long as the server is away. Its state is therefore
+// read from the table of mounts, and never from the folder.
+package share
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"path"
+	"strings"
+	"sync"
+
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+)
+
+// Share is an export of an NFS server.
+type Share struct{ Host, Port, Path string }
+
+// usualPort is that of NFS (RFC 7530, 3.1).
+const usualPort = "2049"
+
+// Parse reads nfs://SERVER[:PORT]/PATH. It also takes nfs://SERVER:/PATH, as people write it who know fstab.
+func Parse(text string) (Share, error) {
+	u, err := url.Parse(strings.TrimSpace(text))
+	if err != nil || u.Scheme != "nfs" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(text, "?#") || strings.ContainsRune(u.Path, 0) {
+		return Share{}, fmt.Errorf("%q is not the address of a share: write it as nfs://SERVER/PATH, with %%25 for a percent sign", text)
+	}
+	return Share{strings.ToLower(u.Hostname()), cmp.Or(u.Port(), usualPort), path.Clean("/" + u.Path)}, nil
+}
+
+// source is its name in the table of mounts.
+func (s Share) source() string {
+	if strings.Contains(s.Host, ":") {
+		return "[" + s.Host + "]:" + s.Path
+	}
+	return s.Host + ":" + s.Path
+}
+
+// String is the form that Parse reads.
+func (s Share) String() string {
+	return (&url.URL{Scheme: "nfs", Host: strings.TrimSuffix(net.JoinHostPort(s.Host, s.Port), ":"+usualPort), Path: s.Path}).String()
+}
+
+// unescape undoes what the table of mounts does to a name (proc_pid_mountinfo(5), getmntent(3)).
+var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\043`, "#", `\134`, `\`)
+
+// mountedAt returns what is mounted on a folder; empty if nothing is.
+func mountedAt(folder string) (source string, err error) {
+	all, err := procfs.GetMounts()
+	for _, m := range all {
+		if unescape.Replace(m.MountPoint) == folder {
+			source = unescape.Replace(m.Source)
+		}
+	}
+	return source, err
+}
+
+// mounting has the folders for which the kernel is at work, which it may be long after ctx has ended.
+var mounting sync.Map
+
+// Mount mounts the share on a folder, unless it is mounted there. The folder's path must be clean,
+// absolute and without links; it is created. The mount outlives this process.
+func (s Share) Mount(ctx context.Context, folder string) error {
+	if source, err := mountedAt(folder); err != nil || source == s.source() {
+		return err
+	} else if source != "" {
+		return fmt.Errorf("cannot mount %s, because %s is mounted on %s: unmount that", s, source, folder)
+	}
+	// This finds both addresses, and fails sooner and more clearly than the kernel.
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(s.Host, s.Port))
+	if err != nil {
+		return fmt.Errorf("cannot reach the server of %s: %w", s, err)
+	}
+	server, own := conn.RemoteAddr().(*net.TCPAddr).IP, conn.LocalAddr().(*net.TCPAddr).IP
+	_ = conn.Close()
+	if _, busy := mounting.LoadOrStore(folder, true); busy {
+		return fmt.Errorf("%s is still being mounted: check its server", s)
+	}
+	done := make(chan error, 1)
+	go func() {
+		err := s.mount(folder, server, own)
+		mounting.Delete(folder)
+		done <- err
+	}()
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot mount %s: %w", s, err)
+	}
+	return nil
+}
+
+func (s Share) mount(folder string, server, own net.IP) error {
+	if source, err := mountedAt(folder); err != nil || source == s.source() { // by a call that has just ended
+		return err
+	}
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	protocol := "tcp"
+	if server.To4() == nil {
+		protocol = "tcp6"
+	}
+	var err error
+	for _, version := range []string{"4.2", "4.1", "4.0"} {
+		options := fmt.Sprintf("vers=%s,hard,proto=%s,port=%s,addr=%s,clientaddr=%s", version, protocol, s.Port, server, own) // nfs(5)
+		if err = unix.Mount(s.source(), folder, "nfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, options); !errors.Is(err, unix.EPROTONOSUPPORT) {
+			break
+		}
+	}
+	switch {
+	case errors.Is(err, unix.EPROTONOSUPPORT):
+		return fmt.Errorf("its server does not offer NFS version 4: switch that on: %w", err)
+	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.EACCES):
+		return fmt.Errorf("its server does not export that path to %s: %w", own, err)
+	case errors.Is(err, unix.ENODEV):
+		return fmt.Errorf("this node's kernel has no client of NFS: %w", err)
+	}
+	return err
+}
+
+// Unmount takes a share off a folder, also if its server is away. It does nothing if none is there.
+func Unmount(folder string) error {
+	if source, err := mountedAt(folder); err != nil || source == "" {
+		return err
+	}
+	return os.NewSyscallError("unmount "+folder, unix.Unmount(folder, unix.MNT_DETACH))
+}

@@ -1,0 +1,41 @@
+package share_test
+
+import (
+	"net"
+	"strings"
+	"testing"
+
+	"quorate/protection/share"
+)
+
+func TestAddressesAsPeopleWriteThem(t *testing.T) {
+	for text, want := range map[string]share.Share{
+		" NFS://NAS01/srv/backups/ ": {"nas01", "2049", "/srv/backups"},
+		"nfs://nas:/копии 1С":        {"nas", "2049", "/копии 1С"},
+		"nfs://[fd00::1]:2050":       {"fd00::1", "2050", "/"},
+		"nfs://[fd00::1]/a%25":       {"fd00::1", "2049", "/a%"},
+	} {
+		got, err := share.Parse(text)
+		if again, _ := share.Parse(got.String()); err != nil || got != want || again != want {
+			t.Errorf("%q: %#v, and again %#v: %v", text, got, again, err)
+		}
+	}
+	for _, text := range []string{"", "nas:/srv", "nfs:///srv", "smb://nas/srv", "nfs://nas/srv?soft", "nfs://me@nas/srv", "nfs://nas:port/srv"} {
+		if _, err := share.Parse(text); err == nil || !strings.Contains(err.Error(), "nfs://SERVER/PATH") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+// TestServerThatIsAway: test/nfs has the cases with a real one.
+func TestServerThatIsAway(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, _ := share.Parse("nfs://" + l.Addr().String() + "/backups")
+	l.Close()
+	if err := s.Mount(t.Context(), t.TempDir()); err == nil || !strings.Contains(err.Error(), "cannot reach the server of "+s.String()) {
+		t.Error(err)
+	}
+}

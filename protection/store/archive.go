@@ -1,0 +1,214 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"time"
+
+	"quorate/protection"
+)
+
+// Archive is a place for copies of points, such as a bucket of S3. Names have slashes, as in
+// MACHINE/POINT/FILE. Its methods return when their context ends.
+type Archive interface {
+	// Indexes returns the folders in a folder that have a file index.json.
+	Indexes(ctx context.Context, folder string) ([]string, error)
+	// Put stores a file, whole or not at all, and Get writes one to a new file.
+	Put(ctx context.Context, name string, from *os.File) error
+	Get(ctx context.Context, name string, to *os.File) error
+}
+
+// filesOf returns the names of the files in a point's folder, without the index.
+func filesOf(p protection.Point) []string {
+	files, images := []string{smallFiles}, []string{imageSuffix}
+	if p.Key != "" {
+		files, images = []string{smallFiles + ageSuffix, sumsKeyFile + ageSuffix}, []string{imageSuffix + headSuffix, imageSuffix + bodySuffix}
+	}
+	for _, disk := range p.Disks {
+		for _, suffix := range append(images, sumsSuffix) {
+			files = append(files, disk.File+suffix)
+		}
+	}
+	return files
+}
+
+// unwatched runs a transfer of any length, which has timeouts of its own.
+func (j *job) unwatched(do func() error) error {
+	j.activeAt(time.Now().AddDate(1, 0, 0))
+	defer func() { j.active.Store(int64(time.Since(j.began))) }()
+	return do()
+}
+
+// Archive copies the points of a machine that an archive does not have yet, with all that they need,
+// and returns their IDs. A point is there once its index is, which comes last. It is copied once, as
+// it is then: later merges do not reach the archive, and nothing there is removed.
+func (s *Store) Archive(ctx context.Context, machine string, to Archive) ([]string, error) {
+	return withinMachine(ctx, s, machine, Pace{}, func(j *job, d dir) (copied []string, err error) {
+		lock, err := d.lock(lockFile, os.O_CREATE) // no merge may change a point meanwhile
+		if err != nil {
+			return nil, err
+		}
+		defer lock.Close()
+		there, err := to.Indexes(j.ctx, machine)
+		if err != nil {
+			return nil, err
+		}
+		all, err := d.entries(j)
+		for _, e := range all {
+			if err != nil || e.removed || e.damage != nil || e.Damage != "" || slices.Contains(there, e.ID) {
+				continue
+			}
+			var needed []protection.Point
+			needed, err = d.needed(j, e.Point)
+			for _, p := range needed {
+				if err != nil || slices.Contains(there, p.ID) {
+					continue
+				}
+				if err = d.put(j, p, to); err == nil {
+					there, copied = append(there, p.ID), append(copied, p.ID)
+				}
+			}
+		}
+		return copied, err
+	})
+}
+
+// needed returns a point after all those on which it is based.
+func (d dir) needed(j *job, p protection.Point) (all []protection.Point, err error) {
+	c := chains{job: j, dir: d}
+	defer c.Close()
+	for _, disk := range p.Disks {
+		if disk.Increments >= maxChain {
+			return nil, fmt.Errorf("%s is increment %d of its disk %s, and an archive can restore only %d: make full backups more often", p.ID, disk.Increments, disk.Name, maxChain-1)
+		}
+		links, err := c.links(p, disk)
+		if err != nil {
+			return nil, err
+		}
+		for _, l := range links {
+			all = append(all, l.point)
+		}
+		if p.Key != "" {
+			continue
+		}
+		images, err := c.images(p.ID, disk.File)
+		if err == nil && len(images) != len(links) {
+			err = fmt.Errorf("the removal of a point on which %s is based was interrupted, and must be finished first", p.ID)
+		}
+		if _ = c.Close(); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(all, func(a, b protection.Point) int { return int(a.Sequence - b.Sequence) })
+	return all, nil
+}
+
+func (d dir) put(j *job, p protection.Point, to Archive) error {
+	files := filesOf(p)
+	if gone, err := d.removed(p.ID); err != nil {
+		return err
+	} else if gone { // a merge may have begun to change it
+		files = append(files, removedFile)
+	}
+	for _, file := range append(files, indexFile) {
+		c := chains{job: j, dir: d}
+		f, _, err := c.file(path.Join(p.ID, file))
+		if err == nil {
+			err = j.unwatched(func() error { return to.Put(j.ctx, path.Join(p.Machine, p.ID, file), f) })
+		}
+		if _ = c.Close(); err != nil {
+			return fmt.Errorf("cannot archive %s: %w", p.ID, err)
+		}
+	}
+	return nil
+}
+
+// Fetch copies a point from an archive, with all that it needs, to a target that has no other points
+// of the machine, and can be repeated. Restore and Verify then find out whether it is whole.
+func (s *Store) Fetch(ctx context.Context, machine, id string, from Archive) error {
+	if err := errors.Join(protection.CheckMachine(machine), protection.CheckID(id)); err != nil {
+		return err
+	}
+	_, err := watch(ctx, s, Pace{}, func(j *job) (none, error) {
+		there, err := from.Indexes(j.ctx, machine)
+		if err != nil {
+			return none{}, err
+		}
+		d, err := s.createMachine(machine)
+		if err != nil {
+			return none{}, err
+		}
+		defer d.Close()
+		folders, err := d.folders()
+		if err == nil {
+			err = d.sweep(j, folders)
+		}
+		if err != nil {
+			return none{}, err
+		}
+		return none{}, (&fetch{j, d, from, machine, there}).point(id, true)
+	}, nil)
+	return err
+}
+
+// fetch is the work of Fetch.
+type fetch struct {
+	job     *job
+	dir     dir
+	from    Archive
+	machine string
+	// left are the archive's points that were not begun yet.
+	left []string
+}
+
+func (f *fetch) get(id, folder, file string) error {
+	out, err := f.dir.create(f.job, path.Join(folder, file))
+	if err != nil {
+		return err
+	}
+	return f.job.unwatched(func() error { return out.finish(f.from.Get(f.job.ctx, path.Join(f.machine, id, file), out.file)) })
+}
+
+// point publishes a point after its parents. Those are hidden, because some are valid only as parents.
+func (f *fetch) point(id string, wanted bool) error {
+	if _, err := f.dir.index(id); !errors.Is(err, ErrNotFound) {
+		if gone, _ := f.dir.removed(id); err == nil && wanted && gone {
+			err = fmt.Errorf("%w: %s is here as the parent of another point: use an empty target", ErrExists, id)
+		}
+		return err
+	}
+	at := slices.Index(f.left, id)
+	if at < 0 {
+		return fmt.Errorf("%w: the archive does not have %s of %s", ErrNotFound, id, f.machine)
+	}
+	f.left = slices.Delete(f.left, at, at+1)
+	folder := unfinishedPrefix + id
+	if err := errors.Join(f.dir.Mkdir(folder, dirMode), f.get(id, folder, indexFile)); err != nil {
+		return err
+	}
+	p, err := f.dir.index(folder)
+	for _, disk := range p.Disks {
+		if err == nil && disk.Parent != "" {
+			err = f.point(disk.Parent, false)
+		}
+	}
+	for _, file := range filesOf(p) {
+		if err == nil {
+			err = f.get(id, folder, file)
+		}
+	}
+	if err == nil && !wanted {
+		err = f.dir.WriteFile(path.Join(folder, removedFile), nil, fileMode)
+	}
+	if err == nil {
+		err = f.dir.sync(folder)
+	}
+	if err != nil {
+		return err
+	}
+	return f.dir.move(f.job, folder, id)
+}
