@@ -10,7 +10,7 @@ import (
 
 // backupData reaches this server's machines for their backups.
 func (a *Agent) backupData() backupjob.Data {
-	return backupjob.Server{Host: a.Host, Folder: a.HomeOf, Machine: func(name string) *vm.Machine {
+	return backupjob.Server{Targets: backupjob.Targets{RunDir: a.Server.Opt.RunDir}, Host: a.Host, Home: a.HomeOf, Machine: func(name string) *vm.Machine {
 		mc, _ := a.Machine(name).(*vm.Machine)
 		return mc
 	}}

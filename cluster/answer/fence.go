@@ -36,6 +36,9 @@ func Secrets(s *pb.State) (out []string) {
 			}
 		}
 	}
+	for _, t := range s.BackupTargets {
+		out = append(out, t.Archive.GetSecretKey())
+	}
 	for _, t := range s.Notify {
 		out = append(out, t.Secret, t.Webhook)
 	}

@@ -41,7 +41,7 @@ type file struct {
 
 // Of returns the settings of a cluster, and nothing that the cluster finds out or changes by itself. Unless
 // secrets is set, it leaves out what contains passwords: the options of fence agents, and the URLs and
-// passwords of notifications.
+// passwords of notifications, and the keys of archives.
 func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	s = proto.CloneOf(s)
 	c, q := s.Cluster, s.Quorum
@@ -64,6 +64,11 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 		t.Id, t.Progress = 0, nil
 		if !secrets {
 			t.Secret, t.Webhook = "", ""
+		}
+	}
+	for _, t := range s.BackupTargets {
+		if t.Archive != nil && !secrets {
+			t.Archive = &pb.BackupArchive{Url: t.Archive.Url}
 		}
 	}
 	for _, b := range s.BackupSchedules {

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"bytes"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,7 +11,7 @@ import (
 
 func TestTargetsAndSchedulesComeBack(t *testing.T) {
 	s := settings()
-	s.BackupTargets = map[string]*pb.BackupTarget{"nas": {Name: "nas", Directory: "/mnt/nas", HoldMs: 5}}
+	s.BackupTargets = map[string]*pb.BackupTarget{"nas": {Name: "nas", Directory: "/mnt/nas", HoldMs: 5, Archive: &pb.BackupArchive{Url: "s3://far", SecretKey: "hunter2"}}}
 	s.BackupSchedules = map[string]*pb.BackupSchedule{"nightly": {Name: "nightly", Target: "nas", EveryMs: 60_000, SlotMs: 7}}
 	file, err := Of(s, time.Now(), false).Write("")
 	if err != nil {
@@ -22,6 +24,9 @@ func TestTargetsAndSchedulesComeBack(t *testing.T) {
 	steps := Policies(&pb.State{}, b.State)
 	if len(steps) != 2 || steps[0].Command.GetBackupTargetSet().GetTarget().GetHoldMs() != 5 || steps[1].Command.GetBackupScheduleSet().GetSchedule().GetEveryMs() != 60_000 {
 		t.Errorf("%v", steps)
+	}
+	if missing := strings.Join(b.Missing(&pb.State{}), "\n"); bytes.Contains(file, []byte("hunter2")) || !strings.Contains(missing, "no key for s3://far") {
+		t.Errorf("a backup without secrets:\n%s\n%s", file, missing)
 	}
 	if again := backupsOfMachines(s, b.State); len(again) != 0 {
 		t.Errorf("the cluster has them, and gets %v", again)

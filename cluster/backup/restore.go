@@ -131,6 +131,9 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.BackupTargets)) {
 		if now.BackupTargets[name] == nil {
 			set := &pb.BackupTargetSet{Add: true, Target: proto.CloneOf(saved.BackupTargets[name])}
+			if set.Target.Archive.GetSecretKey() == "" {
+				set.Target.Archive = nil
+			}
 			out = append(out, Step{"backup target " + name, &pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: set}}})
 		}
 	}
@@ -167,6 +170,11 @@ func (b *Backup) Missing(now *pb.State) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(b.State.Notify)) {
 		if now.Notify[name] == nil && !whole(b.State.Notify[name]) {
 			out = append(out, fmt.Sprintf("the backup has no URL or password for notifications to %s: add them with `clusterctl notify add`", name))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.State.BackupTargets)) {
+		if a := b.State.BackupTargets[name].Archive; a != nil && now.BackupTargets[name].GetArchive() == nil {
+			out = append(out, fmt.Sprintf("the backup has no key for %s, the archive of %s: set it with `clusterctl backup target set`", a.Url, name))
 		}
 	}
 	users := onlyNames(now.GetCluster().GetTrust()).Administrators

@@ -20,15 +20,11 @@ const fileTimeout = time.Minute
 
 // Server is the Data of a server: its QEMUs, its volumes, and the directories of targets.
 type Server struct {
+	Targets
 	Host *vm.Host
-	// Machine returns the process of a machine, or nil, and Folder its folder.
+	// Machine returns the process of a machine, or nil, and Home its folder.
 	Machine func(name string) *vm.Machine
-	Folder  func(name string) string
-}
-
-// StoreOf returns the store of a target. It does no I/O.
-func StoreOf(t *pb.BackupTarget) *store.Store {
-	return store.New(store.Options{Dir: t.Directory, AppendOnly: t.AppendOnly})
+	Home    func(name string) string
 }
 
 // Summary returns what the database keeps of a point.
@@ -49,11 +45,18 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	if t.HoldMs > 0 {
 		r.HoldUntil = time.Now().Add(time.Duration(t.HoldMs) * time.Millisecond)
 	}
+	if t.Archive != nil {
+		r.FullAfter = archivedChain
+	}
+	st, err := s.Open(ctx, t, 0)
+	if err != nil {
+		return nil, err
+	}
 	mc := s.Machine(job.Machine)
 	if mc == nil && !job.Off {
 		return nil, ErrEnded
 	}
-	files, err := s.open(ctx, job)
+	files, err := s.openFiles(ctx, job)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +65,7 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	if !job.Off {
 		source = running(mc, t.Name, files.small)
 	}
-	point, err := StoreOf(t).Write(ctx, r, source)
+	point, err := st.Write(ctx, r, source)
 	switch {
 	case err == nil, errors.Is(err, store.ErrExists):
 		return Summary(point), nil
@@ -103,10 +106,10 @@ func (o opened) close() {
 	}
 }
 
-func (s Server) open(ctx context.Context, job Job) (opened, error) {
+func (s Server) openFiles(ctx context.Context, job Job) (opened, error) {
 	ctx, cancel := context.WithTimeout(ctx, fileTimeout)
 	defer cancel()
-	folder := s.Folder(job.Machine)
+	folder := s.Home(job.Machine)
 	return awaited(ctx, func() (o opened, err error) {
 		var settings vm.Settings
 		if settings, o.small, err = s.Host.PointFiles(folder); err != nil || !job.Off {
@@ -169,19 +172,36 @@ func (s Server) Clean(ctx context.Context, machine string) error {
 			return err
 		}
 	}
-	_ = capture.CleanFolder(ctx, s.Folder(machine))
+	_ = capture.CleanFolder(ctx, s.Home(machine))
 	return nil
 }
 
 // Points implements Data.
-func (Server) Points(ctx context.Context, t *pb.BackupTarget, machine string) ([]protection.Point, error) {
-	return StoreOf(t).List(ctx, machine)
+func (s Server) Points(ctx context.Context, t *pb.BackupTarget, machine string) ([]protection.Point, error) {
+	st, err := s.Open(ctx, t, 0)
+	if err != nil {
+		return nil, err
+	}
+	return st.List(ctx, machine)
 }
 
 // Remove implements Data.
-func (Server) Remove(ctx context.Context, t *pb.BackupTarget, machine string, points []string) error {
-	if err := StoreOf(t).Remove(ctx, machine, points...); !errors.Is(err, store.ErrHeld) {
-		return err
+func (s Server) Remove(ctx context.Context, t *pb.BackupTarget, machine string, points []string) error {
+	st, err := s.Open(ctx, t, 0)
+	if err == nil {
+		err = st.Remove(ctx, machine, points...)
 	}
-	return nil
+	if errors.Is(err, store.ErrHeld) {
+		return nil
+	}
+	return err
+}
+
+// Archive implements Data.
+func (s Server) Archive(ctx context.Context, t *pb.BackupTarget, machine string) error {
+	st, err := s.Open(ctx, t, 0)
+	if err == nil {
+		_, err = st.Archive(ctx, machine, ArchiveOf(t))
+	}
+	return err
 }

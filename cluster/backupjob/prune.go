@@ -37,7 +37,7 @@ func Zone(name string) *time.Location {
 	return z.(*time.Location)
 }
 
-// place is the points of a machine in a target. Without a machine, it is the turn to remove points there.
+// place is the points of a machine in a target. Without a machine, it is the turn to remove and archive points there.
 type place struct{ target, machine string }
 
 // use waits until nothing else on this node uses a place, and takes it. A removal would make a backup of
@@ -70,18 +70,35 @@ func (r *Runner) leave(p place) {
 	delete(r.using, p)
 }
 
-// prune removes the points of a machine that its schedules no longer keep, one machine at a time. It runs
-// outside the machine's lane, because merging takes long and does not touch the machine. What it leaves
-// undone is done after the next backup.
-func (r *Runner) prune(ctx context.Context, job Job) {
-	if job.Target.AppendOnly {
+// tend does what follows a backup in its target, for one machine at a time. It runs outside the machine's
+// lane, because it takes long and does not touch the machine. What it leaves undone is done after the next
+// backup.
+func (r *Runner) tend(ctx context.Context, job Job) {
+	t := job.Target
+	prunes := job.Schedule != "" && !t.AppendOnly
+	if !prunes && t.Archive == nil {
 		return
 	}
-	turn, err := r.use(ctx, place{target: job.Target.Name})
+	turn, err := r.use(ctx, place{target: t.Name})
 	if err != nil {
 		return
 	}
 	defer turn()
+	if prunes {
+		r.prune(ctx, job)
+	}
+	if t.Archive == nil {
+		return
+	}
+	if err := r.Data.Archive(ctx, t, job.Machine); err == nil {
+		r.tell(ctx, cluster.Info, "backup-archived", job.Machine, fmt.Sprintf("%s has the points of %s up to %s", t.Archive.Url, job.Machine, job.Point))
+	} else if ctx.Err() == nil {
+		r.tell(ctx, cluster.Error, "backup-not-archived", job.Machine, fmt.Sprintf("points of %s were not copied to %s: %v", job.Machine, t.Archive.Url, err))
+	}
+}
+
+// prune removes the points of a machine that its schedules no longer keep, unless its next backup has begun.
+func (r *Runner) prune(ctx context.Context, job Job) {
 	here := place{job.Target.Name, job.Machine}
 	if !r.take(here) {
 		return

@@ -77,6 +77,8 @@ type Data interface {
 	// Points returns the points of a machine in a target, and Remove removes those of them that may be removed.
 	Points(ctx context.Context, target *pb.BackupTarget, machine string) ([]protection.Point, error)
 	Remove(ctx context.Context, target *pb.BackupTarget, machine string, points []string) error
+	// Archive copies the points of a machine that the archive of a target lacks.
+	Archive(ctx context.Context, target *pb.BackupTarget, machine string) error
 }
 
 // Runner makes the backups of one node.
@@ -119,8 +121,8 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 	if err := r.end(ctx, end, act.Off); err != nil {
 		return err
 	}
-	if end.Point != nil && job.Schedule != "" {
-		r.Clock.Go(func() { r.prune(ctx, job) })
+	if end.Point != nil {
+		r.Clock.Go(func() { r.tend(ctx, job) })
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ var Meanings = map[string]Meaning{
 	"backup-damaged":       {"This point, and later ones that build on it, cannot be restored. The next backup of the machine is a full one.", "Check the target's disks, and run: clusterctl backup run NAME"},
 	"backup-failed":        {"The machine has no new point. It runs as before.", "Solve what the text says, and run: clusterctl backup run NAME"},
 	"backup-missed":        {"These machines have no point of that time.", "Back them up now, and give the schedule a longer window if this happens again: clusterctl backup status"},
+	"backup-not-archived":  {"The points are only in the target. They are copied after the next backup.", "Check the bucket and its key, and that the node has rclone. Then run: clusterctl backup run NAME"},
 	"backup-not-pruned":    {"The target fills up. It is tried again after the next backup.", "Check the target: clusterctl backup target list"},
 	"backup-not-thawed":    {"Programs in the machine may wait whenever they write.", "Look at the machine. If it hangs, stop and start it."},
 	"checkpoint-failed":    {"The machine has lost nothing.", "Solve what the text says. Check the free space of its volume: clusterctl csv list"},

@@ -53,8 +53,11 @@ func (p stored) info() *apipb.BackupPointInfo {
 
 // pointsIn returns the points of a machine in a target, whatever the case of its name, or those of all. With
 // an error it returns what could be read.
-func pointsIn(ctx context.Context, t *pb.BackupTarget, machine string) (out []stored, err error) {
-	st := store.New(store.Options{Dir: t.Directory, Stall: listStall})
+func pointsIn(ctx context.Context, m *member.Member, t *pb.BackupTarget, machine string) (out []stored, err error) {
+	st, err := targetsOf(m).Open(ctx, t, listStall)
+	if err != nil {
+		return nil, fmt.Errorf("target %s: %w", t.Name, err)
+	}
 	machines, err := st.Machines(ctx)
 	if machine != "" {
 		meant := names.Among(machines, namespb.Kind_GROUP, machine)
@@ -76,11 +79,11 @@ func pointsIn(ctx context.Context, t *pb.BackupTarget, machine string) (out []st
 }
 
 // pointsOf is pointsIn for several targets at once. It sorts by machine, and then puts the oldest first.
-func pointsOf(ctx context.Context, targets []*pb.BackupTarget, machine string) ([]stored, []error) {
+func pointsOf(ctx context.Context, m *member.Member, targets []*pb.BackupTarget, machine string) ([]stored, []error) {
 	found, faults := make([][]stored, len(targets)), make([]error, len(targets))
 	var work sync.WaitGroup
 	for i, t := range targets {
-		work.Go(func() { found[i], faults[i] = pointsIn(ctx, t, machine) })
+		work.Go(func() { found[i], faults[i] = pointsIn(ctx, m, t, machine) })
 	}
 	work.Wait()
 	all := slices.Concat(found...)
@@ -103,7 +106,7 @@ func (h *Handlers) BackupList(ctx context.Context, r *connect.Request[apipb.Back
 	if err != nil {
 		return nil, err
 	}
-	points, faults := pointsOf(ctx, targets, r.Msg.Machine)
+	points, faults := pointsOf(ctx, m, targets, r.Msg.Machine)
 	res := &apipb.BackupListResponse{}
 	for _, p := range points {
 		res.Points = append(res.Points, p.info())
@@ -125,7 +128,7 @@ func chosen(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (store
 	if err != nil {
 		return stored{}, err
 	}
-	points, faults := pointsOf(ctx, targets, c.Machine)
+	points, faults := pointsOf(ctx, m, targets, c.Machine)
 	id := strings.TrimSpace(c.Point)
 	if i := slices.IndexFunc(points, func(p stored) bool { return p.ID == id }); i >= 0 {
 		return points[i], nil
@@ -175,11 +178,15 @@ func (h *Handlers) BackupRemove(ctx context.Context, r *connect.Request[apipb.Ba
 	if err != nil {
 		return nil, err
 	}
-	if err := backupjob.StoreOf(p.target).Remove(ctx, p.Machine, p.ID); err != nil {
+	st, err := open(ctx, m, p.target)
+	if err == nil {
+		err = st.Remove(ctx, p.Machine, p.ID)
+	}
+	if err != nil {
 		return nil, coded(err)
 	}
 	latest := &pb.BackupLatest{Machine: p.Machine, Target: p.target.Name, Removed: p.ID}
-	if left, _ := pointsIn(ctx, p.target, p.Machine); len(left) > 0 { // what cannot be read is not recent
+	if left, _ := pointsIn(ctx, m, p.target, p.Machine); len(left) > 0 { // what cannot be read is not recent
 		latest.Point = backupjob.Summary(left[len(left)-1].Point)
 	}
 	record(ctx, m, &pb.Command{Kind: &pb.Command_BackupLatest{BackupLatest: latest}})

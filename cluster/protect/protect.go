@@ -22,6 +22,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/protection/store"
@@ -109,6 +110,15 @@ func targetNamed(m *member.Member, name string) (*pb.BackupTarget, error) {
 		return nil, invalid("there are several backup targets: %s. Name one with --target", strings.Join(names, ", "))
 	}
 	return all[0], nil
+}
+
+func targetsOf(m *member.Member) backupjob.Targets {
+	return backupjob.Targets{RunDir: m.Server.Opt.RunDir}
+}
+
+// open returns the store of a target.
+func open(ctx context.Context, m *member.Member, t *pb.BackupTarget) (*store.Store, error) {
+	return targetsOf(m).Open(ctx, t, 0)
 }
 
 // record commits what has happened to a target's points. It has happened even if that fails.

@@ -16,7 +16,6 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
@@ -29,9 +28,10 @@ import (
 // reading is a point that is read for a caller who follows the progress.
 type reading struct {
 	stored
-	m   *member.Member
-	key string
-	out *connect.ServerStream[apipb.BackupUpdate]
+	m     *member.Member
+	store *store.Store
+	key   string
+	out   *connect.ServerStream[apipb.BackupUpdate]
 }
 
 func (h *Handlers) read(ctx context.Context, c *apipb.BackupChoice, key string, out *connect.ServerStream[apipb.BackupUpdate]) (reading, error) {
@@ -40,7 +40,11 @@ func (h *Handlers) read(ctx context.Context, c *apipb.BackupChoice, key string, 
 		return reading{}, err
 	}
 	p, err := chosen(ctx, m, c)
-	return reading{p, m, key, out}, err
+	if err != nil {
+		return reading{}, err
+	}
+	st, err := open(ctx, m, p.target)
+	return reading{p, m, st, key, out}, err
 }
 
 // during runs a phase that reads the point, and sends its progress meanwhile. A caller who is slow to take
@@ -63,7 +67,7 @@ func (r reading) during(ctx context.Context, phase string, do func(*store.Store,
 			}
 		}
 	})
-	err := do(backupjob.StoreOf(r.target), store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key, Pace: store.Pace{Progress: func(p protection.Progress) {
+	err := do(r.store, store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key, Pace: store.Pace{Progress: func(p protection.Progress) {
 		mu.Lock()
 		defer mu.Unlock()
 		now = p
@@ -88,7 +92,7 @@ func (r reading) checked(ctx context.Context, damage string) {
 
 // machine describes the machine that the point makes in a folder.
 func (r reading) machine(ctx context.Context, folder string) (vm.FromPoint, error) {
-	files, err := backupjob.StoreOf(r.target).Files(ctx, store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key})
+	files, err := r.store.Files(ctx, store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key})
 	p := vm.FromPoint{Folder: folder, Files: files, Sizes: map[string]int64{}, Write: func(paths map[string]string) error {
 		return r.during(ctx, "restoring", func(st *store.Store, which store.Reading) error { return st.Restore(ctx, which, paths) })
 	}}

@@ -14,35 +14,39 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"go.uber.org/zap"
 
 	"quorate/cluster"
 	"quorate/cluster/access"
 	"quorate/cluster/agent"
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/protection/share"
 	"quorate/protection/store"
 )
 
 const (
 	// spaceTimeout is how long a target may take to tell its space.
 	spaceTimeout = 3 * time.Second
-	// addTimeout is how long all nodes may take to find a new target. NFS clients remember for up to a minute
-	// that a file does not exist (acdirmax of nfs(5)), but only after they have looked for it.
-	addTimeout = 30 * time.Second
+	// addTimeout is how long all nodes may take to find a new target, and its archive to answer.
+	addTimeout = 3 * time.Minute
 	// maxHold is the longest time for which points can be held: a slip must not fill a target for good.
 	maxHold = 10 * 366 * 24 * time.Hour
 )
 
 // described returns a target with its space.
-func described(ctx context.Context, t *pb.BackupTarget) *apipb.BackupTargetInfo {
+func described(ctx context.Context, m *member.Member, t *pb.BackupTarget) *apipb.BackupTargetInfo {
 	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
 	defer cancel()
 	info := answer.BackupTarget(t)
-	var err error
-	if info.Free, info.Size, err = backupjob.StoreOf(t).Space(ctx); ctx.Err() != nil {
+	info.Folder = targetsOf(m).Folder(t)
+	st, err := open(ctx, m, t)
+	if err == nil {
+		info.Free, info.Size, err = st.Space(ctx)
+	}
+	if err != nil && ctx.Err() != nil {
 		info.Fault = store.ErrStalled.Error()
 	} else if err != nil {
 		info.Fault = err.Error()
@@ -60,14 +64,14 @@ func (h *Handlers) BackupTargetList(ctx context.Context, _ *connect.Request[apip
 	res := &apipb.BackupTargetListResponse{Targets: make([]*apipb.BackupTargetInfo, len(targets))}
 	var work sync.WaitGroup
 	for i, t := range targets {
-		work.Go(func() { res.Targets[i] = described(ctx, t) })
+		work.Go(func() { res.Targets[i] = described(ctx, m, t) })
 	}
 	work.Wait()
 	return connect.NewResponse(res), nil
 }
 
 // change applies settings to a target.
-func change(t *pb.BackupTarget, set *apipb.BackupTargetSettings) error {
+func change(ctx context.Context, t *pb.BackupTarget, set *apipb.BackupTargetSettings) error {
 	if set == nil {
 		return nil
 	}
@@ -103,15 +107,32 @@ func change(t *pb.BackupTarget, set *apipb.BackupTargetSettings) error {
 		}
 		t.Recipients = keys
 	}
+	if set.Archive != nil {
+		return setArchive(ctx, t, set.Archive)
+	}
 	return nil
+}
+
+// locate returns the directory or the share that was typed, as the database has it.
+func locate(ctx context.Context, m *member.Member, typed string) (string, error) {
+	switch scheme, _, isURL := strings.Cut(strings.ToLower(strings.TrimSpace(typed)), "://"); {
+	case !isURL:
+		return filepath.Clean(typed), checkDirectory(ctx, m, typed)
+	case scheme == "s3":
+		return "", invalid("a bucket gets copies of the points of a target: add a directory or a share, with --archive %s", typed)
+	case scheme != "nfs":
+		return "", invalid("a target is a directory or nfs://SERVER/PATH: mount other shares at the same path on every node, and name that path")
+	}
+	s, err := share.Parse(typed)
+	if err != nil {
+		return "", invalid("%w", err)
+	}
+	return s.String(), nil
 }
 
 // checkDirectory refuses what cannot be a target. Users over the network can give machines the files of
 // shared volumes and of the folder of media, and a backup should outlive the SAN.
 func checkDirectory(ctx context.Context, m *member.Member, dir string) error {
-	if scheme, _, is := strings.Cut(dir, "://"); is {
-		return invalid("a target is a directory, not a URL with %s://: mount the share at the same path on every node, and name that path", scheme)
-	}
 	if !filepath.IsAbs(dir) {
 		return invalid("%q is not a whole path: name the directory as every node has it, as in /mnt/backup", dir)
 	}
@@ -138,31 +159,38 @@ func (h *Handlers) BackupTargetAdd(ctx context.Context, r *connect.Request[apipb
 	}
 	ctx, cancel := context.WithTimeout(ctx, addTimeout)
 	defer cancel()
-	t := &pb.BackupTarget{Directory: filepath.Clean(r.Msg.Directory)}
-	t.Name = cmp.Or(r.Msg.Name, filepath.Base(t.Directory))
+	t := &pb.BackupTarget{}
 	cmd := &pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: t}}}
-	if err := cmp.Or(m.DB.Allowed(cmd), change(t, r.Msg.Settings), checkDirectory(ctx, m, r.Msg.Directory)); err != nil {
+	t.Directory, err = locate(ctx, m, r.Msg.Directory)
+	if err := cmp.Or(m.DB.Allowed(cmd), err); err != nil {
 		return nil, err
 	}
+	t.Name = cmp.Or(r.Msg.Name, filepath.Base(t.Directory))
 	m.DB.View(func(s *pb.State) { err = cluster.CheckNewLabel(s, "backup target", t.Name, maps.Keys(s.BackupTargets)) })
 	if err != nil {
 		return nil, invalid("%w: choose a name with --name", err)
 	}
-	if err := backupjob.StoreOf(t).Init(ctx); err != nil {
+	if err := change(ctx, t, r.Msg.Settings); err != nil {
+		return nil, err
+	}
+	st, err := open(ctx, m, t)
+	if err == nil {
+		err = st.Init(ctx)
+	}
+	if err != nil {
 		return nil, refused("%s cannot be a backup target: %w", t.Directory, err)
 	}
-	if err := sharedByAll(ctx, m, t.Directory); err != nil {
-		return nil, err
+	if err := reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory}); err != nil {
+		return nil, refused("not every node has the same %s as %s: make it available there, and repeat the command (%w)", t.Directory, m.ID.NodeName, err)
 	}
 	if _, err := m.Propose(ctx, cmd); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(described(ctx, t)), nil
+	return connect.NewResponse(described(ctx, m, t)), nil
 }
 
-// sharedByAll refuses a directory in which another node that is up does not find the target that this node
-// has made there.
-func sharedByAll(ctx context.Context, m *member.Member, dir string) error {
+// reachFromOthers sends a request to the other nodes that are up, and returns their errors.
+func reachFromOthers(ctx context.Context, m *member.Member, r *apipb.BackupReachRequest) error {
 	others := map[string]uint64{}
 	m.DB.View(func(s *pb.State) {
 		for id, n := range s.Nodes {
@@ -171,28 +199,42 @@ func sharedByAll(ctx context.Context, m *member.Member, dir string) error {
 			}
 		}
 	})
-	for _, name := range slices.Sorted(maps.Keys(others)) {
-		node, done, err := m.RemoteTo(others[name])
-		if err == nil {
-			_, err = node.BackupReach(ctx, connect.NewRequest(&apipb.BackupReachRequest{Directory: dir}))
-			done()
-		}
-		if said := new(connect.Error); errors.As(err, &said) {
-			err = errors.New(said.Message())
-		}
-		if err != nil {
-			return refused("%s does not have the same %s as %s (%w): mount it at that path on every node, and repeat the command", name, dir, m.ID.NodeName, err)
-		}
+	faults := make([]error, len(others))
+	var work sync.WaitGroup
+	for i, name := range slices.Sorted(maps.Keys(others)) {
+		work.Go(func() {
+			node, done, err := m.RemoteTo(others[name])
+			if err == nil {
+				defer done()
+				_, err = node.BackupReach(ctx, connect.NewRequest(r))
+			}
+			if said := new(connect.Error); errors.As(err, &said) {
+				err = errors.New(said.Message())
+			}
+			if err != nil {
+				faults[i] = fmt.Errorf("%s: %w", name, err)
+			}
+		})
 	}
-	return nil
+	work.Wait()
+	return errors.Join(faults...)
 }
 
 // BackupReach implements the service.
 func (h *Handlers) BackupReach(ctx context.Context, r *connect.Request[apipb.BackupReachRequest]) (*connect.Response[apipb.BackupReachResponse], error) {
-	if _, _, err := store.New(store.Options{Dir: r.Msg.Directory}).Space(ctx); err != nil {
-		return nil, coded(err)
+	m, err := h.member()
+	if err != nil {
+		return nil, err
 	}
-	return connect.NewResponse(&apipb.BackupReachResponse{}), nil
+	t, res := &pb.BackupTarget{Directory: r.Msg.Directory}, connect.NewResponse(&apipb.BackupReachResponse{})
+	if r.Msg.Release {
+		return res, targetsOf(m).Release(t)
+	}
+	st, err := open(ctx, m, t)
+	if err == nil {
+		_, _, err = st.Space(ctx)
+	}
+	return res, coded(err)
 }
 
 // BackupTargetSet implements the service.
@@ -201,31 +243,38 @@ func (h *Handlers) BackupTargetSet(ctx context.Context, r *connect.Request[apipb
 	if err != nil {
 		return nil, err
 	}
-	if set := r.Msg.Settings; set != nil && access.CallerOf(ctx).Role != access.Root && (len(set.EncryptTo) > 0 || set.HoldMs != nil || set.AppendOnly != nil) {
-		return nil, connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
-			"only root on a node can change the keys of a target and what protects its points: run `clusterctl backup target set` there. From here, you can set --bandwidth and --at-once"))
+	if set := r.Msg.Settings; set != nil && access.CallerOf(ctx).Role != access.Root && (len(set.EncryptTo) > 0 || set.HoldMs != nil || set.AppendOnly != nil || set.Archive != nil) {
+		return nil, connect.NewError(connect.CodePermissionDenied, errors.New(
+			"only root on a node can change the keys of a target, its archive and what protects its points: run `clusterctl backup target set` there. From here, you can set --bandwidth and --at-once"))
 	}
 	t, err := targetNamed(m, r.Msg.Name)
 	if err != nil {
 		return nil, err
 	}
-	if err := change(t, r.Msg.Settings); err != nil {
+	if err := change(ctx, t, r.Msg.Settings); err != nil {
 		return nil, err
 	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Target: t}}}); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(described(ctx, t)), nil
+	return connect.NewResponse(described(ctx, m, t)), nil
 }
 
 // BackupTargetRemove implements the service.
 func (h *Handlers) BackupTargetRemove(ctx context.Context, r *connect.Request[apipb.BackupTargetRemoveRequest]) (*connect.Response[apipb.BackupTargetRemoveResponse], error) {
-	m, err := h.member()
+	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
 	}
+	var t *pb.BackupTarget
+	m.DB.View(func(s *pb.State) { t = &pb.BackupTarget{Directory: s.BackupTargets[r.Msg.Name].GetDirectory()} })
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupTargetRemove{BackupTargetRemove: &pb.BackupTargetRemove{Name: r.Msg.Name}}}); err != nil {
 		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
+	defer cancel()
+	if err := errors.Join(targetsOf(m).Release(t), reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Release: true})); err != nil {
+		m.Log.Warn("the share of a removed backup target may stay mounted until the node restarts", zap.String("target", r.Msg.Name), zap.Error(err))
 	}
 	return connect.NewResponse(&apipb.BackupTargetRemoveResponse{}), nil
 }

@@ -34,7 +34,7 @@ For the settings of the cluster itself, see `+"`clusterctl cluster backup`.",
   clusterctl backup run vWS08-SQL01
   clusterctl backup restore vWS08-SQL01 --as SQL01-yesterday`,
 		nounBackupTarget{a}, &cmdBackupSchedule{app: a}, &cmdBackupRun{app: a}, &cmdBackupJobs{app: a}, &cmdBackupCancel{app: a}, &cmdBackupStatus{a},
-		&cmdBackupList{app: a}, &cmdBackupVerify{app: a}, &cmdBackupRestore{app: a}, &cmdBackupRemove{app: a}, &cmdBackupExport{app: a}, &cmdBackupKey{a})
+		&cmdBackupList{app: a}, &cmdBackupVerify{app: a}, &cmdBackupRestore{app: a}, &cmdBackupRemove{app: a}, &cmdBackupExport{app: a}, &cmdBackupFetch{app: a}, &cmdBackupKey{a})
 }
 
 // targetFlag adds --target.

@@ -20,6 +20,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
+	"quorate/internal/secret"
 	"quorate/protection/schedule"
 )
 
@@ -27,7 +28,7 @@ type nounBackupTarget struct{ app *app }
 
 func (n nounBackupTarget) command() *cobra.Command {
 	return noun("target", "Choose where backups are stored",
-		"A target is a directory that every node has at the same path, such as an NFS share.",
+		"A target is a directory that every node has at the same path, or an export of NFS.",
 		"  clusterctl backup target add /mnt/backup",
 		&cmdBackupTargetList{n.app}, &cmdBackupTargetAdd{app: n.app}, &cmdBackupTargetSet{app: n.app}, &cmdBackupTargetRemove{n.app})
 }
@@ -60,6 +61,9 @@ func (a *app) backupTargets(targets ...*apipb.BackupTargetInfo) {
 		}
 		if t.AppendOnly {
 			protection = append(protection, "append-only")
+		}
+		if t.Archive != "" {
+			protection = append(protection, "copied to "+t.Archive)
 		}
 		free, limit := "", ""
 		if t.Fault == "" {
@@ -113,6 +117,8 @@ type targetSettings struct {
 	encryptTo  []string
 	hold       time.Duration
 	appendOnly bool
+	archive    apipb.BackupArchive
+	secretFile string
 }
 
 func (s *targetSettings) add(cmd *cobra.Command) {
@@ -123,13 +129,26 @@ func (s *targetSettings) add(cmd *cobra.Command) {
 	f.StringSliceVar(&s.encryptTo, "encrypt-to", nil, "public `keys` to which new points are encrypted, or none (see backup key)")
 	f.DurationVar(&s.hold, "hold", 0, "`time` for which a new point cannot be removed, as in 30d")
 	f.BoolVar(&s.appendOnly, "append-only", false, "never remove points, for a share that forbids it")
-	for _, flag := range []string{"bandwidth", "at-once", "encrypt-to", "hold"} {
+	f.StringVar(&s.archive.Url, "archive", "", "`URL` of a bucket that gets a copy of each point, as in s3://BUCKET/FOLDER, or none")
+	f.StringVar(&s.archive.Endpoint, "s3-endpoint", "", "`URL` of its server (default: Amazon's)")
+	f.StringVar(&s.archive.Region, "s3-region", "", "its `region`")
+	f.StringVar(&s.archive.AccessKey, "s3-access-key", "", "its access `key`")
+	f.StringVar(&s.secretFile, "s3-secret-file", "", "`file` with its secret key")
+	for _, flag := range []string{"bandwidth", "at-once", "encrypt-to", "hold", "archive", "s3-endpoint", "s3-region", "s3-access-key"} {
 		complete(cmd, flag, cobra.NoFileCompletions)
 	}
 }
 
-func (s *targetSettings) given() *apipb.BackupTargetSettings {
-	out := &apipb.BackupTargetSettings{EncryptTo: s.encryptTo}
+func (s *targetSettings) given() (out *apipb.BackupTargetSettings, err error) {
+	out = &apipb.BackupTargetSettings{EncryptTo: s.encryptTo}
+	if s.archive.Url != "" {
+		out.Archive = &s.archive
+	} else if proto.Size(&s.archive) > 0 || s.secretFile != "" {
+		return nil, usage("the flags --s3-... are for --archive: give them all together")
+	}
+	if s.secretFile != "" {
+		s.archive.SecretKey, err = secret.ReadFile(s.secretFile)
+	}
 	if s.flags.Changed("bandwidth") {
 		out.Bandwidth = new(uint64(s.bandwidth))
 	}
@@ -142,7 +161,7 @@ func (s *targetSettings) given() *apipb.BackupTargetSettings {
 	if s.flags.Changed("append-only") {
 		out.AppendOnly = &s.appendOnly
 	}
-	return out
+	return out, err
 }
 
 type cmdBackupTargetAdd struct {
@@ -154,14 +173,18 @@ type cmdBackupTargetAdd struct {
 func (c *cmdBackupTargetAdd) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add DIRECTORY", Short: "Add a backup target", Args: cobra.ExactArgs(1),
-		Long: `Makes a directory a backup target. Every node must have it at the same path: mount the share there
-first. If the directory has points already, also of another cluster, they can be restored.
+		Long: `Makes a directory a backup target. Every node must have it at the same path. Or name an export of
+NFS version 4 as nfs://SERVER/PATH, which the nodes mount themselves. If there are points already,
+also of another cluster, they can be restored.
 
 Only root on a node can add a target.`,
 		Example: `  clusterctl backup target add /mnt/backup
-  clusterctl backup target add /mnt/vault --name vault --bandwidth 100MiB --hold 30d`,
+  clusterctl backup target add nfs://nas.example.com/backup --name vault --bandwidth 100MiB --hold 30d`,
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) (err error) {
-			req := &apipb.BackupTargetAddRequest{Name: c.name, Directory: args[0], Settings: c.settings.given()}
+			req := &apipb.BackupTargetAddRequest{Name: c.name, Directory: args[0]}
+			if req.Settings, err = c.settings.given(); err != nil {
+				return err
+			}
 			if args[0] != "" && !strings.Contains(args[0], ":") {
 				if req.Directory, err = filepath.Abs(args[0]); err != nil {
 					return err
@@ -185,13 +208,17 @@ func (c *cmdBackupTargetSet) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NAME", Short: "Change a backup target", Args: cobra.ExactArgs(1),
 		Long: `Changes the settings of a target for backups that begin from now on. Only root on a node can use
---encrypt-to, --hold and --append-only.`,
+--encrypt-to, --hold, --append-only and --archive.`,
 		Example:           "  clusterctl backup target set backup --bandwidth 50MiB --at-once 1",
 		ValidArgsFunction: first(c.app.backupTargetNames()),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
-			req := &apipb.BackupTargetSetRequest{Name: args[0], Settings: c.settings.given()}
+			settings, err := c.settings.given()
+			if err != nil {
+				return err
+			}
+			req := &apipb.BackupTargetSetRequest{Name: args[0], Settings: settings}
 			if proto.Size(req.Settings) == 0 {
-				return usage("say what to change: --bandwidth, --at-once, --encrypt-to, --hold or --append-only")
+				return usage("say what to change: --bandwidth, --at-once, --encrypt-to, --hold, --append-only or --archive")
 			}
 			return c.app.backupTarget(cl.Cluster.BackupTargetSet(ctx, connect.NewRequest(req)))
 		}),
@@ -254,4 +281,40 @@ It is a key of age, as age-keygen makes it. The command needs no cluster.`,
 			return nil
 		},
 	}
+}
+
+type cmdBackupFetch struct {
+	app   *app
+	point pointChoice
+	list  bool
+}
+
+func (c *cmdBackupFetch) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "fetch MACHINE[@POINT]", Short: "Get a point back from an archive in S3", Args: cobra.ExactArgs(1),
+		Long: `Copies a point, by default the latest, from the archive of a target to that target, from which it can
+then be restored. The target must have no points of the machine: if it has, add an empty directory
+as another target with the same --archive.`,
+		Example:           "  clusterctl backup fetch vWS08-SQL01 --list\n  clusterctl backup fetch vWS08-SQL01@20261224-220004-17",
+		ValidArgsFunction: first(c.app.names(machineNames)),
+		RunE: c.app.long(func(ctx context.Context, cl *client.Client, args []string) error {
+			res, err := cl.Cluster.BackupFetch(ctx, connect.NewRequest(&apipb.BackupFetchRequest{Point: c.point.of(args[0]), List: c.list}))
+			switch {
+			case err != nil:
+				return err
+			case c.app.asJSON() && c.list:
+				return c.app.printJSON(orEmpty(res.Msg.Archived))
+			case c.app.asJSON():
+				return c.app.printJSON(message(res.Msg.Point))
+			case c.list:
+				c.app.grid(grid{table.Row{"Point"}, each(res.Msg.Archived, func(id string) table.Row { return row(id) })})
+			default:
+				c.app.printf("%s is in %s.\n", pointName(res.Msg.Point), clean(res.Msg.Point.GetTarget()))
+			}
+			return nil
+		}),
+	}
+	c.app.targetFlag(cmd, &c.point.target, "the only one")
+	cmd.Flags().BoolVar(&c.list, "list", false, "only list the machine's points in the archive")
+	return cmd
 }

@@ -48,7 +48,7 @@ func TestBackupAndRestore(t *testing.T) {
 	s.Create()
 	s.Furnish()
 	fails(s, 4, "backup target add", "backup", "run", stage.Machine)
-	fails(s, 4, "s2 does not have the same /run/lock", "backup", "target", "add", "/run/lock")
+	fails(s, 4, "not every node has the same /run/lock", "backup", "target", "add", "/run/lock")
 	fails(s, 4, "other storage", "backup", "target", "add", "/ClusterStorage/Volume1")
 	s.Tell("%s", s.Must("s1", "backup", "target", "add", nas))
 

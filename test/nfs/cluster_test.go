@@ -102,6 +102,7 @@ func clusterOnAShare(t *testing.T, a, b *client) {
 	}
 	t.Logf("created after %v: %s", time.Since(began), out)
 	s, _ := a.whole(t, "a", "b")
+	backupTargetIsMounted(t, a, b)
 	t.Cleanup(func() { a.plug(t); b.plug(t) })
 	lost, left := a, b
 	if s.Witness.Host == "b" {
@@ -113,5 +114,32 @@ func clusterOnAShare(t *testing.T, a, b *client) {
 	t.Logf("alone, with the witness, %v after the loss of its host: %+v", took, s)
 	if out, err := left.ctl("node", "set", "a", "--site", "elsewhere"); err != nil {
 		t.Error("the one that is left cannot commit: ", out, err)
+	}
+}
+
+// backupTargetIsMounted: each node mounts a target that is given as nfs://, until it is removed.
+func backupTargetIsMounted(t *testing.T, a, b *client) {
+	must(t, os.Mkdir(filepath.Join(a.dir, "share", "points"), 0o700))
+	if out, err := a.ctl("backup", "target", "add", "nfs://"+a.server+"/points"); err != nil {
+		t.Fatal(out, err)
+	}
+	var targets []struct {
+		Folder, Fault string
+		Size          int64
+	}
+	out, _ := b.ctl("backup", "target", "list", "-o", "json")
+	if err := json.Unmarshal([]byte(out), &targets); err != nil || len(targets) != 1 || targets[0].Fault != "" || targets[0].Size == 0 {
+		t.Fatal(out, err)
+	}
+	mounted := func() bool {
+		tables, _ := filepath.Glob("/proc/[0-9]*/mountinfo") // each daemon has its own
+		return slices.ContainsFunc(tables, func(file string) bool {
+			text, _ := os.ReadFile(file)
+			return strings.Contains(string(text), " "+targets[0].Folder+" ")
+		})
+	}
+	before := mounted()
+	if out, err := a.ctl("backup", "target", "remove", "points"); err != nil || !before || mounted() {
+		t.Errorf("it was mounted: %v, and is after its removal: %v; %s, %v", before, mounted(), out, err)
 	}
 }

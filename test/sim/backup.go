@@ -267,6 +267,11 @@ func (d backupData) Remove(ctx context.Context, _ *pb.BackupTarget, machine stri
 	return nil
 }
 
+// Archive implements backupjob.Data.
+func (backupData) Archive(context.Context, *pb.BackupTarget, string) error {
+	return errors.New("the simulated target has no archive")
+}
+
 // backups does a deed about the backups of a machine.
 func (a *admin) backups(c *clusterd, deed, g string) {
 	switch deed {

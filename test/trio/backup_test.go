@@ -1,12 +1,16 @@
 package trio
 
 import (
+	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
+	"github.com/johannesboyne/gofakes3"
+	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"quorate/cluster/api/apipb"
 )
@@ -30,14 +34,14 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 	if made, _ := os.ReadDir(dir); len(made) > 0 {
 		t.Fatalf("a refused request has made %v", made)
 	}
-	want(connect.CodeInvalidArgument, "mount the share")(root.BackupTargetAdd(t.Context(), add("nfs://nas/backup")))
+	want(connect.CodeInvalidArgument, "--archive")(root.BackupTargetAdd(t.Context(), add("s3://bucket")))
 	want(connect.CodeNotFound, "no directory")(root.BackupTargetAdd(t.Context(), add(filepath.Join(dir, "missing"))))
 	want(0, "")(root.BackupTargetAdd(t.Context(), add(dir)))
 
 	set := func(s *apipb.BackupTargetSettings) *connect.Request[apipb.BackupTargetSetRequest] {
 		return connect.NewRequest(&apipb.BackupTargetSetRequest{Name: "хранилище", Settings: s})
 	}
-	for _, s := range []*apipb.BackupTargetSettings{{HoldMs: new(int64(0))}, {AppendOnly: new(false)}, {EncryptTo: []string{"none"}}} {
+	for _, s := range []*apipb.BackupTargetSettings{{HoldMs: new(int64(0))}, {AppendOnly: new(false)}, {EncryptTo: []string{"none"}}, {Archive: &apipb.BackupArchive{Url: "none"}}} {
 		want(connect.CodePermissionDenied, "only root")(admin.BackupTargetSet(t.Context(), set(s)))
 	}
 	want(connect.CodeInvalidArgument, "private key")(root.BackupTargetSet(t.Context(), set(&apipb.BackupTargetSettings{EncryptTo: []string{"AGE-SECRET-KEY-1ABC"}})))
@@ -59,5 +63,53 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 	res, err := admin.BackupScheduleSet(t.Context(), connect.NewRequest(&apipb.BackupScheduleSetRequest{Keep: new("7 days"), CallersTimeZone: "Asia/Tokyo"}))
 	if err != nil || res.Msg.Every != "1d" || res.Msg.Keep != "7d" || res.Msg.TimeZone != "Europe/Berlin" || res.Msg.Except[0] != "web" {
 		t.Errorf("%v, %v", res, err)
+	}
+}
+
+// TestMachineComesBackFromAnArchive loses the target with the machine, and has only the bucket.
+func TestMachineComesBackFromAnArchive(t *testing.T) {
+	if _, err := exec.LookPath("rclone"); err != nil || os.Geteuid() != 0 {
+		t.Skip("it needs rclone, and root to read a machine that is off")
+	}
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	objects := s3mem.New()
+	must(nil, objects.CreateBucket("far"))
+	server := httptest.NewServer(gofakes3.New(objects).Server())
+	defer server.Close()
+	c, ctx := Start(t), t.Context()
+	api := c.Nodes[0].Root().Cluster
+	addTarget := func() (any, error) {
+		archive := &apipb.BackupArchive{Url: "s3://far/trio", Endpoint: server.URL, AccessKey: "access", SecretKey: "secret"}
+		return api.BackupTargetAdd(ctx, connect.NewRequest(&apipb.BackupTargetAddRequest{Name: "nas", Directory: t.TempDir(), Settings: &apipb.BackupTargetSettings{Archive: archive}}))
+	}
+	must(addTarget())
+	must(api.VmCreate(ctx, connect.NewRequest(&apipb.VmCreateRequest{Name: "web", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20})))
+	must(api.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: "web"})))
+	disk, content := filepath.Join(c.dir, Volume, "web", "disk0.raw"), strings.Repeat("data", 1<<18)
+	must(nil, os.WriteFile(disk, []byte(content), 0o600))
+	must(api.BackupRun(ctx, connect.NewRequest(&apipb.BackupRunRequest{All: true})))
+	web := &apipb.BackupChoice{Machine: "web"}
+	c.Until("the bucket has the point", func() bool {
+		res, err := api.BackupFetch(ctx, connect.NewRequest(&apipb.BackupFetchRequest{Point: web, List: true}))
+		return err == nil && len(res.Msg.Archived) == 1
+	})
+	if _, err := api.BackupFetch(ctx, connect.NewRequest(&apipb.BackupFetchRequest{Point: web})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
+		t.Errorf("into a target with points: %v", err)
+	}
+
+	must(api.VmDelete(ctx, connect.NewRequest(&apipb.VmDeleteRequest{Name: "web"})))
+	must(api.BackupTargetRemove(ctx, connect.NewRequest(&apipb.BackupTargetRemoveRequest{Name: "nas"})))
+	must(addTarget())
+	must(api.BackupFetch(ctx, connect.NewRequest(&apipb.BackupFetchRequest{Point: web})))
+	updates, err := api.BackupRestore(ctx, connect.NewRequest(&apipb.BackupRestoreRequest{Point: web}))
+	for must(nil, err); updates.Receive(); {
+	}
+	if got, err := os.ReadFile(disk); updates.Err() != nil || string(got) != content {
+		t.Errorf("the disk has %d bytes: %v, %v", len(got), updates.Err(), err)
 	}
 }

@@ -6558,7 +6558,9 @@ type BackupTargetInfo struct {
 	AppendOnly    bool                   `protobuf:"varint,7,opt,name=append_only,json=appendOnly,proto3" json:"append_only,omitempty"`
 	Size          int64                  `protobuf:"varint,8,opt,name=size,proto3" json:"size,omitempty"` // bytes
 	Free          int64                  `protobuf:"varint,9,opt,name=free,proto3" json:"free,omitempty"`
-	Fault         string                 `protobuf:"bytes,10,opt,name=fault,proto3" json:"fault,omitempty"` // why this node cannot use it; empty: it can
+	Fault         string                 `protobuf:"bytes,10,opt,name=fault,proto3" json:"fault,omitempty"`     // why this node cannot use it; empty: it can
+	Archive       string                 `protobuf:"bytes,11,opt,name=archive,proto3" json:"archive,omitempty"` // the bucket that gets copies of its points
+	Folder        string                 `protobuf:"bytes,12,opt,name=folder,proto3" json:"folder,omitempty"`   // where this node has it: its directory, or the mount of its share
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6663,6 +6665,97 @@ func (x *BackupTargetInfo) GetFault() string {
 	return ""
 }
 
+func (x *BackupTargetInfo) GetArchive() string {
+	if x != nil {
+		return x.Archive
+	}
+	return ""
+}
+
+func (x *BackupTargetInfo) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+// BackupArchive is a bucket of S3.
+type BackupArchive struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`           // s3://BUCKET/FOLDER; the word none removes the archive
+	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"` // empty: Amazon's
+	Region        string                 `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
+	AccessKey     string                 `protobuf:"bytes,4,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
+	SecretKey     string                 `protobuf:"bytes,5,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupArchive) Reset() {
+	*x = BackupArchive{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupArchive) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupArchive) ProtoMessage() {}
+
+func (x *BackupArchive) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupArchive.ProtoReflect.Descriptor instead.
+func (*BackupArchive) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{104}
+}
+
+func (x *BackupArchive) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *BackupArchive) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *BackupArchive) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *BackupArchive) GetAccessKey() string {
+	if x != nil {
+		return x.AccessKey
+	}
+	return ""
+}
+
+func (x *BackupArchive) GetSecretKey() string {
+	if x != nil {
+		return x.SecretKey
+	}
+	return ""
+}
+
 // BackupTargetSettings has what is to be set of a target.
 type BackupTargetSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6671,13 +6764,14 @@ type BackupTargetSettings struct {
 	EncryptTo     []string               `protobuf:"bytes,3,rep,name=encrypt_to,json=encryptTo,proto3" json:"encrypt_to,omitempty"` // replaces the keys; the word none removes them
 	HoldMs        *int64                 `protobuf:"varint,4,opt,name=hold_ms,json=holdMs,proto3,oneof" json:"hold_ms,omitempty"`
 	AppendOnly    *bool                  `protobuf:"varint,5,opt,name=append_only,json=appendOnly,proto3,oneof" json:"append_only,omitempty"`
+	Archive       *BackupArchive         `protobuf:"bytes,6,opt,name=archive,proto3" json:"archive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupTargetSettings) Reset() {
 	*x = BackupTargetSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6689,7 +6783,7 @@ func (x *BackupTargetSettings) String() string {
 func (*BackupTargetSettings) ProtoMessage() {}
 
 func (x *BackupTargetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[104]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6702,7 +6796,7 @@ func (x *BackupTargetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSettings.ProtoReflect.Descriptor instead.
 func (*BackupTargetSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{104}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *BackupTargetSettings) GetBandwidth() uint64 {
@@ -6740,6 +6834,13 @@ func (x *BackupTargetSettings) GetAppendOnly() bool {
 	return false
 }
 
+func (x *BackupTargetSettings) GetArchive() *BackupArchive {
+	if x != nil {
+		return x.Archive
+	}
+	return nil
+}
+
 type BackupTargetListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -6748,7 +6849,7 @@ type BackupTargetListRequest struct {
 
 func (x *BackupTargetListRequest) Reset() {
 	*x = BackupTargetListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6760,7 +6861,7 @@ func (x *BackupTargetListRequest) String() string {
 func (*BackupTargetListRequest) ProtoMessage() {}
 
 func (x *BackupTargetListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[105]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6773,7 +6874,7 @@ func (x *BackupTargetListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetListRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{105}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{106}
 }
 
 type BackupTargetListResponse struct {
@@ -6785,7 +6886,7 @@ type BackupTargetListResponse struct {
 
 func (x *BackupTargetListResponse) Reset() {
 	*x = BackupTargetListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6797,7 +6898,7 @@ func (x *BackupTargetListResponse) String() string {
 func (*BackupTargetListResponse) ProtoMessage() {}
 
 func (x *BackupTargetListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[106]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6810,7 +6911,7 @@ func (x *BackupTargetListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetListResponse.ProtoReflect.Descriptor instead.
 func (*BackupTargetListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{106}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *BackupTargetListResponse) GetTargets() []*BackupTargetInfo {
@@ -6822,8 +6923,8 @@ func (x *BackupTargetListResponse) GetTargets() []*BackupTargetInfo {
 
 type BackupTargetAddRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty: the last part of the directory
-	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`           // empty: the last part of the directory
+	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"` // or nfs://SERVER/PATH
 	Settings      *BackupTargetSettings  `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6831,7 +6932,7 @@ type BackupTargetAddRequest struct {
 
 func (x *BackupTargetAddRequest) Reset() {
 	*x = BackupTargetAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6843,7 +6944,7 @@ func (x *BackupTargetAddRequest) String() string {
 func (*BackupTargetAddRequest) ProtoMessage() {}
 
 func (x *BackupTargetAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[107]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6856,7 +6957,7 @@ func (x *BackupTargetAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetAddRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{107}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *BackupTargetAddRequest) GetName() string {
@@ -6890,7 +6991,7 @@ type BackupTargetSetRequest struct {
 
 func (x *BackupTargetSetRequest) Reset() {
 	*x = BackupTargetSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6902,7 +7003,7 @@ func (x *BackupTargetSetRequest) String() string {
 func (*BackupTargetSetRequest) ProtoMessage() {}
 
 func (x *BackupTargetSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[108]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6915,7 +7016,7 @@ func (x *BackupTargetSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSetRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{108}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *BackupTargetSetRequest) GetName() string {
@@ -6941,7 +7042,7 @@ type BackupTargetRemoveRequest struct {
 
 func (x *BackupTargetRemoveRequest) Reset() {
 	*x = BackupTargetRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6953,7 +7054,7 @@ func (x *BackupTargetRemoveRequest) String() string {
 func (*BackupTargetRemoveRequest) ProtoMessage() {}
 
 func (x *BackupTargetRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[109]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6966,7 +7067,7 @@ func (x *BackupTargetRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemoveRequest.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{109}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *BackupTargetRemoveRequest) GetName() string {
@@ -6984,7 +7085,7 @@ type BackupTargetRemoveResponse struct {
 
 func (x *BackupTargetRemoveResponse) Reset() {
 	*x = BackupTargetRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6996,7 +7097,7 @@ func (x *BackupTargetRemoveResponse) String() string {
 func (*BackupTargetRemoveResponse) ProtoMessage() {}
 
 func (x *BackupTargetRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[110]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7009,19 +7110,20 @@ func (x *BackupTargetRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemoveResponse.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{110}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{111}
 }
 
 type BackupReachRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
+	Release       bool                   `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // unmount its share instead
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupReachRequest) Reset() {
 	*x = BackupReachRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7033,7 +7135,7 @@ func (x *BackupReachRequest) String() string {
 func (*BackupReachRequest) ProtoMessage() {}
 
 func (x *BackupReachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[111]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7046,7 +7148,7 @@ func (x *BackupReachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReachRequest.ProtoReflect.Descriptor instead.
 func (*BackupReachRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{111}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *BackupReachRequest) GetDirectory() string {
@@ -7054,6 +7156,13 @@ func (x *BackupReachRequest) GetDirectory() string {
 		return x.Directory
 	}
 	return ""
+}
+
+func (x *BackupReachRequest) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
 }
 
 type BackupReachResponse struct {
@@ -7064,7 +7173,7 @@ type BackupReachResponse struct {
 
 func (x *BackupReachResponse) Reset() {
 	*x = BackupReachResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7076,7 +7185,7 @@ func (x *BackupReachResponse) String() string {
 func (*BackupReachResponse) ProtoMessage() {}
 
 func (x *BackupReachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[112]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7089,7 +7198,7 @@ func (x *BackupReachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReachResponse.ProtoReflect.Descriptor instead.
 func (*BackupReachResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{113}
 }
 
 // BackupScheduleInfo says when machines are backed up. Its texts are as BackupScheduleSet reads them.
@@ -7110,7 +7219,7 @@ type BackupScheduleInfo struct {
 
 func (x *BackupScheduleInfo) Reset() {
 	*x = BackupScheduleInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7122,7 +7231,7 @@ func (x *BackupScheduleInfo) String() string {
 func (*BackupScheduleInfo) ProtoMessage() {}
 
 func (x *BackupScheduleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[113]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7135,7 +7244,7 @@ func (x *BackupScheduleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleInfo.ProtoReflect.Descriptor instead.
 func (*BackupScheduleInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *BackupScheduleInfo) GetName() string {
@@ -7209,7 +7318,7 @@ type BackupScheduleListRequest struct {
 
 func (x *BackupScheduleListRequest) Reset() {
 	*x = BackupScheduleListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7221,7 +7330,7 @@ func (x *BackupScheduleListRequest) String() string {
 func (*BackupScheduleListRequest) ProtoMessage() {}
 
 func (x *BackupScheduleListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[114]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7234,7 +7343,7 @@ func (x *BackupScheduleListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleListRequest.ProtoReflect.Descriptor instead.
 func (*BackupScheduleListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{115}
 }
 
 type BackupScheduleListResponse struct {
@@ -7246,7 +7355,7 @@ type BackupScheduleListResponse struct {
 
 func (x *BackupScheduleListResponse) Reset() {
 	*x = BackupScheduleListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7258,7 +7367,7 @@ func (x *BackupScheduleListResponse) String() string {
 func (*BackupScheduleListResponse) ProtoMessage() {}
 
 func (x *BackupScheduleListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[115]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7271,7 +7380,7 @@ func (x *BackupScheduleListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleListResponse.ProtoReflect.Descriptor instead.
 func (*BackupScheduleListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *BackupScheduleListResponse) GetSchedules() []*BackupScheduleInfo {
@@ -7299,7 +7408,7 @@ type BackupScheduleSetRequest struct {
 
 func (x *BackupScheduleSetRequest) Reset() {
 	*x = BackupScheduleSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7311,7 +7420,7 @@ func (x *BackupScheduleSetRequest) String() string {
 func (*BackupScheduleSetRequest) ProtoMessage() {}
 
 func (x *BackupScheduleSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[116]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7324,7 +7433,7 @@ func (x *BackupScheduleSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleSetRequest.ProtoReflect.Descriptor instead.
 func (*BackupScheduleSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *BackupScheduleSetRequest) GetName() string {
@@ -7406,7 +7515,7 @@ type BackupScheduleRemoveRequest struct {
 
 func (x *BackupScheduleRemoveRequest) Reset() {
 	*x = BackupScheduleRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7418,7 +7527,7 @@ func (x *BackupScheduleRemoveRequest) String() string {
 func (*BackupScheduleRemoveRequest) ProtoMessage() {}
 
 func (x *BackupScheduleRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[117]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7431,7 +7540,7 @@ func (x *BackupScheduleRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemoveRequest.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *BackupScheduleRemoveRequest) GetName() string {
@@ -7449,7 +7558,7 @@ type BackupScheduleRemoveResponse struct {
 
 func (x *BackupScheduleRemoveResponse) Reset() {
 	*x = BackupScheduleRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7461,7 +7570,7 @@ func (x *BackupScheduleRemoveResponse) String() string {
 func (*BackupScheduleRemoveResponse) ProtoMessage() {}
 
 func (x *BackupScheduleRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[118]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7474,7 +7583,7 @@ func (x *BackupScheduleRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemoveResponse.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{119}
 }
 
 // BackupStanding is how well a machine is backed up.
@@ -7493,7 +7602,7 @@ type BackupStanding struct {
 
 func (x *BackupStanding) Reset() {
 	*x = BackupStanding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7505,7 +7614,7 @@ func (x *BackupStanding) String() string {
 func (*BackupStanding) ProtoMessage() {}
 
 func (x *BackupStanding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[119]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7518,7 +7627,7 @@ func (x *BackupStanding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStanding.ProtoReflect.Descriptor instead.
 func (*BackupStanding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *BackupStanding) GetMachine() string {
@@ -7578,7 +7687,7 @@ type BackupStatusRequest struct {
 
 func (x *BackupStatusRequest) Reset() {
 	*x = BackupStatusRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7590,7 +7699,7 @@ func (x *BackupStatusRequest) String() string {
 func (*BackupStatusRequest) ProtoMessage() {}
 
 func (x *BackupStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[120]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7603,7 +7712,7 @@ func (x *BackupStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatusRequest.ProtoReflect.Descriptor instead.
 func (*BackupStatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{121}
 }
 
 type BackupStatusResponse struct {
@@ -7615,7 +7724,7 @@ type BackupStatusResponse struct {
 
 func (x *BackupStatusResponse) Reset() {
 	*x = BackupStatusResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7627,7 +7736,7 @@ func (x *BackupStatusResponse) String() string {
 func (*BackupStatusResponse) ProtoMessage() {}
 
 func (x *BackupStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[121]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7640,7 +7749,7 @@ func (x *BackupStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatusResponse.ProtoReflect.Descriptor instead.
 func (*BackupStatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *BackupStatusResponse) GetMachines() []*BackupStanding {
@@ -7675,7 +7784,7 @@ type BackupJobInfo struct {
 
 func (x *BackupJobInfo) Reset() {
 	*x = BackupJobInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7687,7 +7796,7 @@ func (x *BackupJobInfo) String() string {
 func (*BackupJobInfo) ProtoMessage() {}
 
 func (x *BackupJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[122]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7700,7 +7809,7 @@ func (x *BackupJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupJobInfo.ProtoReflect.Descriptor instead.
 func (*BackupJobInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *BackupJobInfo) GetId() uint64 {
@@ -7826,7 +7935,7 @@ type BackupRunRequest struct {
 
 func (x *BackupRunRequest) Reset() {
 	*x = BackupRunRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7838,7 +7947,7 @@ func (x *BackupRunRequest) String() string {
 func (*BackupRunRequest) ProtoMessage() {}
 
 func (x *BackupRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[123]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7851,7 +7960,7 @@ func (x *BackupRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRunRequest.ProtoReflect.Descriptor instead.
 func (*BackupRunRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *BackupRunRequest) GetMachines() []string {
@@ -7885,7 +7994,7 @@ type BackupJobsRequest struct {
 
 func (x *BackupJobsRequest) Reset() {
 	*x = BackupJobsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7897,7 +8006,7 @@ func (x *BackupJobsRequest) String() string {
 func (*BackupJobsRequest) ProtoMessage() {}
 
 func (x *BackupJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[124]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7910,7 +8019,7 @@ func (x *BackupJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupJobsRequest.ProtoReflect.Descriptor instead.
 func (*BackupJobsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *BackupJobsRequest) GetMachine() string {
@@ -7937,7 +8046,7 @@ type BackupJobsResponse struct {
 
 func (x *BackupJobsResponse) Reset() {
 	*x = BackupJobsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7949,7 +8058,7 @@ func (x *BackupJobsResponse) String() string {
 func (*BackupJobsResponse) ProtoMessage() {}
 
 func (x *BackupJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[125]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7962,7 +8071,7 @@ func (x *BackupJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupJobsResponse.ProtoReflect.Descriptor instead.
 func (*BackupJobsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *BackupJobsResponse) GetJobs() []*BackupJobInfo {
@@ -7983,7 +8092,7 @@ type BackupCancelRequest struct {
 
 func (x *BackupCancelRequest) Reset() {
 	*x = BackupCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7995,7 +8104,7 @@ func (x *BackupCancelRequest) String() string {
 func (*BackupCancelRequest) ProtoMessage() {}
 
 func (x *BackupCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[126]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8008,7 +8117,7 @@ func (x *BackupCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancelRequest.ProtoReflect.Descriptor instead.
 func (*BackupCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *BackupCancelRequest) GetMachine() string {
@@ -8041,7 +8150,7 @@ type BackupCancelResponse struct {
 
 func (x *BackupCancelResponse) Reset() {
 	*x = BackupCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8053,7 +8162,7 @@ func (x *BackupCancelResponse) String() string {
 func (*BackupCancelResponse) ProtoMessage() {}
 
 func (x *BackupCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[127]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8066,7 +8175,7 @@ func (x *BackupCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancelResponse.ProtoReflect.Descriptor instead.
 func (*BackupCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *BackupCancelResponse) GetCancelled() uint32 {
@@ -8084,7 +8193,7 @@ type BackupProgressRequest struct {
 
 func (x *BackupProgressRequest) Reset() {
 	*x = BackupProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8096,7 +8205,7 @@ func (x *BackupProgressRequest) String() string {
 func (*BackupProgressRequest) ProtoMessage() {}
 
 func (x *BackupProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[128]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8109,7 +8218,7 @@ func (x *BackupProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupProgressRequest.ProtoReflect.Descriptor instead.
 func (*BackupProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{129}
 }
 
 type BackupProgressResponse struct {
@@ -8121,7 +8230,7 @@ type BackupProgressResponse struct {
 
 func (x *BackupProgressResponse) Reset() {
 	*x = BackupProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8133,7 +8242,7 @@ func (x *BackupProgressResponse) String() string {
 func (*BackupProgressResponse) ProtoMessage() {}
 
 func (x *BackupProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[129]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8146,7 +8255,7 @@ func (x *BackupProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupProgressResponse.ProtoReflect.Descriptor instead.
 func (*BackupProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *BackupProgressResponse) GetJobs() []*BackupJobInfo {
@@ -8180,7 +8289,7 @@ type BackupPointInfo struct {
 
 func (x *BackupPointInfo) Reset() {
 	*x = BackupPointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8192,7 +8301,7 @@ func (x *BackupPointInfo) String() string {
 func (*BackupPointInfo) ProtoMessage() {}
 
 func (x *BackupPointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[130]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8205,7 +8314,7 @@ func (x *BackupPointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPointInfo.ProtoReflect.Descriptor instead.
 func (*BackupPointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *BackupPointInfo) GetMachine() string {
@@ -8326,7 +8435,7 @@ type BackupDiskInfo struct {
 
 func (x *BackupDiskInfo) Reset() {
 	*x = BackupDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8338,7 +8447,7 @@ func (x *BackupDiskInfo) String() string {
 func (*BackupDiskInfo) ProtoMessage() {}
 
 func (x *BackupDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[131]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8351,7 +8460,7 @@ func (x *BackupDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupDiskInfo.ProtoReflect.Descriptor instead.
 func (*BackupDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *BackupDiskInfo) GetName() string {
@@ -8399,7 +8508,7 @@ type BackupListRequest struct {
 
 func (x *BackupListRequest) Reset() {
 	*x = BackupListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8411,7 +8520,7 @@ func (x *BackupListRequest) String() string {
 func (*BackupListRequest) ProtoMessage() {}
 
 func (x *BackupListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[132]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8424,7 +8533,7 @@ func (x *BackupListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupListRequest.ProtoReflect.Descriptor instead.
 func (*BackupListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *BackupListRequest) GetMachine() string {
@@ -8451,7 +8560,7 @@ type BackupListResponse struct {
 
 func (x *BackupListResponse) Reset() {
 	*x = BackupListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8463,7 +8572,7 @@ func (x *BackupListResponse) String() string {
 func (*BackupListResponse) ProtoMessage() {}
 
 func (x *BackupListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[133]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8476,7 +8585,7 @@ func (x *BackupListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupListResponse.ProtoReflect.Descriptor instead.
 func (*BackupListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *BackupListResponse) GetPoints() []*BackupPointInfo {
@@ -8505,7 +8614,7 @@ type BackupChoice struct {
 
 func (x *BackupChoice) Reset() {
 	*x = BackupChoice{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8517,7 +8626,7 @@ func (x *BackupChoice) String() string {
 func (*BackupChoice) ProtoMessage() {}
 
 func (x *BackupChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[134]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8530,7 +8639,7 @@ func (x *BackupChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChoice.ProtoReflect.Descriptor instead.
 func (*BackupChoice) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *BackupChoice) GetMachine() string {
@@ -8563,7 +8672,7 @@ type BackupShowRequest struct {
 
 func (x *BackupShowRequest) Reset() {
 	*x = BackupShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8575,7 +8684,7 @@ func (x *BackupShowRequest) String() string {
 func (*BackupShowRequest) ProtoMessage() {}
 
 func (x *BackupShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[135]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8588,10 +8697,114 @@ func (x *BackupShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupShowRequest.ProtoReflect.Descriptor instead.
 func (*BackupShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *BackupShowRequest) GetPoint() *BackupChoice {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+type BackupFetchRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Point         *BackupChoice          `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
+	List          bool                   `protobuf:"varint,2,opt,name=list,proto3" json:"list,omitempty"` // only say which points of the machine the archive has
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupFetchRequest) Reset() {
+	*x = BackupFetchRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupFetchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupFetchRequest) ProtoMessage() {}
+
+func (x *BackupFetchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupFetchRequest.ProtoReflect.Descriptor instead.
+func (*BackupFetchRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{137}
+}
+
+func (x *BackupFetchRequest) GetPoint() *BackupChoice {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+func (x *BackupFetchRequest) GetList() bool {
+	if x != nil {
+		return x.List
+	}
+	return false
+}
+
+type BackupFetchResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Archived      []string               `protobuf:"bytes,1,rep,name=archived,proto3" json:"archived,omitempty"` // the oldest first
+	Point         *BackupPointInfo       `protobuf:"bytes,2,opt,name=point,proto3" json:"point,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupFetchResponse) Reset() {
+	*x = BackupFetchResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupFetchResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupFetchResponse) ProtoMessage() {}
+
+func (x *BackupFetchResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupFetchResponse.ProtoReflect.Descriptor instead.
+func (*BackupFetchResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{138}
+}
+
+func (x *BackupFetchResponse) GetArchived() []string {
+	if x != nil {
+		return x.Archived
+	}
+	return nil
+}
+
+func (x *BackupFetchResponse) GetPoint() *BackupPointInfo {
 	if x != nil {
 		return x.Point
 	}
@@ -8607,7 +8820,7 @@ type BackupRemoveRequest struct {
 
 func (x *BackupRemoveRequest) Reset() {
 	*x = BackupRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8619,7 +8832,7 @@ func (x *BackupRemoveRequest) String() string {
 func (*BackupRemoveRequest) ProtoMessage() {}
 
 func (x *BackupRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[136]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8632,7 +8845,7 @@ func (x *BackupRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRemoveRequest.ProtoReflect.Descriptor instead.
 func (*BackupRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *BackupRemoveRequest) GetPoint() *BackupChoice {
@@ -8656,7 +8869,7 @@ type BackupVerifyRequest struct {
 
 func (x *BackupVerifyRequest) Reset() {
 	*x = BackupVerifyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8668,7 +8881,7 @@ func (x *BackupVerifyRequest) String() string {
 func (*BackupVerifyRequest) ProtoMessage() {}
 
 func (x *BackupVerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[137]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8681,7 +8894,7 @@ func (x *BackupVerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupVerifyRequest.ProtoReflect.Descriptor instead.
 func (*BackupVerifyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *BackupVerifyRequest) GetPoint() *BackupChoice {
@@ -8741,7 +8954,7 @@ type BackupRestoreRequest struct {
 
 func (x *BackupRestoreRequest) Reset() {
 	*x = BackupRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8753,7 +8966,7 @@ func (x *BackupRestoreRequest) String() string {
 func (*BackupRestoreRequest) ProtoMessage() {}
 
 func (x *BackupRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[138]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8766,7 +8979,7 @@ func (x *BackupRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRestoreRequest.ProtoReflect.Descriptor instead.
 func (*BackupRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *BackupRestoreRequest) GetPoint() *BackupChoice {
@@ -8836,7 +9049,7 @@ type BackupUpdate struct {
 
 func (x *BackupUpdate) Reset() {
 	*x = BackupUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8848,7 +9061,7 @@ func (x *BackupUpdate) String() string {
 func (*BackupUpdate) ProtoMessage() {}
 
 func (x *BackupUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[139]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8861,7 +9074,7 @@ func (x *BackupUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupUpdate.ProtoReflect.Descriptor instead.
 func (*BackupUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *BackupUpdate) GetPhase() string {
@@ -8936,7 +9149,7 @@ type FenceNowRequest struct {
 
 func (x *FenceNowRequest) Reset() {
 	*x = FenceNowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8948,7 +9161,7 @@ func (x *FenceNowRequest) String() string {
 func (*FenceNowRequest) ProtoMessage() {}
 
 func (x *FenceNowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[140]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8961,7 +9174,7 @@ func (x *FenceNowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceNowRequest.ProtoReflect.Descriptor instead.
 func (*FenceNowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *FenceNowRequest) GetNode() string {
@@ -8981,7 +9194,7 @@ type FenceNowResponse struct {
 
 func (x *FenceNowResponse) Reset() {
 	*x = FenceNowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8993,7 +9206,7 @@ func (x *FenceNowResponse) String() string {
 func (*FenceNowResponse) ProtoMessage() {}
 
 func (x *FenceNowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[141]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9006,7 +9219,7 @@ func (x *FenceNowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceNowResponse.ProtoReflect.Descriptor instead.
 func (*FenceNowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *FenceNowResponse) GetNode() string {
@@ -9032,7 +9245,7 @@ type TestPowerRequest struct {
 
 func (x *TestPowerRequest) Reset() {
 	*x = TestPowerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9044,7 +9257,7 @@ func (x *TestPowerRequest) String() string {
 func (*TestPowerRequest) ProtoMessage() {}
 
 func (x *TestPowerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[142]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9057,7 +9270,7 @@ func (x *TestPowerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPowerRequest.ProtoReflect.Descriptor instead.
 func (*TestPowerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *TestPowerRequest) GetNodes() []uint64 {
@@ -9076,7 +9289,7 @@ type TestPowerResponse struct {
 
 func (x *TestPowerResponse) Reset() {
 	*x = TestPowerResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9088,7 +9301,7 @@ func (x *TestPowerResponse) String() string {
 func (*TestPowerResponse) ProtoMessage() {}
 
 func (x *TestPowerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[143]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9101,7 +9314,7 @@ func (x *TestPowerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPowerResponse.ProtoReflect.Descriptor instead.
 func (*TestPowerResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *TestPowerResponse) GetResults() []*PowerState {
@@ -9120,7 +9333,7 @@ type QuarantineClearRequest struct {
 
 func (x *QuarantineClearRequest) Reset() {
 	*x = QuarantineClearRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9132,7 +9345,7 @@ func (x *QuarantineClearRequest) String() string {
 func (*QuarantineClearRequest) ProtoMessage() {}
 
 func (x *QuarantineClearRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[144]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9145,7 +9358,7 @@ func (x *QuarantineClearRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineClearRequest.ProtoReflect.Descriptor instead.
 func (*QuarantineClearRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *QuarantineClearRequest) GetNode() string {
@@ -9164,7 +9377,7 @@ type QuarantineClearResponse struct {
 
 func (x *QuarantineClearResponse) Reset() {
 	*x = QuarantineClearResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9176,7 +9389,7 @@ func (x *QuarantineClearResponse) String() string {
 func (*QuarantineClearResponse) ProtoMessage() {}
 
 func (x *QuarantineClearResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[145]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9189,7 +9402,7 @@ func (x *QuarantineClearResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineClearResponse.ProtoReflect.Descriptor instead.
 func (*QuarantineClearResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *QuarantineClearResponse) GetNode() string {
@@ -9209,7 +9422,7 @@ type DisarmRequest struct {
 
 func (x *DisarmRequest) Reset() {
 	*x = DisarmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9221,7 +9434,7 @@ func (x *DisarmRequest) String() string {
 func (*DisarmRequest) ProtoMessage() {}
 
 func (x *DisarmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[146]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9234,7 +9447,7 @@ func (x *DisarmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmRequest.ProtoReflect.Descriptor instead.
 func (*DisarmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *DisarmRequest) GetForMs() int64 {
@@ -9260,7 +9473,7 @@ type DisarmResponse struct {
 
 func (x *DisarmResponse) Reset() {
 	*x = DisarmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9272,7 +9485,7 @@ func (x *DisarmResponse) String() string {
 func (*DisarmResponse) ProtoMessage() {}
 
 func (x *DisarmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[147]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9285,7 +9498,7 @@ func (x *DisarmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmResponse.ProtoReflect.Descriptor instead.
 func (*DisarmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *DisarmResponse) GetDisarmed() *DisarmInfo {
@@ -9306,7 +9519,7 @@ type DisarmInfo struct {
 
 func (x *DisarmInfo) Reset() {
 	*x = DisarmInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9318,7 +9531,7 @@ func (x *DisarmInfo) String() string {
 func (*DisarmInfo) ProtoMessage() {}
 
 func (x *DisarmInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[148]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9331,7 +9544,7 @@ func (x *DisarmInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmInfo.ProtoReflect.Descriptor instead.
 func (*DisarmInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *DisarmInfo) GetLeftMs() int64 {
@@ -9363,7 +9576,7 @@ type ArmRequest struct {
 
 func (x *ArmRequest) Reset() {
 	*x = ArmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9375,7 +9588,7 @@ func (x *ArmRequest) String() string {
 func (*ArmRequest) ProtoMessage() {}
 
 func (x *ArmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[149]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9388,7 +9601,7 @@ func (x *ArmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArmRequest.ProtoReflect.Descriptor instead.
 func (*ArmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{152}
 }
 
 type ArmResponse struct {
@@ -9399,7 +9612,7 @@ type ArmResponse struct {
 
 func (x *ArmResponse) Reset() {
 	*x = ArmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9411,7 +9624,7 @@ func (x *ArmResponse) String() string {
 func (*ArmResponse) ProtoMessage() {}
 
 func (x *ArmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[150]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9424,7 +9637,7 @@ func (x *ArmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArmResponse.ProtoReflect.Descriptor instead.
 func (*ArmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{153}
 }
 
 type StatusRequest struct {
@@ -9435,7 +9648,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9447,7 +9660,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[151]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9460,7 +9673,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{154}
 }
 
 type StatusResponse struct {
@@ -9489,7 +9702,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9501,7 +9714,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[152]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9514,7 +9727,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *StatusResponse) GetCluster() *ClusterInfo {
@@ -9658,7 +9871,7 @@ type ProblemInfo struct {
 
 func (x *ProblemInfo) Reset() {
 	*x = ProblemInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9670,7 +9883,7 @@ func (x *ProblemInfo) String() string {
 func (*ProblemInfo) ProtoMessage() {}
 
 func (x *ProblemInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[153]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9683,7 +9896,7 @@ func (x *ProblemInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemInfo.ProtoReflect.Descriptor instead.
 func (*ProblemInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ProblemInfo) GetSeverity() string {
@@ -9753,7 +9966,7 @@ type GroupSetRequest struct {
 
 func (x *GroupSetRequest) Reset() {
 	*x = GroupSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9765,7 +9978,7 @@ func (x *GroupSetRequest) String() string {
 func (*GroupSetRequest) ProtoMessage() {}
 
 func (x *GroupSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[154]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9778,7 +9991,7 @@ func (x *GroupSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSetRequest.ProtoReflect.Descriptor instead.
 func (*GroupSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *GroupSetRequest) GetName() string {
@@ -9902,7 +10115,7 @@ type GroupNames struct {
 
 func (x *GroupNames) Reset() {
 	*x = GroupNames{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9914,7 +10127,7 @@ func (x *GroupNames) String() string {
 func (*GroupNames) ProtoMessage() {}
 
 func (x *GroupNames) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[155]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9927,7 +10140,7 @@ func (x *GroupNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupNames.ProtoReflect.Descriptor instead.
 func (*GroupNames) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *GroupNames) GetNames() []string {
@@ -9946,7 +10159,7 @@ type NodeNames struct {
 
 func (x *NodeNames) Reset() {
 	*x = NodeNames{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9958,7 +10171,7 @@ func (x *NodeNames) String() string {
 func (*NodeNames) ProtoMessage() {}
 
 func (x *NodeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[156]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9971,7 +10184,7 @@ func (x *NodeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNames.ProtoReflect.Descriptor instead.
 func (*NodeNames) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *NodeNames) GetNames() []string {
@@ -9990,7 +10203,7 @@ type GroupSetResponse struct {
 
 func (x *GroupSetResponse) Reset() {
 	*x = GroupSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10002,7 +10215,7 @@ func (x *GroupSetResponse) String() string {
 func (*GroupSetResponse) ProtoMessage() {}
 
 func (x *GroupSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[157]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10015,7 +10228,7 @@ func (x *GroupSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSetResponse.ProtoReflect.Descriptor instead.
 func (*GroupSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *GroupSetResponse) GetGroup() *GroupInfo {
@@ -10034,7 +10247,7 @@ type RuleSetRequest struct {
 
 func (x *RuleSetRequest) Reset() {
 	*x = RuleSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10046,7 +10259,7 @@ func (x *RuleSetRequest) String() string {
 func (*RuleSetRequest) ProtoMessage() {}
 
 func (x *RuleSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[158]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10059,7 +10272,7 @@ func (x *RuleSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSetRequest.ProtoReflect.Descriptor instead.
 func (*RuleSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RuleSetRequest) GetRule() *RuleInfo {
@@ -10078,7 +10291,7 @@ type RuleSetResponse struct {
 
 func (x *RuleSetResponse) Reset() {
 	*x = RuleSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10090,7 +10303,7 @@ func (x *RuleSetResponse) String() string {
 func (*RuleSetResponse) ProtoMessage() {}
 
 func (x *RuleSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10103,7 +10316,7 @@ func (x *RuleSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSetResponse.ProtoReflect.Descriptor instead.
 func (*RuleSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *RuleSetResponse) GetRule() *RuleInfo {
@@ -10122,7 +10335,7 @@ type RuleRemoveRequest struct {
 
 func (x *RuleRemoveRequest) Reset() {
 	*x = RuleRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10134,7 +10347,7 @@ func (x *RuleRemoveRequest) String() string {
 func (*RuleRemoveRequest) ProtoMessage() {}
 
 func (x *RuleRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10147,7 +10360,7 @@ func (x *RuleRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleRemoveRequest.ProtoReflect.Descriptor instead.
 func (*RuleRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *RuleRemoveRequest) GetName() string {
@@ -10165,7 +10378,7 @@ type RuleRemoveResponse struct {
 
 func (x *RuleRemoveResponse) Reset() {
 	*x = RuleRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10177,7 +10390,7 @@ func (x *RuleRemoveResponse) String() string {
 func (*RuleRemoveResponse) ProtoMessage() {}
 
 func (x *RuleRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10190,7 +10403,7 @@ func (x *RuleRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleRemoveResponse.ProtoReflect.Descriptor instead.
 func (*RuleRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{164}
 }
 
 type ExplainRequest struct {
@@ -10202,7 +10415,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10214,7 +10427,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10227,7 +10440,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ExplainRequest) GetGroup() string {
@@ -10250,7 +10463,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10262,7 +10475,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10275,7 +10488,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ExplainResponse) GetGroup() *GroupInfo {
@@ -10323,7 +10536,7 @@ type NodeVerdict struct {
 
 func (x *NodeVerdict) Reset() {
 	*x = NodeVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10335,7 +10548,7 @@ func (x *NodeVerdict) String() string {
 func (*NodeVerdict) ProtoMessage() {}
 
 func (x *NodeVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10348,7 +10561,7 @@ func (x *NodeVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVerdict.ProtoReflect.Descriptor instead.
 func (*NodeVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *NodeVerdict) GetNode() string {
@@ -10374,7 +10587,7 @@ type PlanRequest struct {
 
 func (x *PlanRequest) Reset() {
 	*x = PlanRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10386,7 +10599,7 @@ func (x *PlanRequest) String() string {
 func (*PlanRequest) ProtoMessage() {}
 
 func (x *PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10399,7 +10612,7 @@ func (x *PlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanRequest.ProtoReflect.Descriptor instead.
 func (*PlanRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *PlanRequest) GetLost() []string {
@@ -10419,7 +10632,7 @@ type PlanResponse struct {
 
 func (x *PlanResponse) Reset() {
 	*x = PlanResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10431,7 +10644,7 @@ func (x *PlanResponse) String() string {
 func (*PlanResponse) ProtoMessage() {}
 
 func (x *PlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10444,7 +10657,7 @@ func (x *PlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanResponse.ProtoReflect.Descriptor instead.
 func (*PlanResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *PlanResponse) GetItems() []*PlanItem {
@@ -10475,7 +10688,7 @@ type PlanItem struct {
 
 func (x *PlanItem) Reset() {
 	*x = PlanItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10487,7 +10700,7 @@ func (x *PlanItem) String() string {
 func (*PlanItem) ProtoMessage() {}
 
 func (x *PlanItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10500,7 +10713,7 @@ func (x *PlanItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanItem.ProtoReflect.Descriptor instead.
 func (*PlanItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *PlanItem) GetName() string {
@@ -10558,7 +10771,7 @@ type VirtualNetworkInfo struct {
 
 func (x *VirtualNetworkInfo) Reset() {
 	*x = VirtualNetworkInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10570,7 +10783,7 @@ func (x *VirtualNetworkInfo) String() string {
 func (*VirtualNetworkInfo) ProtoMessage() {}
 
 func (x *VirtualNetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10583,7 +10796,7 @@ func (x *VirtualNetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkInfo.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *VirtualNetworkInfo) GetName() string {
@@ -10626,7 +10839,7 @@ type VirtualNetworkNode struct {
 
 func (x *VirtualNetworkNode) Reset() {
 	*x = VirtualNetworkNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10638,7 +10851,7 @@ func (x *VirtualNetworkNode) String() string {
 func (*VirtualNetworkNode) ProtoMessage() {}
 
 func (x *VirtualNetworkNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10651,7 +10864,7 @@ func (x *VirtualNetworkNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkNode.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *VirtualNetworkNode) GetNode() string {
@@ -10694,7 +10907,7 @@ type VirtualNetworkSetRequest struct {
 
 func (x *VirtualNetworkSetRequest) Reset() {
 	*x = VirtualNetworkSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10706,7 +10919,7 @@ func (x *VirtualNetworkSetRequest) String() string {
 func (*VirtualNetworkSetRequest) ProtoMessage() {}
 
 func (x *VirtualNetworkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10719,7 +10932,7 @@ func (x *VirtualNetworkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSetRequest.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *VirtualNetworkSetRequest) GetName() string {
@@ -10759,7 +10972,7 @@ type VirtualNetworkSetResponse struct {
 
 func (x *VirtualNetworkSetResponse) Reset() {
 	*x = VirtualNetworkSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10771,7 +10984,7 @@ func (x *VirtualNetworkSetResponse) String() string {
 func (*VirtualNetworkSetResponse) ProtoMessage() {}
 
 func (x *VirtualNetworkSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10784,7 +10997,7 @@ func (x *VirtualNetworkSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSetResponse.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *VirtualNetworkSetResponse) GetNetwork() *VirtualNetworkInfo {
@@ -10803,7 +11016,7 @@ type VirtualNetworkRemoveRequest struct {
 
 func (x *VirtualNetworkRemoveRequest) Reset() {
 	*x = VirtualNetworkRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10815,7 +11028,7 @@ func (x *VirtualNetworkRemoveRequest) String() string {
 func (*VirtualNetworkRemoveRequest) ProtoMessage() {}
 
 func (x *VirtualNetworkRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10828,7 +11041,7 @@ func (x *VirtualNetworkRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *VirtualNetworkRemoveRequest) GetName() string {
@@ -10846,7 +11059,7 @@ type VirtualNetworkRemoveResponse struct {
 
 func (x *VirtualNetworkRemoveResponse) Reset() {
 	*x = VirtualNetworkRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10858,7 +11071,7 @@ func (x *VirtualNetworkRemoveResponse) String() string {
 func (*VirtualNetworkRemoveResponse) ProtoMessage() {}
 
 func (x *VirtualNetworkRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10871,7 +11084,7 @@ func (x *VirtualNetworkRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{176}
 }
 
 type NetworkInfo struct {
@@ -10890,7 +11103,7 @@ type NetworkInfo struct {
 
 func (x *NetworkInfo) Reset() {
 	*x = NetworkInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10902,7 +11115,7 @@ func (x *NetworkInfo) String() string {
 func (*NetworkInfo) ProtoMessage() {}
 
 func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10915,7 +11128,7 @@ func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkInfo.ProtoReflect.Descriptor instead.
 func (*NetworkInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *NetworkInfo) GetName() string {
@@ -10984,7 +11197,7 @@ type NetworkAddress struct {
 
 func (x *NetworkAddress) Reset() {
 	*x = NetworkAddress{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10996,7 +11209,7 @@ func (x *NetworkAddress) String() string {
 func (*NetworkAddress) ProtoMessage() {}
 
 func (x *NetworkAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11009,7 +11222,7 @@ func (x *NetworkAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkAddress.ProtoReflect.Descriptor instead.
 func (*NetworkAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *NetworkAddress) GetNode() string {
@@ -11037,7 +11250,7 @@ type ClusterSetRequest struct {
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11049,7 +11262,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11062,7 +11275,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ClusterSetRequest) GetIp() string {
@@ -11095,7 +11308,7 @@ type ClusterSetResponse struct {
 
 func (x *ClusterSetResponse) Reset() {
 	*x = ClusterSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11107,7 +11320,7 @@ func (x *ClusterSetResponse) String() string {
 func (*ClusterSetResponse) ProtoMessage() {}
 
 func (x *ClusterSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11120,7 +11333,7 @@ func (x *ClusterSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetResponse.ProtoReflect.Descriptor instead.
 func (*ClusterSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ClusterSetResponse) GetCluster() *ClusterInfo {
@@ -11138,7 +11351,7 @@ type ClusterCpuRequest struct {
 
 func (x *ClusterCpuRequest) Reset() {
 	*x = ClusterCpuRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11150,7 +11363,7 @@ func (x *ClusterCpuRequest) String() string {
 func (*ClusterCpuRequest) ProtoMessage() {}
 
 func (x *ClusterCpuRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11163,7 +11376,7 @@ func (x *ClusterCpuRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuRequest.ProtoReflect.Descriptor instead.
 func (*ClusterCpuRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{181}
 }
 
 type ClusterCpuSetRequest struct {
@@ -11176,7 +11389,7 @@ type ClusterCpuSetRequest struct {
 
 func (x *ClusterCpuSetRequest) Reset() {
 	*x = ClusterCpuSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11188,7 +11401,7 @@ func (x *ClusterCpuSetRequest) String() string {
 func (*ClusterCpuSetRequest) ProtoMessage() {}
 
 func (x *ClusterCpuSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11201,7 +11414,7 @@ func (x *ClusterCpuSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterCpuSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *ClusterCpuSetRequest) GetModel() string {
@@ -11234,7 +11447,7 @@ type ClusterCpuResponse struct {
 
 func (x *ClusterCpuResponse) Reset() {
 	*x = ClusterCpuResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11246,7 +11459,7 @@ func (x *ClusterCpuResponse) String() string {
 func (*ClusterCpuResponse) ProtoMessage() {}
 
 func (x *ClusterCpuResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11259,7 +11472,7 @@ func (x *ClusterCpuResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuResponse.ProtoReflect.Descriptor instead.
 func (*ClusterCpuResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ClusterCpuResponse) GetModel() string {
@@ -11335,7 +11548,7 @@ type CpuNode struct {
 
 func (x *CpuNode) Reset() {
 	*x = CpuNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11347,7 +11560,7 @@ func (x *CpuNode) String() string {
 func (*CpuNode) ProtoMessage() {}
 
 func (x *CpuNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11360,7 +11573,7 @@ func (x *CpuNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuNode.ProtoReflect.Descriptor instead.
 func (*CpuNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *CpuNode) GetName() string {
@@ -11440,7 +11653,7 @@ type CpuMachine struct {
 
 func (x *CpuMachine) Reset() {
 	*x = CpuMachine{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11452,7 +11665,7 @@ func (x *CpuMachine) String() string {
 func (*CpuMachine) ProtoMessage() {}
 
 func (x *CpuMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11465,7 +11678,7 @@ func (x *CpuMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuMachine.ProtoReflect.Descriptor instead.
 func (*CpuMachine) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *CpuMachine) GetName() string {
@@ -11518,7 +11731,7 @@ type ClusterUpgradeRequest struct {
 
 func (x *ClusterUpgradeRequest) Reset() {
 	*x = ClusterUpgradeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11530,7 +11743,7 @@ func (x *ClusterUpgradeRequest) String() string {
 func (*ClusterUpgradeRequest) ProtoMessage() {}
 
 func (x *ClusterUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11543,7 +11756,7 @@ func (x *ClusterUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*ClusterUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{186}
 }
 
 type ClusterUpgradeResponse struct {
@@ -11556,7 +11769,7 @@ type ClusterUpgradeResponse struct {
 
 func (x *ClusterUpgradeResponse) Reset() {
 	*x = ClusterUpgradeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11568,7 +11781,7 @@ func (x *ClusterUpgradeResponse) String() string {
 func (*ClusterUpgradeResponse) ProtoMessage() {}
 
 func (x *ClusterUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11581,7 +11794,7 @@ func (x *ClusterUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*ClusterUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ClusterUpgradeResponse) GetFrom() uint32 {
@@ -11607,7 +11820,7 @@ type ClusterBackupRequest struct {
 
 func (x *ClusterBackupRequest) Reset() {
 	*x = ClusterBackupRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11619,7 +11832,7 @@ func (x *ClusterBackupRequest) String() string {
 func (*ClusterBackupRequest) ProtoMessage() {}
 
 func (x *ClusterBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11632,7 +11845,7 @@ func (x *ClusterBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBackupRequest.ProtoReflect.Descriptor instead.
 func (*ClusterBackupRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ClusterBackupRequest) GetPassphrase() string {
@@ -11651,7 +11864,7 @@ type ClusterBackupResponse struct {
 
 func (x *ClusterBackupResponse) Reset() {
 	*x = ClusterBackupResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11663,7 +11876,7 @@ func (x *ClusterBackupResponse) String() string {
 func (*ClusterBackupResponse) ProtoMessage() {}
 
 func (x *ClusterBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11676,7 +11889,7 @@ func (x *ClusterBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBackupResponse.ProtoReflect.Descriptor instead.
 func (*ClusterBackupResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ClusterBackupResponse) GetFile() []byte {
@@ -11699,7 +11912,7 @@ type ClusterRestoreRequest struct {
 
 func (x *ClusterRestoreRequest) Reset() {
 	*x = ClusterRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11711,7 +11924,7 @@ func (x *ClusterRestoreRequest) String() string {
 func (*ClusterRestoreRequest) ProtoMessage() {}
 
 func (x *ClusterRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11724,7 +11937,7 @@ func (x *ClusterRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRestoreRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ClusterRestoreRequest) GetFile() []byte {
@@ -11771,7 +11984,7 @@ type ClusterDestroyRequest struct {
 
 func (x *ClusterDestroyRequest) Reset() {
 	*x = ClusterDestroyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11783,7 +11996,7 @@ func (x *ClusterDestroyRequest) String() string {
 func (*ClusterDestroyRequest) ProtoMessage() {}
 
 func (x *ClusterDestroyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11796,7 +12009,7 @@ func (x *ClusterDestroyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterDestroyRequest.ProtoReflect.Descriptor instead.
 func (*ClusterDestroyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *ClusterDestroyRequest) GetName() string {
@@ -11815,7 +12028,7 @@ type ConfigExportRequest struct {
 
 func (x *ConfigExportRequest) Reset() {
 	*x = ConfigExportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11827,7 +12040,7 @@ func (x *ConfigExportRequest) String() string {
 func (*ConfigExportRequest) ProtoMessage() {}
 
 func (x *ConfigExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11840,7 +12053,7 @@ func (x *ConfigExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigExportRequest.ProtoReflect.Descriptor instead.
 func (*ConfigExportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ConfigExportRequest) GetUser() string {
@@ -11864,7 +12077,7 @@ type ConfigExportResponse struct {
 
 func (x *ConfigExportResponse) Reset() {
 	*x = ConfigExportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11876,7 +12089,7 @@ func (x *ConfigExportResponse) String() string {
 func (*ConfigExportResponse) ProtoMessage() {}
 
 func (x *ConfigExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11889,7 +12102,7 @@ func (x *ConfigExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigExportResponse.ProtoReflect.Descriptor instead.
 func (*ConfigExportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ConfigExportResponse) GetCluster() string {
@@ -11944,7 +12157,7 @@ type UserAddRequest struct {
 
 func (x *UserAddRequest) Reset() {
 	*x = UserAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11956,7 +12169,7 @@ func (x *UserAddRequest) String() string {
 func (*UserAddRequest) ProtoMessage() {}
 
 func (x *UserAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11969,7 +12182,7 @@ func (x *UserAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserAddRequest.ProtoReflect.Descriptor instead.
 func (*UserAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *UserAddRequest) GetUser() string {
@@ -11995,7 +12208,7 @@ type UserRenewRequest struct {
 
 func (x *UserRenewRequest) Reset() {
 	*x = UserRenewRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12007,7 +12220,7 @@ func (x *UserRenewRequest) String() string {
 func (*UserRenewRequest) ProtoMessage() {}
 
 func (x *UserRenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12020,7 +12233,7 @@ func (x *UserRenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRenewRequest.ProtoReflect.Descriptor instead.
 func (*UserRenewRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *UserRenewRequest) GetSigningRequest() []byte {
@@ -12040,7 +12253,7 @@ type UserRenewResponse struct {
 
 func (x *UserRenewResponse) Reset() {
 	*x = UserRenewResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12052,7 +12265,7 @@ func (x *UserRenewResponse) String() string {
 func (*UserRenewResponse) ProtoMessage() {}
 
 func (x *UserRenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12065,7 +12278,7 @@ func (x *UserRenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRenewResponse.ProtoReflect.Descriptor instead.
 func (*UserRenewResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *UserRenewResponse) GetCertificate() []byte {
@@ -12090,7 +12303,7 @@ type ConsoleLoginRequest struct {
 
 func (x *ConsoleLoginRequest) Reset() {
 	*x = ConsoleLoginRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12102,7 +12315,7 @@ func (x *ConsoleLoginRequest) String() string {
 func (*ConsoleLoginRequest) ProtoMessage() {}
 
 func (x *ConsoleLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12115,7 +12328,7 @@ func (x *ConsoleLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleLoginRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleLoginRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{194}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{197}
 }
 
 type ConsoleLoginResponse struct {
@@ -12131,7 +12344,7 @@ type ConsoleLoginResponse struct {
 
 func (x *ConsoleLoginResponse) Reset() {
 	*x = ConsoleLoginResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12143,7 +12356,7 @@ func (x *ConsoleLoginResponse) String() string {
 func (*ConsoleLoginResponse) ProtoMessage() {}
 
 func (x *ConsoleLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12156,7 +12369,7 @@ func (x *ConsoleLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleLoginResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleLoginResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{195}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ConsoleLoginResponse) GetUrl() string {
@@ -12203,7 +12416,7 @@ type ConsoleRedeemRequest struct {
 
 func (x *ConsoleRedeemRequest) Reset() {
 	*x = ConsoleRedeemRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12215,7 +12428,7 @@ func (x *ConsoleRedeemRequest) String() string {
 func (*ConsoleRedeemRequest) ProtoMessage() {}
 
 func (x *ConsoleRedeemRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12228,7 +12441,7 @@ func (x *ConsoleRedeemRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleRedeemRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleRedeemRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{196}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ConsoleRedeemRequest) GetCode() string {
@@ -12248,7 +12461,7 @@ type ConsoleRedeemResponse struct {
 
 func (x *ConsoleRedeemResponse) Reset() {
 	*x = ConsoleRedeemResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12260,7 +12473,7 @@ func (x *ConsoleRedeemResponse) String() string {
 func (*ConsoleRedeemResponse) ProtoMessage() {}
 
 func (x *ConsoleRedeemResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12273,7 +12486,7 @@ func (x *ConsoleRedeemResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleRedeemResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleRedeemResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{197}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ConsoleRedeemResponse) GetUser() string {
@@ -12300,7 +12513,7 @@ type ConsoleSignOutRequest struct {
 
 func (x *ConsoleSignOutRequest) Reset() {
 	*x = ConsoleSignOutRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12312,7 +12525,7 @@ func (x *ConsoleSignOutRequest) String() string {
 func (*ConsoleSignOutRequest) ProtoMessage() {}
 
 func (x *ConsoleSignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12325,7 +12538,7 @@ func (x *ConsoleSignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleSignOutRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleSignOutRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{198}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ConsoleSignOutRequest) GetSession() string {
@@ -12350,7 +12563,7 @@ type ConsoleSignOutResponse struct {
 
 func (x *ConsoleSignOutResponse) Reset() {
 	*x = ConsoleSignOutResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12362,7 +12575,7 @@ func (x *ConsoleSignOutResponse) String() string {
 func (*ConsoleSignOutResponse) ProtoMessage() {}
 
 func (x *ConsoleSignOutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12375,7 +12588,7 @@ func (x *ConsoleSignOutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleSignOutResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleSignOutResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{199}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{202}
 }
 
 type ConfigListRequest struct {
@@ -12387,7 +12600,7 @@ type ConfigListRequest struct {
 
 func (x *ConfigListRequest) Reset() {
 	*x = ConfigListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12399,7 +12612,7 @@ func (x *ConfigListRequest) String() string {
 func (*ConfigListRequest) ProtoMessage() {}
 
 func (x *ConfigListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12412,7 +12625,7 @@ func (x *ConfigListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigListRequest.ProtoReflect.Descriptor instead.
 func (*ConfigListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{200}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ConfigListRequest) GetRevoked() bool {
@@ -12432,7 +12645,7 @@ type ConfigListResponse struct {
 
 func (x *ConfigListResponse) Reset() {
 	*x = ConfigListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12444,7 +12657,7 @@ func (x *ConfigListResponse) String() string {
 func (*ConfigListResponse) ProtoMessage() {}
 
 func (x *ConfigListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12457,7 +12670,7 @@ func (x *ConfigListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigListResponse.ProtoReflect.Descriptor instead.
 func (*ConfigListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{201}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ConfigListResponse) GetAdministrators() []*AdministratorInfo {
@@ -12488,7 +12701,7 @@ type AdministratorInfo struct {
 
 func (x *AdministratorInfo) Reset() {
 	*x = AdministratorInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12500,7 +12713,7 @@ func (x *AdministratorInfo) String() string {
 func (*AdministratorInfo) ProtoMessage() {}
 
 func (x *AdministratorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12513,7 +12726,7 @@ func (x *AdministratorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorInfo.ProtoReflect.Descriptor instead.
 func (*AdministratorInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{202}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *AdministratorInfo) GetUser() string {
@@ -12567,7 +12780,7 @@ type ConfigRevokeRequest struct {
 
 func (x *ConfigRevokeRequest) Reset() {
 	*x = ConfigRevokeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12579,7 +12792,7 @@ func (x *ConfigRevokeRequest) String() string {
 func (*ConfigRevokeRequest) ProtoMessage() {}
 
 func (x *ConfigRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12592,7 +12805,7 @@ func (x *ConfigRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRevokeRequest.ProtoReflect.Descriptor instead.
 func (*ConfigRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{203}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ConfigRevokeRequest) GetUser() string {
@@ -12611,7 +12824,7 @@ type ConfigRevokeResponse struct {
 
 func (x *ConfigRevokeResponse) Reset() {
 	*x = ConfigRevokeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12623,7 +12836,7 @@ func (x *ConfigRevokeResponse) String() string {
 func (*ConfigRevokeResponse) ProtoMessage() {}
 
 func (x *ConfigRevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12636,7 +12849,7 @@ func (x *ConfigRevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRevokeResponse.ProtoReflect.Descriptor instead.
 func (*ConfigRevokeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{204}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ConfigRevokeResponse) GetCertificates() uint32 {
@@ -12657,7 +12870,7 @@ type CertifyRequest struct {
 
 func (x *CertifyRequest) Reset() {
 	*x = CertifyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12669,7 +12882,7 @@ func (x *CertifyRequest) String() string {
 func (*CertifyRequest) ProtoMessage() {}
 
 func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12682,7 +12895,7 @@ func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifyRequest.ProtoReflect.Descriptor instead.
 func (*CertifyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{205}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *CertifyRequest) GetSigningRequest() []byte {
@@ -12716,7 +12929,7 @@ type CertifyResponse struct {
 
 func (x *CertifyResponse) Reset() {
 	*x = CertifyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12728,7 +12941,7 @@ func (x *CertifyResponse) String() string {
 func (*CertifyResponse) ProtoMessage() {}
 
 func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12741,7 +12954,7 @@ func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifyResponse.ProtoReflect.Descriptor instead.
 func (*CertifyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{206}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *CertifyResponse) GetCertificate() []byte {
@@ -12768,7 +12981,7 @@ type SecretRequest struct {
 
 func (x *SecretRequest) Reset() {
 	*x = SecretRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12780,7 +12993,7 @@ func (x *SecretRequest) String() string {
 func (*SecretRequest) ProtoMessage() {}
 
 func (x *SecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12793,7 +13006,7 @@ func (x *SecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRequest.ProtoReflect.Descriptor instead.
 func (*SecretRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{207}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *SecretRequest) GetAuthority() uint64 {
@@ -12819,7 +13032,7 @@ type SecretResponse struct {
 
 func (x *SecretResponse) Reset() {
 	*x = SecretResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12831,7 +13044,7 @@ func (x *SecretResponse) String() string {
 func (*SecretResponse) ProtoMessage() {}
 
 func (x *SecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12844,7 +13057,7 @@ func (x *SecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretResponse.ProtoReflect.Descriptor instead.
 func (*SecretResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{208}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *SecretResponse) GetKey() []byte {
@@ -12862,7 +13075,7 @@ type TrustShowRequest struct {
 
 func (x *TrustShowRequest) Reset() {
 	*x = TrustShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12874,7 +13087,7 @@ func (x *TrustShowRequest) String() string {
 func (*TrustShowRequest) ProtoMessage() {}
 
 func (x *TrustShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12887,7 +13100,7 @@ func (x *TrustShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustShowRequest.ProtoReflect.Descriptor instead.
 func (*TrustShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{209}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{212}
 }
 
 type TrustInfo struct {
@@ -12902,7 +13115,7 @@ type TrustInfo struct {
 
 func (x *TrustInfo) Reset() {
 	*x = TrustInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12914,7 +13127,7 @@ func (x *TrustInfo) String() string {
 func (*TrustInfo) ProtoMessage() {}
 
 func (x *TrustInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12927,7 +13140,7 @@ func (x *TrustInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustInfo.ProtoReflect.Descriptor instead.
 func (*TrustInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{210}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *TrustInfo) GetAuthorities() []*AuthorityInfo {
@@ -12970,7 +13183,7 @@ type AuthorityInfo struct {
 
 func (x *AuthorityInfo) Reset() {
 	*x = AuthorityInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12982,7 +13195,7 @@ func (x *AuthorityInfo) String() string {
 func (*AuthorityInfo) ProtoMessage() {}
 
 func (x *AuthorityInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12995,7 +13208,7 @@ func (x *AuthorityInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityInfo.ProtoReflect.Descriptor instead.
 func (*AuthorityInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{211}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *AuthorityInfo) GetId() uint64 {
@@ -13038,7 +13251,7 @@ type TrustNode struct {
 
 func (x *TrustNode) Reset() {
 	*x = TrustNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13050,7 +13263,7 @@ func (x *TrustNode) String() string {
 func (*TrustNode) ProtoMessage() {}
 
 func (x *TrustNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13063,7 +13276,7 @@ func (x *TrustNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustNode.ProtoReflect.Descriptor instead.
 func (*TrustNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{212}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *TrustNode) GetName() string {
@@ -13103,7 +13316,7 @@ type TrustRotateRequest struct {
 
 func (x *TrustRotateRequest) Reset() {
 	*x = TrustRotateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13115,7 +13328,7 @@ func (x *TrustRotateRequest) String() string {
 func (*TrustRotateRequest) ProtoMessage() {}
 
 func (x *TrustRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13128,7 +13341,7 @@ func (x *TrustRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustRotateRequest.ProtoReflect.Descriptor instead.
 func (*TrustRotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{213}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *TrustRotateRequest) GetPrepare() bool {
@@ -13151,7 +13364,7 @@ type NetworkSetRequest struct {
 
 func (x *NetworkSetRequest) Reset() {
 	*x = NetworkSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13163,7 +13376,7 @@ func (x *NetworkSetRequest) String() string {
 func (*NetworkSetRequest) ProtoMessage() {}
 
 func (x *NetworkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13176,7 +13389,7 @@ func (x *NetworkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSetRequest.ProtoReflect.Descriptor instead.
 func (*NetworkSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{214}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *NetworkSetRequest) GetNetwork() string {
@@ -13223,7 +13436,7 @@ type NetworkSetResponse struct {
 
 func (x *NetworkSetResponse) Reset() {
 	*x = NetworkSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13235,7 +13448,7 @@ func (x *NetworkSetResponse) String() string {
 func (*NetworkSetResponse) ProtoMessage() {}
 
 func (x *NetworkSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13248,7 +13461,7 @@ func (x *NetworkSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSetResponse.ProtoReflect.Descriptor instead.
 func (*NetworkSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{215}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *NetworkSetResponse) GetNetwork() *NetworkInfo {
@@ -13273,7 +13486,7 @@ type ClusterInfo struct {
 
 func (x *ClusterInfo) Reset() {
 	*x = ClusterInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13285,7 +13498,7 @@ func (x *ClusterInfo) String() string {
 func (*ClusterInfo) ProtoMessage() {}
 
 func (x *ClusterInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13298,7 +13511,7 @@ func (x *ClusterInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterInfo.ProtoReflect.Descriptor instead.
 func (*ClusterInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{216}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *ClusterInfo) GetName() string {
@@ -13369,7 +13582,7 @@ type QuorumInfo struct {
 
 func (x *QuorumInfo) Reset() {
 	*x = QuorumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13381,7 +13594,7 @@ func (x *QuorumInfo) String() string {
 func (*QuorumInfo) ProtoMessage() {}
 
 func (x *QuorumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13394,7 +13607,7 @@ func (x *QuorumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumInfo.ProtoReflect.Descriptor instead.
 func (*QuorumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{217}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *QuorumInfo) GetMode() string {
@@ -13488,7 +13701,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13500,7 +13713,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13513,7 +13726,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{218}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *Vote) GetName() string {
@@ -13570,7 +13783,7 @@ type Witness struct {
 
 func (x *Witness) Reset() {
 	*x = Witness{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13582,7 +13795,7 @@ func (x *Witness) String() string {
 func (*Witness) ProtoMessage() {}
 
 func (x *Witness) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13595,7 +13808,7 @@ func (x *Witness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witness.ProtoReflect.Descriptor instead.
 func (*Witness) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{219}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *Witness) GetDisk() string {
@@ -13660,7 +13873,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13672,7 +13885,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13685,7 +13898,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{220}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *NodeInfo) GetName() string {
@@ -13883,7 +14096,7 @@ type WatchdogInfo struct {
 
 func (x *WatchdogInfo) Reset() {
 	*x = WatchdogInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13895,7 +14108,7 @@ func (x *WatchdogInfo) String() string {
 func (*WatchdogInfo) ProtoMessage() {}
 
 func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13908,7 +14121,7 @@ func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchdogInfo.ProtoReflect.Descriptor instead.
 func (*WatchdogInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{221}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *WatchdogInfo) GetDevice() string {
@@ -13955,7 +14168,7 @@ type DiskInfo struct {
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13967,7 +14180,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13980,7 +14193,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{222}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *DiskInfo) GetName() string {
@@ -14062,7 +14275,7 @@ type VolumeInfo struct {
 
 func (x *VolumeInfo) Reset() {
 	*x = VolumeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14074,7 +14287,7 @@ func (x *VolumeInfo) String() string {
 func (*VolumeInfo) ProtoMessage() {}
 
 func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14087,7 +14300,7 @@ func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeInfo.ProtoReflect.Descriptor instead.
 func (*VolumeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{223}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *VolumeInfo) GetName() string {
@@ -14211,7 +14424,7 @@ type VolumeOnNode struct {
 
 func (x *VolumeOnNode) Reset() {
 	*x = VolumeOnNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14223,7 +14436,7 @@ func (x *VolumeOnNode) String() string {
 func (*VolumeOnNode) ProtoMessage() {}
 
 func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14236,7 +14449,7 @@ func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOnNode.ProtoReflect.Descriptor instead.
 func (*VolumeOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{224}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *VolumeOnNode) GetNode() string {
@@ -14300,7 +14513,7 @@ type PauseCount struct {
 
 func (x *PauseCount) Reset() {
 	*x = PauseCount{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14312,7 +14525,7 @@ func (x *PauseCount) String() string {
 func (*PauseCount) ProtoMessage() {}
 
 func (x *PauseCount) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14325,7 +14538,7 @@ func (x *PauseCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCount.ProtoReflect.Descriptor instead.
 func (*PauseCount) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{225}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *PauseCount) GetUpToMs() int64 {
@@ -14375,7 +14588,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14387,7 +14600,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14400,7 +14613,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{226}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *GroupInfo) GetName() string {
@@ -14594,7 +14807,7 @@ type WatchInfo struct {
 
 func (x *WatchInfo) Reset() {
 	*x = WatchInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14606,7 +14819,7 @@ func (x *WatchInfo) String() string {
 func (*WatchInfo) ProtoMessage() {}
 
 func (x *WatchInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14619,7 +14832,7 @@ func (x *WatchInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInfo.ProtoReflect.Descriptor instead.
 func (*WatchInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{227}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *WatchInfo) GetItems() []*WatchItem {
@@ -14681,7 +14894,7 @@ type WatchItem struct {
 
 func (x *WatchItem) Reset() {
 	*x = WatchItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14693,7 +14906,7 @@ func (x *WatchItem) String() string {
 func (*WatchItem) ProtoMessage() {}
 
 func (x *WatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14706,7 +14919,7 @@ func (x *WatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchItem.ProtoReflect.Descriptor instead.
 func (*WatchItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{228}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *WatchItem) GetWhat() string {
@@ -14748,7 +14961,7 @@ type ResourceInfo struct {
 
 func (x *ResourceInfo) Reset() {
 	*x = ResourceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14760,7 +14973,7 @@ func (x *ResourceInfo) String() string {
 func (*ResourceInfo) ProtoMessage() {}
 
 func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14773,7 +14986,7 @@ func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceInfo.ProtoReflect.Descriptor instead.
 func (*ResourceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{229}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *ResourceInfo) GetName() string {
@@ -14891,7 +15104,7 @@ type GroupCreateRequest struct {
 
 func (x *GroupCreateRequest) Reset() {
 	*x = GroupCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14903,7 +15116,7 @@ func (x *GroupCreateRequest) String() string {
 func (*GroupCreateRequest) ProtoMessage() {}
 
 func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14916,7 +15129,7 @@ func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateRequest.ProtoReflect.Descriptor instead.
 func (*GroupCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{230}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *GroupCreateRequest) GetName() string {
@@ -14942,7 +15155,7 @@ type GroupCreateResponse struct {
 
 func (x *GroupCreateResponse) Reset() {
 	*x = GroupCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14954,7 +15167,7 @@ func (x *GroupCreateResponse) String() string {
 func (*GroupCreateResponse) ProtoMessage() {}
 
 func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14967,7 +15180,7 @@ func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateResponse.ProtoReflect.Descriptor instead.
 func (*GroupCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{231}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *GroupCreateResponse) GetGroup() *GroupInfo {
@@ -14987,7 +15200,7 @@ type GroupMoveRequest struct {
 
 func (x *GroupMoveRequest) Reset() {
 	*x = GroupMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14999,7 +15212,7 @@ func (x *GroupMoveRequest) String() string {
 func (*GroupMoveRequest) ProtoMessage() {}
 
 func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15012,7 +15225,7 @@ func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveRequest.ProtoReflect.Descriptor instead.
 func (*GroupMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{232}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *GroupMoveRequest) GetName() string {
@@ -15038,7 +15251,7 @@ type GroupMoveResponse struct {
 
 func (x *GroupMoveResponse) Reset() {
 	*x = GroupMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15050,7 +15263,7 @@ func (x *GroupMoveResponse) String() string {
 func (*GroupMoveResponse) ProtoMessage() {}
 
 func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15063,7 +15276,7 @@ func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveResponse.ProtoReflect.Descriptor instead.
 func (*GroupMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{233}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *GroupMoveResponse) GetGroup() *GroupInfo {
@@ -15097,7 +15310,7 @@ type ResourceSetRequest struct {
 
 func (x *ResourceSetRequest) Reset() {
 	*x = ResourceSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15109,7 +15322,7 @@ func (x *ResourceSetRequest) String() string {
 func (*ResourceSetRequest) ProtoMessage() {}
 
 func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15122,7 +15335,7 @@ func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetRequest.ProtoReflect.Descriptor instead.
 func (*ResourceSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{234}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ResourceSetRequest) GetGroup() string {
@@ -15240,7 +15453,7 @@ type Needs struct {
 
 func (x *Needs) Reset() {
 	*x = Needs{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15252,7 +15465,7 @@ func (x *Needs) String() string {
 func (*Needs) ProtoMessage() {}
 
 func (x *Needs) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15265,7 +15478,7 @@ func (x *Needs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Needs.ProtoReflect.Descriptor instead.
 func (*Needs) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{235}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *Needs) GetAll() []string {
@@ -15285,7 +15498,7 @@ type ResourceSetResponse struct {
 
 func (x *ResourceSetResponse) Reset() {
 	*x = ResourceSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15297,7 +15510,7 @@ func (x *ResourceSetResponse) String() string {
 func (*ResourceSetResponse) ProtoMessage() {}
 
 func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15310,7 +15523,7 @@ func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetResponse.ProtoReflect.Descriptor instead.
 func (*ResourceSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{236}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *ResourceSetResponse) GetGroup() *GroupInfo {
@@ -15337,7 +15550,7 @@ type ResourceRemoveRequest struct {
 
 func (x *ResourceRemoveRequest) Reset() {
 	*x = ResourceRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15349,7 +15562,7 @@ func (x *ResourceRemoveRequest) String() string {
 func (*ResourceRemoveRequest) ProtoMessage() {}
 
 func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15362,7 +15575,7 @@ func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveRequest.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{237}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *ResourceRemoveRequest) GetGroup() string {
@@ -15387,7 +15600,7 @@ type ResourceRemoveResponse struct {
 
 func (x *ResourceRemoveResponse) Reset() {
 	*x = ResourceRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15399,7 +15612,7 @@ func (x *ResourceRemoveResponse) String() string {
 func (*ResourceRemoveResponse) ProtoMessage() {}
 
 func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15412,7 +15625,7 @@ func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveResponse.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{238}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
 }
 
 // PolicyInfo is where a group is to run, and how much is used up of what limits that.
@@ -15435,7 +15648,7 @@ type PolicyInfo struct {
 
 func (x *PolicyInfo) Reset() {
 	*x = PolicyInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15447,7 +15660,7 @@ func (x *PolicyInfo) String() string {
 func (*PolicyInfo) ProtoMessage() {}
 
 func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15460,7 +15673,7 @@ func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyInfo.ProtoReflect.Descriptor instead.
 func (*PolicyInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *PolicyInfo) GetPriority() string {
@@ -15553,7 +15766,7 @@ type PlacementSetRequest struct {
 
 func (x *PlacementSetRequest) Reset() {
 	*x = PlacementSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15565,7 +15778,7 @@ func (x *PlacementSetRequest) String() string {
 func (*PlacementSetRequest) ProtoMessage() {}
 
 func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15578,7 +15791,7 @@ func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSetRequest.ProtoReflect.Descriptor instead.
 func (*PlacementSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *PlacementSetRequest) GetMemoryPercent() uint32 {
@@ -15617,7 +15830,7 @@ type PlacementShowRequest struct {
 
 func (x *PlacementShowRequest) Reset() {
 	*x = PlacementShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15629,7 +15842,7 @@ func (x *PlacementShowRequest) String() string {
 func (*PlacementShowRequest) ProtoMessage() {}
 
 func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15642,7 +15855,7 @@ func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementShowRequest.ProtoReflect.Descriptor instead.
 func (*PlacementShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
 }
 
 type PlacementInfo struct {
@@ -15659,7 +15872,7 @@ type PlacementInfo struct {
 
 func (x *PlacementInfo) Reset() {
 	*x = PlacementInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15671,7 +15884,7 @@ func (x *PlacementInfo) String() string {
 func (*PlacementInfo) ProtoMessage() {}
 
 func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15684,7 +15897,7 @@ func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementInfo.ProtoReflect.Descriptor instead.
 func (*PlacementInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *PlacementInfo) GetMemoryPercent() uint32 {
@@ -15744,7 +15957,7 @@ type RoomInfo struct {
 
 func (x *RoomInfo) Reset() {
 	*x = RoomInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15756,7 +15969,7 @@ func (x *RoomInfo) String() string {
 func (*RoomInfo) ProtoMessage() {}
 
 func (x *RoomInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15769,7 +15982,7 @@ func (x *RoomInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomInfo.ProtoReflect.Descriptor instead.
 func (*RoomInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *RoomInfo) GetNode() string {
@@ -15834,7 +16047,7 @@ type ShortageInfo struct {
 
 func (x *ShortageInfo) Reset() {
 	*x = ShortageInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15846,7 +16059,7 @@ func (x *ShortageInfo) String() string {
 func (*ShortageInfo) ProtoMessage() {}
 
 func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15859,7 +16072,7 @@ func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortageInfo.ProtoReflect.Descriptor instead.
 func (*ShortageInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ShortageInfo) GetLost() []string {
@@ -15906,7 +16119,7 @@ type FailoverListRequest struct {
 
 func (x *FailoverListRequest) Reset() {
 	*x = FailoverListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15918,7 +16131,7 @@ func (x *FailoverListRequest) String() string {
 func (*FailoverListRequest) ProtoMessage() {}
 
 func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15931,7 +16144,7 @@ func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListRequest.ProtoReflect.Descriptor instead.
 func (*FailoverListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *FailoverListRequest) GetId() uint64 {
@@ -15950,7 +16163,7 @@ type FailoverListResponse struct {
 
 func (x *FailoverListResponse) Reset() {
 	*x = FailoverListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15962,7 +16175,7 @@ func (x *FailoverListResponse) String() string {
 func (*FailoverListResponse) ProtoMessage() {}
 
 func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15975,7 +16188,7 @@ func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListResponse.ProtoReflect.Descriptor instead.
 func (*FailoverListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *FailoverListResponse) GetFailovers() []*FailoverInfo {
@@ -16006,7 +16219,7 @@ type FailoverInfo struct {
 
 func (x *FailoverInfo) Reset() {
 	*x = FailoverInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16018,7 +16231,7 @@ func (x *FailoverInfo) String() string {
 func (*FailoverInfo) ProtoMessage() {}
 
 func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16031,7 +16244,7 @@ func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverInfo.ProtoReflect.Descriptor instead.
 func (*FailoverInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *FailoverInfo) GetId() uint64 {
@@ -16121,7 +16334,7 @@ type FailoverProofInfo struct {
 
 func (x *FailoverProofInfo) Reset() {
 	*x = FailoverProofInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16133,7 +16346,7 @@ func (x *FailoverProofInfo) String() string {
 func (*FailoverProofInfo) ProtoMessage() {}
 
 func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16146,7 +16359,7 @@ func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverProofInfo.ProtoReflect.Descriptor instead.
 func (*FailoverProofInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *FailoverProofInfo) GetAtMs() int64 {
@@ -16177,7 +16390,7 @@ type FailoverGroupInfo struct {
 
 func (x *FailoverGroupInfo) Reset() {
 	*x = FailoverGroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16189,7 +16402,7 @@ func (x *FailoverGroupInfo) String() string {
 func (*FailoverGroupInfo) ProtoMessage() {}
 
 func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16202,7 +16415,7 @@ func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverGroupInfo.ProtoReflect.Descriptor instead.
 func (*FailoverGroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *FailoverGroupInfo) GetName() string {
@@ -16260,7 +16473,7 @@ type FailoverPartInfo struct {
 
 func (x *FailoverPartInfo) Reset() {
 	*x = FailoverPartInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16272,7 +16485,7 @@ func (x *FailoverPartInfo) String() string {
 func (*FailoverPartInfo) ProtoMessage() {}
 
 func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16285,7 +16498,7 @@ func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverPartInfo.ProtoReflect.Descriptor instead.
 func (*FailoverPartInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *FailoverPartInfo) GetPart() string {
@@ -16336,7 +16549,7 @@ type RuleInfo struct {
 
 func (x *RuleInfo) Reset() {
 	*x = RuleInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16348,7 +16561,7 @@ func (x *RuleInfo) String() string {
 func (*RuleInfo) ProtoMessage() {}
 
 func (x *RuleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16361,7 +16574,7 @@ func (x *RuleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleInfo.ProtoReflect.Descriptor instead.
 func (*RuleInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *RuleInfo) GetName() string {
@@ -16415,7 +16628,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16427,7 +16640,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16440,7 +16653,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *Profile) GetName() string {
@@ -16511,7 +16724,7 @@ type QuorumSetRequest struct {
 
 func (x *QuorumSetRequest) Reset() {
 	*x = QuorumSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16523,7 +16736,7 @@ func (x *QuorumSetRequest) String() string {
 func (*QuorumSetRequest) ProtoMessage() {}
 
 func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16536,7 +16749,7 @@ func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetRequest.ProtoReflect.Descriptor instead.
 func (*QuorumSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *QuorumSetRequest) GetMode() string {
@@ -16576,7 +16789,7 @@ type QuorumForceRequest struct {
 
 func (x *QuorumForceRequest) Reset() {
 	*x = QuorumForceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16588,7 +16801,7 @@ func (x *QuorumForceRequest) String() string {
 func (*QuorumForceRequest) ProtoMessage() {}
 
 func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16601,7 +16814,7 @@ func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceRequest.ProtoReflect.Descriptor instead.
 func (*QuorumForceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *QuorumForceRequest) GetClusterName() string {
@@ -16622,7 +16835,7 @@ type QuorumForceResponse struct {
 
 func (x *QuorumForceResponse) Reset() {
 	*x = QuorumForceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16634,7 +16847,7 @@ func (x *QuorumForceResponse) String() string {
 func (*QuorumForceResponse) ProtoMessage() {}
 
 func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16647,7 +16860,7 @@ func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceResponse.ProtoReflect.Descriptor instead.
 func (*QuorumForceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *QuorumForceResponse) GetClusterName() string {
@@ -16681,7 +16894,7 @@ type QuorumSetResponse struct {
 
 func (x *QuorumSetResponse) Reset() {
 	*x = QuorumSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16693,7 +16906,7 @@ func (x *QuorumSetResponse) String() string {
 func (*QuorumSetResponse) ProtoMessage() {}
 
 func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16706,7 +16919,7 @@ func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetResponse.ProtoReflect.Descriptor instead.
 func (*QuorumSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *QuorumSetResponse) GetQuorum() *QuorumInfo {
@@ -16732,7 +16945,7 @@ type DiskAddRequest struct {
 
 func (x *DiskAddRequest) Reset() {
 	*x = DiskAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16744,7 +16957,7 @@ func (x *DiskAddRequest) String() string {
 func (*DiskAddRequest) ProtoMessage() {}
 
 func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16757,7 +16970,7 @@ func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddRequest.ProtoReflect.Descriptor instead.
 func (*DiskAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *DiskAddRequest) GetDisk() string {
@@ -16777,7 +16990,7 @@ type DiskAddResponse struct {
 
 func (x *DiskAddResponse) Reset() {
 	*x = DiskAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16789,7 +17002,7 @@ func (x *DiskAddResponse) String() string {
 func (*DiskAddResponse) ProtoMessage() {}
 
 func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16802,7 +17015,7 @@ func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddResponse.ProtoReflect.Descriptor instead.
 func (*DiskAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *DiskAddResponse) GetAdded() []*DiskInfo {
@@ -16828,7 +17041,7 @@ type CsvEnableRequest struct {
 
 func (x *CsvEnableRequest) Reset() {
 	*x = CsvEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16840,7 +17053,7 @@ func (x *CsvEnableRequest) String() string {
 func (*CsvEnableRequest) ProtoMessage() {}
 
 func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16853,7 +17066,7 @@ func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableRequest.ProtoReflect.Descriptor instead.
 func (*CsvEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *CsvEnableRequest) GetEnabled() bool {
@@ -16871,7 +17084,7 @@ type CsvEnableResponse struct {
 
 func (x *CsvEnableResponse) Reset() {
 	*x = CsvEnableResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16883,7 +17096,7 @@ func (x *CsvEnableResponse) String() string {
 func (*CsvEnableResponse) ProtoMessage() {}
 
 func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16896,7 +17109,7 @@ func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableResponse.ProtoReflect.Descriptor instead.
 func (*CsvEnableResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
 }
 
 type CsvAddRequest struct {
@@ -16912,7 +17125,7 @@ type CsvAddRequest struct {
 
 func (x *CsvAddRequest) Reset() {
 	*x = CsvAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16924,7 +17137,7 @@ func (x *CsvAddRequest) String() string {
 func (*CsvAddRequest) ProtoMessage() {}
 
 func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16937,7 +17150,7 @@ func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddRequest.ProtoReflect.Descriptor instead.
 func (*CsvAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *CsvAddRequest) GetDisk() string {
@@ -16984,7 +17197,7 @@ type CsvAddResponse struct {
 
 func (x *CsvAddResponse) Reset() {
 	*x = CsvAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16996,7 +17209,7 @@ func (x *CsvAddResponse) String() string {
 func (*CsvAddResponse) ProtoMessage() {}
 
 func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17009,7 +17222,7 @@ func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddResponse.ProtoReflect.Descriptor instead.
 func (*CsvAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *CsvAddResponse) GetVolume() *VolumeInfo {
@@ -17029,7 +17242,7 @@ type CsvCheckRequest struct {
 
 func (x *CsvCheckRequest) Reset() {
 	*x = CsvCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17041,7 +17254,7 @@ func (x *CsvCheckRequest) String() string {
 func (*CsvCheckRequest) ProtoMessage() {}
 
 func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17054,7 +17267,7 @@ func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckRequest.ProtoReflect.Descriptor instead.
 func (*CsvCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *CsvCheckRequest) GetVolume() string {
@@ -17084,7 +17297,7 @@ type CsvCheckResponse struct {
 
 func (x *CsvCheckResponse) Reset() {
 	*x = CsvCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17096,7 +17309,7 @@ func (x *CsvCheckResponse) String() string {
 func (*CsvCheckResponse) ProtoMessage() {}
 
 func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17109,7 +17322,7 @@ func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckResponse.ProtoReflect.Descriptor instead.
 func (*CsvCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *CsvCheckResponse) GetNode() string {
@@ -17157,7 +17370,7 @@ type VolumeFinding struct {
 
 func (x *VolumeFinding) Reset() {
 	*x = VolumeFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17169,7 +17382,7 @@ func (x *VolumeFinding) String() string {
 func (*VolumeFinding) ProtoMessage() {}
 
 func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17182,7 +17395,7 @@ func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFinding.ProtoReflect.Descriptor instead.
 func (*VolumeFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *VolumeFinding) GetWhat() string {
@@ -17211,7 +17424,7 @@ type CsvMaintenanceRequest struct {
 
 func (x *CsvMaintenanceRequest) Reset() {
 	*x = CsvMaintenanceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17223,7 +17436,7 @@ func (x *CsvMaintenanceRequest) String() string {
 func (*CsvMaintenanceRequest) ProtoMessage() {}
 
 func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17236,7 +17449,7 @@ func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *CsvMaintenanceRequest) GetVolume() string {
@@ -17276,7 +17489,7 @@ type CsvMaintenanceResponse struct {
 
 func (x *CsvMaintenanceResponse) Reset() {
 	*x = CsvMaintenanceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17288,7 +17501,7 @@ func (x *CsvMaintenanceResponse) String() string {
 func (*CsvMaintenanceResponse) ProtoMessage() {}
 
 func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17301,7 +17514,7 @@ func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *CsvMaintenanceResponse) GetVolume() *VolumeInfo {
@@ -17321,7 +17534,7 @@ type CsvSetRequest struct {
 
 func (x *CsvSetRequest) Reset() {
 	*x = CsvSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17333,7 +17546,7 @@ func (x *CsvSetRequest) String() string {
 func (*CsvSetRequest) ProtoMessage() {}
 
 func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17346,7 +17559,7 @@ func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetRequest.ProtoReflect.Descriptor instead.
 func (*CsvSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *CsvSetRequest) GetVolume() string {
@@ -17372,7 +17585,7 @@ type CsvSetResponse struct {
 
 func (x *CsvSetResponse) Reset() {
 	*x = CsvSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17384,7 +17597,7 @@ func (x *CsvSetResponse) String() string {
 func (*CsvSetResponse) ProtoMessage() {}
 
 func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17397,7 +17610,7 @@ func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetResponse.ProtoReflect.Descriptor instead.
 func (*CsvSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *CsvSetResponse) GetVolume() *VolumeInfo {
@@ -17416,7 +17629,7 @@ type CsvRemoveRequest struct {
 
 func (x *CsvRemoveRequest) Reset() {
 	*x = CsvRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17428,7 +17641,7 @@ func (x *CsvRemoveRequest) String() string {
 func (*CsvRemoveRequest) ProtoMessage() {}
 
 func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17441,7 +17654,7 @@ func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *CsvRemoveRequest) GetVolume() string {
@@ -17460,7 +17673,7 @@ type CsvRemoveResponse struct {
 
 func (x *CsvRemoveResponse) Reset() {
 	*x = CsvRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17472,7 +17685,7 @@ func (x *CsvRemoveResponse) String() string {
 func (*CsvRemoveResponse) ProtoMessage() {}
 
 func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17485,7 +17698,7 @@ func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *CsvRemoveResponse) GetDisk() string {
@@ -17507,7 +17720,7 @@ type AnswerDirectoryRequest struct {
 
 func (x *AnswerDirectoryRequest) Reset() {
 	*x = AnswerDirectoryRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17519,7 +17732,7 @@ func (x *AnswerDirectoryRequest) String() string {
 func (*AnswerDirectoryRequest) ProtoMessage() {}
 
 func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17532,7 +17745,7 @@ func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryRequest.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *AnswerDirectoryRequest) GetPath() string {
@@ -17573,7 +17786,7 @@ type AnswerDirectoryResponse struct {
 
 func (x *AnswerDirectoryResponse) Reset() {
 	*x = AnswerDirectoryResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17585,7 +17798,7 @@ func (x *AnswerDirectoryResponse) String() string {
 func (*AnswerDirectoryResponse) ProtoMessage() {}
 
 func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17598,7 +17811,7 @@ func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryResponse.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *AnswerDirectoryResponse) GetKind() string {
@@ -17625,7 +17838,7 @@ type GrowVolumeRequest struct {
 
 func (x *GrowVolumeRequest) Reset() {
 	*x = GrowVolumeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17637,7 +17850,7 @@ func (x *GrowVolumeRequest) String() string {
 func (*GrowVolumeRequest) ProtoMessage() {}
 
 func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17650,7 +17863,7 @@ func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*GrowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *GrowVolumeRequest) GetVolume() string {
@@ -17678,7 +17891,7 @@ type GrowVolumeResponse struct {
 
 func (x *GrowVolumeResponse) Reset() {
 	*x = GrowVolumeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17690,7 +17903,7 @@ func (x *GrowVolumeResponse) String() string {
 func (*GrowVolumeResponse) ProtoMessage() {}
 
 func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17703,7 +17916,7 @@ func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*GrowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *GrowVolumeResponse) GetLunSize() int64 {
@@ -17736,7 +17949,7 @@ type CsvGrowRequest struct {
 
 func (x *CsvGrowRequest) Reset() {
 	*x = CsvGrowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17748,7 +17961,7 @@ func (x *CsvGrowRequest) String() string {
 func (*CsvGrowRequest) ProtoMessage() {}
 
 func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17761,7 +17974,7 @@ func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowRequest.ProtoReflect.Descriptor instead.
 func (*CsvGrowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *CsvGrowRequest) GetVolume() string {
@@ -17783,7 +17996,7 @@ type CsvGrowResponse struct {
 
 func (x *CsvGrowResponse) Reset() {
 	*x = CsvGrowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17795,7 +18008,7 @@ func (x *CsvGrowResponse) String() string {
 func (*CsvGrowResponse) ProtoMessage() {}
 
 func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17808,7 +18021,7 @@ func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowResponse.ProtoReflect.Descriptor instead.
 func (*CsvGrowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *CsvGrowResponse) GetVolume() *VolumeInfo {
@@ -17849,7 +18062,7 @@ type CsvMoveRequest struct {
 
 func (x *CsvMoveRequest) Reset() {
 	*x = CsvMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17861,7 +18074,7 @@ func (x *CsvMoveRequest) String() string {
 func (*CsvMoveRequest) ProtoMessage() {}
 
 func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17874,7 +18087,7 @@ func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *CsvMoveRequest) GetVolume() string {
@@ -17900,7 +18113,7 @@ type CsvMoveResponse struct {
 
 func (x *CsvMoveResponse) Reset() {
 	*x = CsvMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17912,7 +18125,7 @@ func (x *CsvMoveResponse) String() string {
 func (*CsvMoveResponse) ProtoMessage() {}
 
 func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17925,7 +18138,7 @@ func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *CsvMoveResponse) GetVolume() *VolumeInfo {
@@ -17954,7 +18167,7 @@ type VmCreateRequest struct {
 
 func (x *VmCreateRequest) Reset() {
 	*x = VmCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17966,7 +18179,7 @@ func (x *VmCreateRequest) String() string {
 func (*VmCreateRequest) ProtoMessage() {}
 
 func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17979,7 +18192,7 @@ func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *VmCreateRequest) GetName() string {
@@ -18074,7 +18287,7 @@ type CloudInit struct {
 
 func (x *CloudInit) Reset() {
 	*x = CloudInit{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18086,7 +18299,7 @@ func (x *CloudInit) String() string {
 func (*CloudInit) ProtoMessage() {}
 
 func (x *CloudInit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18099,7 +18312,7 @@ func (x *CloudInit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudInit.ProtoReflect.Descriptor instead.
 func (*CloudInit) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *CloudInit) GetUserData() []byte {
@@ -18167,7 +18380,7 @@ type VmHardware struct {
 
 func (x *VmHardware) Reset() {
 	*x = VmHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18179,7 +18392,7 @@ func (x *VmHardware) String() string {
 func (*VmHardware) ProtoMessage() {}
 
 func (x *VmHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18192,7 +18405,7 @@ func (x *VmHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmHardware.ProtoReflect.Descriptor instead.
 func (*VmHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *VmHardware) GetOs() string {
@@ -18297,7 +18510,7 @@ type VmCreateResponse struct {
 
 func (x *VmCreateResponse) Reset() {
 	*x = VmCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18309,7 +18522,7 @@ func (x *VmCreateResponse) String() string {
 func (*VmCreateResponse) ProtoMessage() {}
 
 func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18322,7 +18535,7 @@ func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *VmCreateResponse) GetFolder() string {
@@ -18364,7 +18577,7 @@ type VmImportRequest struct {
 
 func (x *VmImportRequest) Reset() {
 	*x = VmImportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18376,7 +18589,7 @@ func (x *VmImportRequest) String() string {
 func (*VmImportRequest) ProtoMessage() {}
 
 func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18389,7 +18602,7 @@ func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportRequest.ProtoReflect.Descriptor instead.
 func (*VmImportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *VmImportRequest) GetName() string {
@@ -18466,7 +18679,7 @@ type ImportNetwork struct {
 
 func (x *ImportNetwork) Reset() {
 	*x = ImportNetwork{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18478,7 +18691,7 @@ func (x *ImportNetwork) String() string {
 func (*ImportNetwork) ProtoMessage() {}
 
 func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18491,7 +18704,7 @@ func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportNetwork.ProtoReflect.Descriptor instead.
 func (*ImportNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *ImportNetwork) GetFrom() string {
@@ -18530,7 +18743,7 @@ type VmImportResponse struct {
 
 func (x *VmImportResponse) Reset() {
 	*x = VmImportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18542,7 +18755,7 @@ func (x *VmImportResponse) String() string {
 func (*VmImportResponse) ProtoMessage() {}
 
 func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18555,7 +18768,7 @@ func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportResponse.ProtoReflect.Descriptor instead.
 func (*VmImportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *VmImportResponse) GetName() string {
@@ -18667,7 +18880,7 @@ type ImportedDisk struct {
 
 func (x *ImportedDisk) Reset() {
 	*x = ImportedDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18679,7 +18892,7 @@ func (x *ImportedDisk) String() string {
 func (*ImportedDisk) ProtoMessage() {}
 
 func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18692,7 +18905,7 @@ func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedDisk.ProtoReflect.Descriptor instead.
 func (*ImportedDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *ImportedDisk) GetFile() string {
@@ -18728,7 +18941,7 @@ type ImportedCard struct {
 
 func (x *ImportedCard) Reset() {
 	*x = ImportedCard{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18740,7 +18953,7 @@ func (x *ImportedCard) String() string {
 func (*ImportedCard) ProtoMessage() {}
 
 func (x *ImportedCard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18753,7 +18966,7 @@ func (x *ImportedCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedCard.ProtoReflect.Descriptor instead.
 func (*ImportedCard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *ImportedCard) GetFrom() string {
@@ -18793,7 +19006,7 @@ type VmCreateProgressRequest struct {
 
 func (x *VmCreateProgressRequest) Reset() {
 	*x = VmCreateProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18805,7 +19018,7 @@ func (x *VmCreateProgressRequest) String() string {
 func (*VmCreateProgressRequest) ProtoMessage() {}
 
 func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18818,7 +19031,7 @@ func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *VmCreateProgressRequest) GetName() string {
@@ -18838,7 +19051,7 @@ type VmCreateProgressResponse struct {
 
 func (x *VmCreateProgressResponse) Reset() {
 	*x = VmCreateProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18850,7 +19063,7 @@ func (x *VmCreateProgressResponse) String() string {
 func (*VmCreateProgressResponse) ProtoMessage() {}
 
 func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18863,7 +19076,7 @@ func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *VmCreateProgressResponse) GetCopied() int64 {
@@ -18891,7 +19104,7 @@ type VmAddRequest struct {
 
 func (x *VmAddRequest) Reset() {
 	*x = VmAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18903,7 +19116,7 @@ func (x *VmAddRequest) String() string {
 func (*VmAddRequest) ProtoMessage() {}
 
 func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18916,7 +19129,7 @@ func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddRequest.ProtoReflect.Descriptor instead.
 func (*VmAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *VmAddRequest) GetName() string {
@@ -18949,7 +19162,7 @@ type VmAddResponse struct {
 
 func (x *VmAddResponse) Reset() {
 	*x = VmAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18961,7 +19174,7 @@ func (x *VmAddResponse) String() string {
 func (*VmAddResponse) ProtoMessage() {}
 
 func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18974,7 +19187,7 @@ func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddResponse.ProtoReflect.Descriptor instead.
 func (*VmAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *VmAddResponse) GetGroup() *GroupInfo {
@@ -18994,7 +19207,7 @@ type VmRemoveRequest struct {
 
 func (x *VmRemoveRequest) Reset() {
 	*x = VmRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19006,7 +19219,7 @@ func (x *VmRemoveRequest) String() string {
 func (*VmRemoveRequest) ProtoMessage() {}
 
 func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19019,7 +19232,7 @@ func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VmRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *VmRemoveRequest) GetName() string {
@@ -19044,7 +19257,7 @@ type VmRemoveResponse struct {
 
 func (x *VmRemoveResponse) Reset() {
 	*x = VmRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19056,7 +19269,7 @@ func (x *VmRemoveResponse) String() string {
 func (*VmRemoveResponse) ProtoMessage() {}
 
 func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19069,7 +19282,7 @@ func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VmRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
 }
 
 type VmDeleteRequest struct {
@@ -19083,7 +19296,7 @@ type VmDeleteRequest struct {
 
 func (x *VmDeleteRequest) Reset() {
 	*x = VmDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19095,7 +19308,7 @@ func (x *VmDeleteRequest) String() string {
 func (*VmDeleteRequest) ProtoMessage() {}
 
 func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19108,7 +19321,7 @@ func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteRequest.ProtoReflect.Descriptor instead.
 func (*VmDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *VmDeleteRequest) GetName() string {
@@ -19145,7 +19358,7 @@ type VmDeleteResponse struct {
 
 func (x *VmDeleteResponse) Reset() {
 	*x = VmDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19157,7 +19370,7 @@ func (x *VmDeleteResponse) String() string {
 func (*VmDeleteResponse) ProtoMessage() {}
 
 func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19170,7 +19383,7 @@ func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteResponse.ProtoReflect.Descriptor instead.
 func (*VmDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *VmDeleteResponse) GetFolder() string {
@@ -19221,7 +19434,7 @@ type VmCloneRequest struct {
 
 func (x *VmCloneRequest) Reset() {
 	*x = VmCloneRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19233,7 +19446,7 @@ func (x *VmCloneRequest) String() string {
 func (*VmCloneRequest) ProtoMessage() {}
 
 func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19246,7 +19459,7 @@ func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneRequest.ProtoReflect.Descriptor instead.
 func (*VmCloneRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *VmCloneRequest) GetName() string {
@@ -19294,7 +19507,7 @@ type VmCloneResponse struct {
 
 func (x *VmCloneResponse) Reset() {
 	*x = VmCloneResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19306,7 +19519,7 @@ func (x *VmCloneResponse) String() string {
 func (*VmCloneResponse) ProtoMessage() {}
 
 func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19319,7 +19532,7 @@ func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneResponse.ProtoReflect.Descriptor instead.
 func (*VmCloneResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *VmCloneResponse) GetFolder() string {
@@ -19346,7 +19559,7 @@ type VmTemplateRequest struct {
 
 func (x *VmTemplateRequest) Reset() {
 	*x = VmTemplateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19358,7 +19571,7 @@ func (x *VmTemplateRequest) String() string {
 func (*VmTemplateRequest) ProtoMessage() {}
 
 func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19371,7 +19584,7 @@ func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateRequest.ProtoReflect.Descriptor instead.
 func (*VmTemplateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *VmTemplateRequest) GetName() string {
@@ -19397,7 +19610,7 @@ type VmTemplateResponse struct {
 
 func (x *VmTemplateResponse) Reset() {
 	*x = VmTemplateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19409,7 +19622,7 @@ func (x *VmTemplateResponse) String() string {
 func (*VmTemplateResponse) ProtoMessage() {}
 
 func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19422,7 +19635,7 @@ func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateResponse.ProtoReflect.Descriptor instead.
 func (*VmTemplateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *VmTemplateResponse) GetFolder() string {
@@ -19442,7 +19655,7 @@ type VmRenameRequest struct {
 
 func (x *VmRenameRequest) Reset() {
 	*x = VmRenameRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19454,7 +19667,7 @@ func (x *VmRenameRequest) String() string {
 func (*VmRenameRequest) ProtoMessage() {}
 
 func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19467,7 +19680,7 @@ func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameRequest.ProtoReflect.Descriptor instead.
 func (*VmRenameRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *VmRenameRequest) GetName() string {
@@ -19493,7 +19706,7 @@ type VmRenameResponse struct {
 
 func (x *VmRenameResponse) Reset() {
 	*x = VmRenameResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19505,7 +19718,7 @@ func (x *VmRenameResponse) String() string {
 func (*VmRenameResponse) ProtoMessage() {}
 
 func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19518,7 +19731,7 @@ func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameResponse.ProtoReflect.Descriptor instead.
 func (*VmRenameResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *VmRenameResponse) GetFolder() string {
@@ -19538,7 +19751,7 @@ type VmStartRequest struct {
 
 func (x *VmStartRequest) Reset() {
 	*x = VmStartRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19550,7 +19763,7 @@ func (x *VmStartRequest) String() string {
 func (*VmStartRequest) ProtoMessage() {}
 
 func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19563,7 +19776,7 @@ func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartRequest.ProtoReflect.Descriptor instead.
 func (*VmStartRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *VmStartRequest) GetName() string {
@@ -19589,7 +19802,7 @@ type VmStartResponse struct {
 
 func (x *VmStartResponse) Reset() {
 	*x = VmStartResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19601,7 +19814,7 @@ func (x *VmStartResponse) String() string {
 func (*VmStartResponse) ProtoMessage() {}
 
 func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19614,7 +19827,7 @@ func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartResponse.ProtoReflect.Descriptor instead.
 func (*VmStartResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *VmStartResponse) GetGroup() *GroupInfo {
@@ -19638,7 +19851,7 @@ type VmStopRequest struct {
 
 func (x *VmStopRequest) Reset() {
 	*x = VmStopRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19650,7 +19863,7 @@ func (x *VmStopRequest) String() string {
 func (*VmStopRequest) ProtoMessage() {}
 
 func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19663,7 +19876,7 @@ func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopRequest.ProtoReflect.Descriptor instead.
 func (*VmStopRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *VmStopRequest) GetName() string {
@@ -19718,7 +19931,7 @@ type VmStopResponse struct {
 
 func (x *VmStopResponse) Reset() {
 	*x = VmStopResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19730,7 +19943,7 @@ func (x *VmStopResponse) String() string {
 func (*VmStopResponse) ProtoMessage() {}
 
 func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19743,7 +19956,7 @@ func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopResponse.ProtoReflect.Descriptor instead.
 func (*VmStopResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *VmStopResponse) GetGroup() *GroupInfo {
@@ -19770,7 +19983,7 @@ type VmSaveRequest struct {
 
 func (x *VmSaveRequest) Reset() {
 	*x = VmSaveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19782,7 +19995,7 @@ func (x *VmSaveRequest) String() string {
 func (*VmSaveRequest) ProtoMessage() {}
 
 func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19795,7 +20008,7 @@ func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveRequest.ProtoReflect.Descriptor instead.
 func (*VmSaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *VmSaveRequest) GetName() string {
@@ -19821,7 +20034,7 @@ type VmSaveResponse struct {
 
 func (x *VmSaveResponse) Reset() {
 	*x = VmSaveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19833,7 +20046,7 @@ func (x *VmSaveResponse) String() string {
 func (*VmSaveResponse) ProtoMessage() {}
 
 func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19846,7 +20059,7 @@ func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveResponse.ProtoReflect.Descriptor instead.
 func (*VmSaveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *VmSaveResponse) GetGroup() *GroupInfo {
@@ -19874,7 +20087,7 @@ type CheckpointInfo struct {
 
 func (x *CheckpointInfo) Reset() {
 	*x = CheckpointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19886,7 +20099,7 @@ func (x *CheckpointInfo) String() string {
 func (*CheckpointInfo) ProtoMessage() {}
 
 func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19899,7 +20112,7 @@ func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointInfo.ProtoReflect.Descriptor instead.
 func (*CheckpointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *CheckpointInfo) GetId() uint64 {
@@ -19974,7 +20187,7 @@ type CheckpointListRequest struct {
 
 func (x *CheckpointListRequest) Reset() {
 	*x = CheckpointListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19986,7 +20199,7 @@ func (x *CheckpointListRequest) String() string {
 func (*CheckpointListRequest) ProtoMessage() {}
 
 func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19999,7 +20212,7 @@ func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *CheckpointListRequest) GetName() string {
@@ -20024,7 +20237,7 @@ type CheckpointListResponse struct {
 
 func (x *CheckpointListResponse) Reset() {
 	*x = CheckpointListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20036,7 +20249,7 @@ func (x *CheckpointListResponse) String() string {
 func (*CheckpointListResponse) ProtoMessage() {}
 
 func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20049,7 +20262,7 @@ func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *CheckpointListResponse) GetName() string {
@@ -20112,7 +20325,7 @@ type CheckpointCreateRequest struct {
 
 func (x *CheckpointCreateRequest) Reset() {
 	*x = CheckpointCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20124,7 +20337,7 @@ func (x *CheckpointCreateRequest) String() string {
 func (*CheckpointCreateRequest) ProtoMessage() {}
 
 func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20137,7 +20350,7 @@ func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreateRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *CheckpointCreateRequest) GetName() string {
@@ -20172,7 +20385,7 @@ type CheckpointRevertRequest struct {
 
 func (x *CheckpointRevertRequest) Reset() {
 	*x = CheckpointRevertRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20184,7 +20397,7 @@ func (x *CheckpointRevertRequest) String() string {
 func (*CheckpointRevertRequest) ProtoMessage() {}
 
 func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20197,7 +20410,7 @@ func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *CheckpointRevertRequest) GetName() string {
@@ -20231,7 +20444,7 @@ type CheckpointRevertResponse struct {
 
 func (x *CheckpointRevertResponse) Reset() {
 	*x = CheckpointRevertResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20243,7 +20456,7 @@ func (x *CheckpointRevertResponse) String() string {
 func (*CheckpointRevertResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20256,7 +20469,7 @@ func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *CheckpointRevertResponse) GetCheckpoint() string {
@@ -20284,7 +20497,7 @@ type CheckpointDeleteRequest struct {
 
 func (x *CheckpointDeleteRequest) Reset() {
 	*x = CheckpointDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20296,7 +20509,7 @@ func (x *CheckpointDeleteRequest) String() string {
 func (*CheckpointDeleteRequest) ProtoMessage() {}
 
 func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20309,7 +20522,7 @@ func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *CheckpointDeleteRequest) GetName() string {
@@ -20342,7 +20555,7 @@ type CheckpointDeleteResponse struct {
 
 func (x *CheckpointDeleteResponse) Reset() {
 	*x = CheckpointDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20354,7 +20567,7 @@ func (x *CheckpointDeleteResponse) String() string {
 func (*CheckpointDeleteResponse) ProtoMessage() {}
 
 func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20367,7 +20580,7 @@ func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *CheckpointDeleteResponse) GetDeleted() []string {
@@ -20386,7 +20599,7 @@ type VmDiscardStateRequest struct {
 
 func (x *VmDiscardStateRequest) Reset() {
 	*x = VmDiscardStateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20398,7 +20611,7 @@ func (x *VmDiscardStateRequest) String() string {
 func (*VmDiscardStateRequest) ProtoMessage() {}
 
 func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20411,7 +20624,7 @@ func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateRequest.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *VmDiscardStateRequest) GetName() string {
@@ -20430,7 +20643,7 @@ type VmDiscardStateResponse struct {
 
 func (x *VmDiscardStateResponse) Reset() {
 	*x = VmDiscardStateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20442,7 +20655,7 @@ func (x *VmDiscardStateResponse) String() string {
 func (*VmDiscardStateResponse) ProtoMessage() {}
 
 func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20455,7 +20668,7 @@ func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateResponse.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *VmDiscardStateResponse) GetGroup() *GroupInfo {
@@ -20475,7 +20688,7 @@ type VmMoveRequest struct {
 
 func (x *VmMoveRequest) Reset() {
 	*x = VmMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20487,7 +20700,7 @@ func (x *VmMoveRequest) String() string {
 func (*VmMoveRequest) ProtoMessage() {}
 
 func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20500,7 +20713,7 @@ func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *VmMoveRequest) GetName() string {
@@ -20526,7 +20739,7 @@ type VmMoveResponse struct {
 
 func (x *VmMoveResponse) Reset() {
 	*x = VmMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20538,7 +20751,7 @@ func (x *VmMoveResponse) String() string {
 func (*VmMoveResponse) ProtoMessage() {}
 
 func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20551,7 +20764,7 @@ func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveResponse.ProtoReflect.Descriptor instead.
 func (*VmMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *VmMoveResponse) GetGroup() *GroupInfo {
@@ -20573,7 +20786,7 @@ type VmMediumRequest struct {
 
 func (x *VmMediumRequest) Reset() {
 	*x = VmMediumRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20585,7 +20798,7 @@ func (x *VmMediumRequest) String() string {
 func (*VmMediumRequest) ProtoMessage() {}
 
 func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20598,7 +20811,7 @@ func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumRequest.ProtoReflect.Descriptor instead.
 func (*VmMediumRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *VmMediumRequest) GetName() string {
@@ -20639,7 +20852,7 @@ type VmMediumResponse struct {
 
 func (x *VmMediumResponse) Reset() {
 	*x = VmMediumResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20651,7 +20864,7 @@ func (x *VmMediumResponse) String() string {
 func (*VmMediumResponse) ProtoMessage() {}
 
 func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20664,7 +20877,7 @@ func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumResponse.ProtoReflect.Descriptor instead.
 func (*VmMediumResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *VmMediumResponse) GetRunning() bool {
@@ -20701,7 +20914,7 @@ type VmChangeRequest struct {
 
 func (x *VmChangeRequest) Reset() {
 	*x = VmChangeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20713,7 +20926,7 @@ func (x *VmChangeRequest) String() string {
 func (*VmChangeRequest) ProtoMessage() {}
 
 func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20726,7 +20939,7 @@ func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeRequest.ProtoReflect.Descriptor instead.
 func (*VmChangeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *VmChangeRequest) GetName() string {
@@ -20885,7 +21098,7 @@ type VmSet struct {
 
 func (x *VmSet) Reset() {
 	*x = VmSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20897,7 +21110,7 @@ func (x *VmSet) String() string {
 func (*VmSet) ProtoMessage() {}
 
 func (x *VmSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20910,7 +21123,7 @@ func (x *VmSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSet.ProtoReflect.Descriptor instead.
 func (*VmSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *VmSet) GetMemoryMib() int64 {
@@ -20985,7 +21198,7 @@ type VmTags struct {
 
 func (x *VmTags) Reset() {
 	*x = VmTags{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20997,7 +21210,7 @@ func (x *VmTags) String() string {
 func (*VmTags) ProtoMessage() {}
 
 func (x *VmTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21010,7 +21223,7 @@ func (x *VmTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTags.ProtoReflect.Descriptor instead.
 func (*VmTags) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *VmTags) GetAll() []string {
@@ -21032,7 +21245,7 @@ type VmDiskAdd struct {
 
 func (x *VmDiskAdd) Reset() {
 	*x = VmDiskAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21044,7 +21257,7 @@ func (x *VmDiskAdd) String() string {
 func (*VmDiskAdd) ProtoMessage() {}
 
 func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21057,7 +21270,7 @@ func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskAdd.ProtoReflect.Descriptor instead.
 func (*VmDiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *VmDiskAdd) GetPath() string {
@@ -21098,7 +21311,7 @@ type VmDiskSet struct {
 
 func (x *VmDiskSet) Reset() {
 	*x = VmDiskSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21110,7 +21323,7 @@ func (x *VmDiskSet) String() string {
 func (*VmDiskSet) ProtoMessage() {}
 
 func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21123,7 +21336,7 @@ func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskSet.ProtoReflect.Descriptor instead.
 func (*VmDiskSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *VmDiskSet) GetDisk() string {
@@ -21150,7 +21363,7 @@ type VmDiskGrow struct {
 
 func (x *VmDiskGrow) Reset() {
 	*x = VmDiskGrow{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21162,7 +21375,7 @@ func (x *VmDiskGrow) String() string {
 func (*VmDiskGrow) ProtoMessage() {}
 
 func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21175,7 +21388,7 @@ func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskGrow.ProtoReflect.Descriptor instead.
 func (*VmDiskGrow) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *VmDiskGrow) GetDisk() string {
@@ -21202,7 +21415,7 @@ type VmDiskRemove struct {
 
 func (x *VmDiskRemove) Reset() {
 	*x = VmDiskRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21214,7 +21427,7 @@ func (x *VmDiskRemove) String() string {
 func (*VmDiskRemove) ProtoMessage() {}
 
 func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21227,7 +21440,7 @@ func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskRemove.ProtoReflect.Descriptor instead.
 func (*VmDiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *VmDiskRemove) GetDisk() string {
@@ -21256,7 +21469,7 @@ type VmCardAdd struct {
 
 func (x *VmCardAdd) Reset() {
 	*x = VmCardAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21268,7 +21481,7 @@ func (x *VmCardAdd) String() string {
 func (*VmCardAdd) ProtoMessage() {}
 
 func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21281,7 +21494,7 @@ func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardAdd.ProtoReflect.Descriptor instead.
 func (*VmCardAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *VmCardAdd) GetNetwork() string {
@@ -21324,7 +21537,7 @@ type VmCardSet struct {
 
 func (x *VmCardSet) Reset() {
 	*x = VmCardSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21336,7 +21549,7 @@ func (x *VmCardSet) String() string {
 func (*VmCardSet) ProtoMessage() {}
 
 func (x *VmCardSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21349,7 +21562,7 @@ func (x *VmCardSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardSet.ProtoReflect.Descriptor instead.
 func (*VmCardSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
 }
 
 func (x *VmCardSet) GetCard() string {
@@ -21389,7 +21602,7 @@ type VmCardRemove struct {
 
 func (x *VmCardRemove) Reset() {
 	*x = VmCardRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21401,7 +21614,7 @@ func (x *VmCardRemove) String() string {
 func (*VmCardRemove) ProtoMessage() {}
 
 func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21414,7 +21627,7 @@ func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardRemove.ProtoReflect.Descriptor instead.
 func (*VmCardRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *VmCardRemove) GetCard() string {
@@ -21437,7 +21650,7 @@ type VmChangeResponse struct {
 
 func (x *VmChangeResponse) Reset() {
 	*x = VmChangeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21449,7 +21662,7 @@ func (x *VmChangeResponse) String() string {
 func (*VmChangeResponse) ProtoMessage() {}
 
 func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21462,7 +21675,7 @@ func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeResponse.ProtoReflect.Descriptor instead.
 func (*VmChangeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
 }
 
 func (x *VmChangeResponse) GetRunning() bool {
@@ -21512,7 +21725,7 @@ type VmDifference struct {
 
 func (x *VmDifference) Reset() {
 	*x = VmDifference{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21524,7 +21737,7 @@ func (x *VmDifference) String() string {
 func (*VmDifference) ProtoMessage() {}
 
 func (x *VmDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21537,7 +21750,7 @@ func (x *VmDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDifference.ProtoReflect.Descriptor instead.
 func (*VmDifference) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *VmDifference) GetSetting() string {
@@ -21573,7 +21786,7 @@ type VmDiskInfo struct {
 
 func (x *VmDiskInfo) Reset() {
 	*x = VmDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21585,7 +21798,7 @@ func (x *VmDiskInfo) String() string {
 func (*VmDiskInfo) ProtoMessage() {}
 
 func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21598,7 +21811,7 @@ func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskInfo.ProtoReflect.Descriptor instead.
 func (*VmDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *VmDiskInfo) GetPath() string {
@@ -21641,7 +21854,7 @@ type VmCardInfo struct {
 
 func (x *VmCardInfo) Reset() {
 	*x = VmCardInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21653,7 +21866,7 @@ func (x *VmCardInfo) String() string {
 func (*VmCardInfo) ProtoMessage() {}
 
 func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21666,7 +21879,7 @@ func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardInfo.ProtoReflect.Descriptor instead.
 func (*VmCardInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *VmCardInfo) GetMac() string {
@@ -21713,7 +21926,7 @@ type MediumInfo struct {
 
 func (x *MediumInfo) Reset() {
 	*x = MediumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21725,7 +21938,7 @@ func (x *MediumInfo) String() string {
 func (*MediumInfo) ProtoMessage() {}
 
 func (x *MediumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21738,7 +21951,7 @@ func (x *MediumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumInfo.ProtoReflect.Descriptor instead.
 func (*MediumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *MediumInfo) GetName() string {
@@ -21801,7 +22014,7 @@ type MediaAddRequest struct {
 
 func (x *MediaAddRequest) Reset() {
 	*x = MediaAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21813,7 +22026,7 @@ func (x *MediaAddRequest) String() string {
 func (*MediaAddRequest) ProtoMessage() {}
 
 func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21826,7 +22039,7 @@ func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddRequest.ProtoReflect.Descriptor instead.
 func (*MediaAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *MediaAddRequest) GetStart() *MediumStart {
@@ -21862,7 +22075,7 @@ type MediumStart struct {
 
 func (x *MediumStart) Reset() {
 	*x = MediumStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21874,7 +22087,7 @@ func (x *MediumStart) String() string {
 func (*MediumStart) ProtoMessage() {}
 
 func (x *MediumStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21887,7 +22100,7 @@ func (x *MediumStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumStart.ProtoReflect.Descriptor instead.
 func (*MediumStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *MediumStart) GetName() string {
@@ -21928,7 +22141,7 @@ type MediumEnd struct {
 
 func (x *MediumEnd) Reset() {
 	*x = MediumEnd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21940,7 +22153,7 @@ func (x *MediumEnd) String() string {
 func (*MediumEnd) ProtoMessage() {}
 
 func (x *MediumEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21953,7 +22166,7 @@ func (x *MediumEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumEnd.ProtoReflect.Descriptor instead.
 func (*MediumEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *MediumEnd) GetSize() int64 {
@@ -21979,7 +22192,7 @@ type MediaAddResponse struct {
 
 func (x *MediaAddResponse) Reset() {
 	*x = MediaAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21991,7 +22204,7 @@ func (x *MediaAddResponse) String() string {
 func (*MediaAddResponse) ProtoMessage() {}
 
 func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22004,7 +22217,7 @@ func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddResponse.ProtoReflect.Descriptor instead.
 func (*MediaAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *MediaAddResponse) GetMedium() *MediumInfo {
@@ -22022,7 +22235,7 @@ type MediaListRequest struct {
 
 func (x *MediaListRequest) Reset() {
 	*x = MediaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22034,7 +22247,7 @@ func (x *MediaListRequest) String() string {
 func (*MediaListRequest) ProtoMessage() {}
 
 func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22047,7 +22260,7 @@ func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListRequest.ProtoReflect.Descriptor instead.
 func (*MediaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
 }
 
 type MediaListResponse struct {
@@ -22060,7 +22273,7 @@ type MediaListResponse struct {
 
 func (x *MediaListResponse) Reset() {
 	*x = MediaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22072,7 +22285,7 @@ func (x *MediaListResponse) String() string {
 func (*MediaListResponse) ProtoMessage() {}
 
 func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22085,7 +22298,7 @@ func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListResponse.ProtoReflect.Descriptor instead.
 func (*MediaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *MediaListResponse) GetMedia() []*MediumInfo {
@@ -22112,7 +22325,7 @@ type MediaRemoveRequest struct {
 
 func (x *MediaRemoveRequest) Reset() {
 	*x = MediaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22124,7 +22337,7 @@ func (x *MediaRemoveRequest) String() string {
 func (*MediaRemoveRequest) ProtoMessage() {}
 
 func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22137,7 +22350,7 @@ func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MediaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *MediaRemoveRequest) GetName() string {
@@ -22163,7 +22376,7 @@ type MediaRemoveResponse struct {
 
 func (x *MediaRemoveResponse) Reset() {
 	*x = MediaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22175,7 +22388,7 @@ func (x *MediaRemoveResponse) String() string {
 func (*MediaRemoveResponse) ProtoMessage() {}
 
 func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22188,7 +22401,7 @@ func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*MediaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *MediaRemoveResponse) GetMedium() *MediumInfo {
@@ -22207,7 +22420,7 @@ type VmScreenshotRequest struct {
 
 func (x *VmScreenshotRequest) Reset() {
 	*x = VmScreenshotRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22219,7 +22432,7 @@ func (x *VmScreenshotRequest) String() string {
 func (*VmScreenshotRequest) ProtoMessage() {}
 
 func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22232,7 +22445,7 @@ func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotRequest.ProtoReflect.Descriptor instead.
 func (*VmScreenshotRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *VmScreenshotRequest) GetName() string {
@@ -22251,7 +22464,7 @@ type VmScreenshotResponse struct {
 
 func (x *VmScreenshotResponse) Reset() {
 	*x = VmScreenshotResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22263,7 +22476,7 @@ func (x *VmScreenshotResponse) String() string {
 func (*VmScreenshotResponse) ProtoMessage() {}
 
 func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22276,7 +22489,7 @@ func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotResponse.ProtoReflect.Descriptor instead.
 func (*VmScreenshotResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *VmScreenshotResponse) GetPng() []byte {
@@ -22296,7 +22509,7 @@ type VmSendKeysRequest struct {
 
 func (x *VmSendKeysRequest) Reset() {
 	*x = VmSendKeysRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22308,7 +22521,7 @@ func (x *VmSendKeysRequest) String() string {
 func (*VmSendKeysRequest) ProtoMessage() {}
 
 func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22321,7 +22534,7 @@ func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysRequest.ProtoReflect.Descriptor instead.
 func (*VmSendKeysRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *VmSendKeysRequest) GetName() string {
@@ -22346,7 +22559,7 @@ type VmSendKeysResponse struct {
 
 func (x *VmSendKeysResponse) Reset() {
 	*x = VmSendKeysResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22358,7 +22571,7 @@ func (x *VmSendKeysResponse) String() string {
 func (*VmSendKeysResponse) ProtoMessage() {}
 
 func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22371,7 +22584,7 @@ func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysResponse.ProtoReflect.Descriptor instead.
 func (*VmSendKeysResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
 }
 
 type VmShowRequest struct {
@@ -22385,7 +22598,7 @@ type VmShowRequest struct {
 
 func (x *VmShowRequest) Reset() {
 	*x = VmShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22397,7 +22610,7 @@ func (x *VmShowRequest) String() string {
 func (*VmShowRequest) ProtoMessage() {}
 
 func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22410,7 +22623,7 @@ func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowRequest.ProtoReflect.Descriptor instead.
 func (*VmShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *VmShowRequest) GetName() string {
@@ -22453,7 +22666,7 @@ type VmShowResponse struct {
 
 func (x *VmShowResponse) Reset() {
 	*x = VmShowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22465,7 +22678,7 @@ func (x *VmShowResponse) String() string {
 func (*VmShowResponse) ProtoMessage() {}
 
 func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22478,7 +22691,7 @@ func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowResponse.ProtoReflect.Descriptor instead.
 func (*VmShowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
 }
 
 func (x *VmShowResponse) GetGroup() *GroupInfo {
@@ -22569,7 +22782,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22581,7 +22794,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22594,7 +22807,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *Chunk) GetName() string {
@@ -22628,7 +22841,7 @@ type QuickMigrateRequest struct {
 
 func (x *QuickMigrateRequest) Reset() {
 	*x = QuickMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22640,7 +22853,7 @@ func (x *QuickMigrateRequest) String() string {
 func (*QuickMigrateRequest) ProtoMessage() {}
 
 func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22653,7 +22866,7 @@ func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuickMigrateRequest.ProtoReflect.Descriptor instead.
 func (*QuickMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *QuickMigrateRequest) GetVm() string {
@@ -22682,7 +22895,7 @@ type LiveMigrateRequest struct {
 
 func (x *LiveMigrateRequest) Reset() {
 	*x = LiveMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22694,7 +22907,7 @@ func (x *LiveMigrateRequest) String() string {
 func (*LiveMigrateRequest) ProtoMessage() {}
 
 func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22707,7 +22920,7 @@ func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveMigrateRequest.ProtoReflect.Descriptor instead.
 func (*LiveMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *LiveMigrateRequest) GetVm() string {
@@ -22754,7 +22967,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22766,7 +22979,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22779,7 +22992,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -22835,7 +23048,7 @@ type MigrationFactsRequest struct {
 
 func (x *MigrationFactsRequest) Reset() {
 	*x = MigrationFactsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22847,7 +23060,7 @@ func (x *MigrationFactsRequest) String() string {
 func (*MigrationFactsRequest) ProtoMessage() {}
 
 func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22860,7 +23073,7 @@ func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationFactsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *MigrationFactsRequest) GetNetworks() []string {
@@ -22905,7 +23118,7 @@ type MigrationFactsResponse struct {
 
 func (x *MigrationFactsResponse) Reset() {
 	*x = MigrationFactsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22917,7 +23130,7 @@ func (x *MigrationFactsResponse) String() string {
 func (*MigrationFactsResponse) ProtoMessage() {}
 
 func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22930,7 +23143,7 @@ func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationFactsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *MigrationFactsResponse) GetName() string {
@@ -23036,7 +23249,7 @@ type CpuVerdict struct {
 
 func (x *CpuVerdict) Reset() {
 	*x = CpuVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23048,7 +23261,7 @@ func (x *CpuVerdict) String() string {
 func (*CpuVerdict) ProtoMessage() {}
 
 func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23061,7 +23274,7 @@ func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuVerdict.ProtoReflect.Descriptor instead.
 func (*CpuVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
 }
 
 func (x *CpuVerdict) GetKnown() bool {
@@ -23096,7 +23309,7 @@ type MigrationCheckRequest struct {
 
 func (x *MigrationCheckRequest) Reset() {
 	*x = MigrationCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23108,7 +23321,7 @@ func (x *MigrationCheckRequest) String() string {
 func (*MigrationCheckRequest) ProtoMessage() {}
 
 func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23121,7 +23334,7 @@ func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *MigrationCheckRequest) GetVm() string {
@@ -23164,7 +23377,7 @@ type MigrationCheckResponse struct {
 
 func (x *MigrationCheckResponse) Reset() {
 	*x = MigrationCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23176,7 +23389,7 @@ func (x *MigrationCheckResponse) String() string {
 func (*MigrationCheckResponse) ProtoMessage() {}
 
 func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23189,7 +23402,7 @@ func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *MigrationCheckResponse) GetVm() string {
@@ -23280,7 +23493,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23292,7 +23505,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23305,7 +23518,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
 }
 
 func (x *MigrationFinding) GetSeverity() string {
@@ -23337,7 +23550,7 @@ type MigrationListRequest struct {
 
 func (x *MigrationListRequest) Reset() {
 	*x = MigrationListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23349,7 +23562,7 @@ func (x *MigrationListRequest) String() string {
 func (*MigrationListRequest) ProtoMessage() {}
 
 func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23362,7 +23575,7 @@ func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListRequest.ProtoReflect.Descriptor instead.
 func (*MigrationListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
 }
 
 type MigrationListResponse struct {
@@ -23374,7 +23587,7 @@ type MigrationListResponse struct {
 
 func (x *MigrationListResponse) Reset() {
 	*x = MigrationListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23386,7 +23599,7 @@ func (x *MigrationListResponse) String() string {
 func (*MigrationListResponse) ProtoMessage() {}
 
 func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23399,7 +23612,7 @@ func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListResponse.ProtoReflect.Descriptor instead.
 func (*MigrationListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *MigrationListResponse) GetMoves() []*MigrationUpdate {
@@ -23418,7 +23631,7 @@ type MigrationCancelRequest struct {
 
 func (x *MigrationCancelRequest) Reset() {
 	*x = MigrationCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23430,7 +23643,7 @@ func (x *MigrationCancelRequest) String() string {
 func (*MigrationCancelRequest) ProtoMessage() {}
 
 func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23443,7 +23656,7 @@ func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *MigrationCancelRequest) GetVm() string {
@@ -23461,7 +23674,7 @@ type MigrationCancelResponse struct {
 
 func (x *MigrationCancelResponse) Reset() {
 	*x = MigrationCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23473,7 +23686,7 @@ func (x *MigrationCancelResponse) String() string {
 func (*MigrationCancelResponse) ProtoMessage() {}
 
 func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23486,7 +23699,7 @@ func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
 }
 
 type MigrationSettings struct {
@@ -23501,7 +23714,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23513,7 +23726,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23526,7 +23739,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -23569,7 +23782,7 @@ type MigrationSetRequest struct {
 
 func (x *MigrationSetRequest) Reset() {
 	*x = MigrationSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23581,7 +23794,7 @@ func (x *MigrationSetRequest) String() string {
 func (*MigrationSetRequest) ProtoMessage() {}
 
 func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23594,7 +23807,7 @@ func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetRequest.ProtoReflect.Descriptor instead.
 func (*MigrationSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *MigrationSetRequest) GetOut() uint32 {
@@ -23634,7 +23847,7 @@ type MigrationSetResponse struct {
 
 func (x *MigrationSetResponse) Reset() {
 	*x = MigrationSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23646,7 +23859,7 @@ func (x *MigrationSetResponse) String() string {
 func (*MigrationSetResponse) ProtoMessage() {}
 
 func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23659,7 +23872,7 @@ func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetResponse.ProtoReflect.Descriptor instead.
 func (*MigrationSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *MigrationSetResponse) GetSettings() *MigrationSettings {
@@ -23701,7 +23914,7 @@ type MigrationUpdate struct {
 
 func (x *MigrationUpdate) Reset() {
 	*x = MigrationUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23713,7 +23926,7 @@ func (x *MigrationUpdate) String() string {
 func (*MigrationUpdate) ProtoMessage() {}
 
 func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23726,7 +23939,7 @@ func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationUpdate.ProtoReflect.Descriptor instead.
 func (*MigrationUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *MigrationUpdate) GetId() uint64 {
@@ -23907,7 +24120,7 @@ type EventAddRequest struct {
 
 func (x *EventAddRequest) Reset() {
 	*x = EventAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23919,7 +24132,7 @@ func (x *EventAddRequest) String() string {
 func (*EventAddRequest) ProtoMessage() {}
 
 func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23932,7 +24145,7 @@ func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddRequest.ProtoReflect.Descriptor instead.
 func (*EventAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *EventAddRequest) GetText() string {
@@ -23957,7 +24170,7 @@ type EventAddResponse struct {
 
 func (x *EventAddResponse) Reset() {
 	*x = EventAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23969,7 +24182,7 @@ func (x *EventAddResponse) String() string {
 func (*EventAddResponse) ProtoMessage() {}
 
 func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23982,7 +24195,7 @@ func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddResponse.ProtoReflect.Descriptor instead.
 func (*EventAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
 }
 
 type LogCollectRequest struct {
@@ -23996,7 +24209,7 @@ type LogCollectRequest struct {
 
 func (x *LogCollectRequest) Reset() {
 	*x = LogCollectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24008,7 +24221,7 @@ func (x *LogCollectRequest) String() string {
 func (*LogCollectRequest) ProtoMessage() {}
 
 func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24021,7 +24234,7 @@ func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCollectRequest.ProtoReflect.Descriptor instead.
 func (*LogCollectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
 }
 
 func (x *LogCollectRequest) GetNode() string {
@@ -24056,7 +24269,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24068,7 +24281,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24081,7 +24294,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *LogPiece) GetFile() string {
@@ -24121,7 +24334,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24133,7 +24346,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24146,7 +24359,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *EventsRequest) GetFollow() bool {
@@ -24213,7 +24426,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24225,7 +24438,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24238,7 +24451,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *Event) GetId() uint64 {
@@ -24849,7 +25062,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\tR\x05error\",\n" +
 	"\x0fSendTestRequest\x12\x19\n" +
 	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\x98\aR\x04name\"\x12\n" +
-	"\x10SendTestResponse\"\x92\x02\n" +
+	"\x10SendTestResponse\"\xc4\x02\n" +
 	"\x10BackupTargetInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x1c\n" +
@@ -24863,7 +25076,17 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04size\x18\b \x01(\x03R\x04size\x12\x12\n" +
 	"\x04free\x18\t \x01(\x03R\x04free\x12\x14\n" +
 	"\x05fault\x18\n" +
-	" \x01(\tR\x05fault\"\xf0\x01\n" +
+	" \x01(\tR\x05fault\x12\x18\n" +
+	"\aarchive\x18\v \x01(\tR\aarchive\x12\x16\n" +
+	"\x06folder\x18\f \x01(\tR\x06folder\"\x93\x01\n" +
+	"\rBackupArchive\x12\x10\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\x12\x1a\n" +
+	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
+	"\x06region\x18\x03 \x01(\tR\x06region\x12\x1d\n" +
+	"\n" +
+	"access_key\x18\x04 \x01(\tR\taccessKey\x12\x1d\n" +
+	"\n" +
+	"secret_key\x18\x05 \x01(\tR\tsecretKey\"\xa9\x02\n" +
 	"\x14BackupTargetSettings\x12!\n" +
 	"\tbandwidth\x18\x01 \x01(\x04H\x00R\tbandwidth\x88\x01\x01\x12\x1c\n" +
 	"\aat_once\x18\x02 \x01(\rH\x01R\x06atOnce\x88\x01\x01\x12\x1d\n" +
@@ -24871,7 +25094,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"encrypt_to\x18\x03 \x03(\tR\tencryptTo\x12\x1c\n" +
 	"\ahold_ms\x18\x04 \x01(\x03H\x02R\x06holdMs\x88\x01\x01\x12$\n" +
 	"\vappend_only\x18\x05 \x01(\bH\x03R\n" +
-	"appendOnly\x88\x01\x01B\f\n" +
+	"appendOnly\x88\x01\x01\x127\n" +
+	"\aarchive\x18\x06 \x01(\v2\x1d.quorate.api.v1.BackupArchiveR\aarchiveB\f\n" +
 	"\n" +
 	"_bandwidthB\n" +
 	"\n" +
@@ -24891,9 +25115,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bsettings\x18\x02 \x01(\v2$.quorate.api.v1.BackupTargetSettingsR\bsettings\"6\n" +
 	"\x19BackupTargetRemoveRequest\x12\x19\n" +
 	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x04name\"\x1c\n" +
-	"\x1aBackupTargetRemoveResponse\"2\n" +
+	"\x1aBackupTargetRemoveResponse\"L\n" +
 	"\x12BackupReachRequest\x12\x1c\n" +
-	"\tdirectory\x18\x01 \x01(\tR\tdirectory\"\x15\n" +
+	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x18\n" +
+	"\arelease\x18\x02 \x01(\bR\arelease\"\x15\n" +
 	"\x13BackupReachResponse\"\xec\x01\n" +
 	"\x12BackupScheduleInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -25010,7 +25235,13 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05point\x18\x02 \x01(\tR\x05point\x12\x1d\n" +
 	"\x06target\x18\x03 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x06target\"G\n" +
 	"\x11BackupShowRequest\x122\n" +
-	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\"I\n" +
+	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\"\\\n" +
+	"\x12BackupFetchRequest\x122\n" +
+	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\x12\x12\n" +
+	"\x04list\x18\x02 \x01(\bR\x04list\"h\n" +
+	"\x13BackupFetchResponse\x12\x1a\n" +
+	"\barchived\x18\x01 \x03(\tR\barchived\x125\n" +
+	"\x05point\x18\x02 \x01(\v2\x1f.quorate.api.v1.BackupPointInfoR\x05point\"I\n" +
 	"\x13BackupRemoveRequest\x122\n" +
 	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\"\xc9\x01\n" +
 	"\x13BackupVerifyRequest\x122\n" +
@@ -26315,7 +26546,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eBackupProgress\x12%.quorate.api.v1.BackupProgressRequest\x1a&.quorate.api.v1.BackupProgressResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12`\n" +
 	"\vBackupReach\x12\".quorate.api.v1.BackupReachRequest\x1a#.quorate.api.v1.BackupReachResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12R\n" +
 	"\aCertify\x12\x1e.quorate.api.v1.CertifyRequest\x1a\x1f.quorate.api.v1.CertifyResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12O\n" +
-	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\x9dg\n" +
+	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xffg\n" +
 	"\x0eClusterService\x12T\n" +
 	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12W\n" +
 	"\bValidate\x12\x1f.quorate.api.v1.ValidateRequest\x1a\x1e.quorate.api.v1.ValidateUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12\xa2\x01\n" +
@@ -26435,7 +26666,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"BackupList\x12!.quorate.api.v1.BackupListRequest\x1a\".quorate.api.v1.BackupListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12Z\n" +
 	"\n" +
-	"BackupShow\x12!.quorate.api.v1.BackupShowRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12^\n" +
+	"BackupShow\x12!.quorate.api.v1.BackupShowRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12`\n" +
+	"\vBackupFetch\x12\".quorate.api.v1.BackupFetchRequest\x1a#.quorate.api.v1.BackupFetchResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12^\n" +
 	"\fBackupRemove\x12#.quorate.api.v1.BackupRemoveRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
 	"\fBackupVerify\x12#.quorate.api.v1.BackupVerifyRequest\x1a\x1c.quorate.api.v1.BackupUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12_\n" +
 	"\rBackupRestore\x12$.quorate.api.v1.BackupRestoreRequest\x1a\x1c.quorate.api.v1.BackupUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12J\n" +
@@ -26484,7 +26716,7 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 	return file_cluster_api_apipb_api_proto_rawDescData
 }
 
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 385)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 388)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*QuorumLost)(nil),                   // 0: quorate.api.v1.QuorumLost
 	(*ChallengeRequest)(nil),             // 1: quorate.api.v1.ChallengeRequest
@@ -26590,296 +26822,299 @@ var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*SendTestRequest)(nil),              // 101: quorate.api.v1.SendTestRequest
 	(*SendTestResponse)(nil),             // 102: quorate.api.v1.SendTestResponse
 	(*BackupTargetInfo)(nil),             // 103: quorate.api.v1.BackupTargetInfo
-	(*BackupTargetSettings)(nil),         // 104: quorate.api.v1.BackupTargetSettings
-	(*BackupTargetListRequest)(nil),      // 105: quorate.api.v1.BackupTargetListRequest
-	(*BackupTargetListResponse)(nil),     // 106: quorate.api.v1.BackupTargetListResponse
-	(*BackupTargetAddRequest)(nil),       // 107: quorate.api.v1.BackupTargetAddRequest
-	(*BackupTargetSetRequest)(nil),       // 108: quorate.api.v1.BackupTargetSetRequest
-	(*BackupTargetRemoveRequest)(nil),    // 109: quorate.api.v1.BackupTargetRemoveRequest
-	(*BackupTargetRemoveResponse)(nil),   // 110: quorate.api.v1.BackupTargetRemoveResponse
-	(*BackupReachRequest)(nil),           // 111: quorate.api.v1.BackupReachRequest
-	(*BackupReachResponse)(nil),          // 112: quorate.api.v1.BackupReachResponse
-	(*BackupScheduleInfo)(nil),           // 113: quorate.api.v1.BackupScheduleInfo
-	(*BackupScheduleListRequest)(nil),    // 114: quorate.api.v1.BackupScheduleListRequest
-	(*BackupScheduleListResponse)(nil),   // 115: quorate.api.v1.BackupScheduleListResponse
-	(*BackupScheduleSetRequest)(nil),     // 116: quorate.api.v1.BackupScheduleSetRequest
-	(*BackupScheduleRemoveRequest)(nil),  // 117: quorate.api.v1.BackupScheduleRemoveRequest
-	(*BackupScheduleRemoveResponse)(nil), // 118: quorate.api.v1.BackupScheduleRemoveResponse
-	(*BackupStanding)(nil),               // 119: quorate.api.v1.BackupStanding
-	(*BackupStatusRequest)(nil),          // 120: quorate.api.v1.BackupStatusRequest
-	(*BackupStatusResponse)(nil),         // 121: quorate.api.v1.BackupStatusResponse
-	(*BackupJobInfo)(nil),                // 122: quorate.api.v1.BackupJobInfo
-	(*BackupRunRequest)(nil),             // 123: quorate.api.v1.BackupRunRequest
-	(*BackupJobsRequest)(nil),            // 124: quorate.api.v1.BackupJobsRequest
-	(*BackupJobsResponse)(nil),           // 125: quorate.api.v1.BackupJobsResponse
-	(*BackupCancelRequest)(nil),          // 126: quorate.api.v1.BackupCancelRequest
-	(*BackupCancelResponse)(nil),         // 127: quorate.api.v1.BackupCancelResponse
-	(*BackupProgressRequest)(nil),        // 128: quorate.api.v1.BackupProgressRequest
-	(*BackupProgressResponse)(nil),       // 129: quorate.api.v1.BackupProgressResponse
-	(*BackupPointInfo)(nil),              // 130: quorate.api.v1.BackupPointInfo
-	(*BackupDiskInfo)(nil),               // 131: quorate.api.v1.BackupDiskInfo
-	(*BackupListRequest)(nil),            // 132: quorate.api.v1.BackupListRequest
-	(*BackupListResponse)(nil),           // 133: quorate.api.v1.BackupListResponse
-	(*BackupChoice)(nil),                 // 134: quorate.api.v1.BackupChoice
-	(*BackupShowRequest)(nil),            // 135: quorate.api.v1.BackupShowRequest
-	(*BackupRemoveRequest)(nil),          // 136: quorate.api.v1.BackupRemoveRequest
-	(*BackupVerifyRequest)(nil),          // 137: quorate.api.v1.BackupVerifyRequest
-	(*BackupRestoreRequest)(nil),         // 138: quorate.api.v1.BackupRestoreRequest
-	(*BackupUpdate)(nil),                 // 139: quorate.api.v1.BackupUpdate
-	(*FenceNowRequest)(nil),              // 140: quorate.api.v1.FenceNowRequest
-	(*FenceNowResponse)(nil),             // 141: quorate.api.v1.FenceNowResponse
-	(*TestPowerRequest)(nil),             // 142: quorate.api.v1.TestPowerRequest
-	(*TestPowerResponse)(nil),            // 143: quorate.api.v1.TestPowerResponse
-	(*QuarantineClearRequest)(nil),       // 144: quorate.api.v1.QuarantineClearRequest
-	(*QuarantineClearResponse)(nil),      // 145: quorate.api.v1.QuarantineClearResponse
-	(*DisarmRequest)(nil),                // 146: quorate.api.v1.DisarmRequest
-	(*DisarmResponse)(nil),               // 147: quorate.api.v1.DisarmResponse
-	(*DisarmInfo)(nil),                   // 148: quorate.api.v1.DisarmInfo
-	(*ArmRequest)(nil),                   // 149: quorate.api.v1.ArmRequest
-	(*ArmResponse)(nil),                  // 150: quorate.api.v1.ArmResponse
-	(*StatusRequest)(nil),                // 151: quorate.api.v1.StatusRequest
-	(*StatusResponse)(nil),               // 152: quorate.api.v1.StatusResponse
-	(*ProblemInfo)(nil),                  // 153: quorate.api.v1.ProblemInfo
-	(*GroupSetRequest)(nil),              // 154: quorate.api.v1.GroupSetRequest
-	(*GroupNames)(nil),                   // 155: quorate.api.v1.GroupNames
-	(*NodeNames)(nil),                    // 156: quorate.api.v1.NodeNames
-	(*GroupSetResponse)(nil),             // 157: quorate.api.v1.GroupSetResponse
-	(*RuleSetRequest)(nil),               // 158: quorate.api.v1.RuleSetRequest
-	(*RuleSetResponse)(nil),              // 159: quorate.api.v1.RuleSetResponse
-	(*RuleRemoveRequest)(nil),            // 160: quorate.api.v1.RuleRemoveRequest
-	(*RuleRemoveResponse)(nil),           // 161: quorate.api.v1.RuleRemoveResponse
-	(*ExplainRequest)(nil),               // 162: quorate.api.v1.ExplainRequest
-	(*ExplainResponse)(nil),              // 163: quorate.api.v1.ExplainResponse
-	(*NodeVerdict)(nil),                  // 164: quorate.api.v1.NodeVerdict
-	(*PlanRequest)(nil),                  // 165: quorate.api.v1.PlanRequest
-	(*PlanResponse)(nil),                 // 166: quorate.api.v1.PlanResponse
-	(*PlanItem)(nil),                     // 167: quorate.api.v1.PlanItem
-	(*VirtualNetworkInfo)(nil),           // 168: quorate.api.v1.VirtualNetworkInfo
-	(*VirtualNetworkNode)(nil),           // 169: quorate.api.v1.VirtualNetworkNode
-	(*VirtualNetworkSetRequest)(nil),     // 170: quorate.api.v1.VirtualNetworkSetRequest
-	(*VirtualNetworkSetResponse)(nil),    // 171: quorate.api.v1.VirtualNetworkSetResponse
-	(*VirtualNetworkRemoveRequest)(nil),  // 172: quorate.api.v1.VirtualNetworkRemoveRequest
-	(*VirtualNetworkRemoveResponse)(nil), // 173: quorate.api.v1.VirtualNetworkRemoveResponse
-	(*NetworkInfo)(nil),                  // 174: quorate.api.v1.NetworkInfo
-	(*NetworkAddress)(nil),               // 175: quorate.api.v1.NetworkAddress
-	(*ClusterSetRequest)(nil),            // 176: quorate.api.v1.ClusterSetRequest
-	(*ClusterSetResponse)(nil),           // 177: quorate.api.v1.ClusterSetResponse
-	(*ClusterCpuRequest)(nil),            // 178: quorate.api.v1.ClusterCpuRequest
-	(*ClusterCpuSetRequest)(nil),         // 179: quorate.api.v1.ClusterCpuSetRequest
-	(*ClusterCpuResponse)(nil),           // 180: quorate.api.v1.ClusterCpuResponse
-	(*CpuNode)(nil),                      // 181: quorate.api.v1.CpuNode
-	(*CpuMachine)(nil),                   // 182: quorate.api.v1.CpuMachine
-	(*ClusterUpgradeRequest)(nil),        // 183: quorate.api.v1.ClusterUpgradeRequest
-	(*ClusterUpgradeResponse)(nil),       // 184: quorate.api.v1.ClusterUpgradeResponse
-	(*ClusterBackupRequest)(nil),         // 185: quorate.api.v1.ClusterBackupRequest
-	(*ClusterBackupResponse)(nil),        // 186: quorate.api.v1.ClusterBackupResponse
-	(*ClusterRestoreRequest)(nil),        // 187: quorate.api.v1.ClusterRestoreRequest
-	(*ClusterDestroyRequest)(nil),        // 188: quorate.api.v1.ClusterDestroyRequest
-	(*ConfigExportRequest)(nil),          // 189: quorate.api.v1.ConfigExportRequest
-	(*ConfigExportResponse)(nil),         // 190: quorate.api.v1.ConfigExportResponse
-	(*UserAddRequest)(nil),               // 191: quorate.api.v1.UserAddRequest
-	(*UserRenewRequest)(nil),             // 192: quorate.api.v1.UserRenewRequest
-	(*UserRenewResponse)(nil),            // 193: quorate.api.v1.UserRenewResponse
-	(*ConsoleLoginRequest)(nil),          // 194: quorate.api.v1.ConsoleLoginRequest
-	(*ConsoleLoginResponse)(nil),         // 195: quorate.api.v1.ConsoleLoginResponse
-	(*ConsoleRedeemRequest)(nil),         // 196: quorate.api.v1.ConsoleRedeemRequest
-	(*ConsoleRedeemResponse)(nil),        // 197: quorate.api.v1.ConsoleRedeemResponse
-	(*ConsoleSignOutRequest)(nil),        // 198: quorate.api.v1.ConsoleSignOutRequest
-	(*ConsoleSignOutResponse)(nil),       // 199: quorate.api.v1.ConsoleSignOutResponse
-	(*ConfigListRequest)(nil),            // 200: quorate.api.v1.ConfigListRequest
-	(*ConfigListResponse)(nil),           // 201: quorate.api.v1.ConfigListResponse
-	(*AdministratorInfo)(nil),            // 202: quorate.api.v1.AdministratorInfo
-	(*ConfigRevokeRequest)(nil),          // 203: quorate.api.v1.ConfigRevokeRequest
-	(*ConfigRevokeResponse)(nil),         // 204: quorate.api.v1.ConfigRevokeResponse
-	(*CertifyRequest)(nil),               // 205: quorate.api.v1.CertifyRequest
-	(*CertifyResponse)(nil),              // 206: quorate.api.v1.CertifyResponse
-	(*SecretRequest)(nil),                // 207: quorate.api.v1.SecretRequest
-	(*SecretResponse)(nil),               // 208: quorate.api.v1.SecretResponse
-	(*TrustShowRequest)(nil),             // 209: quorate.api.v1.TrustShowRequest
-	(*TrustInfo)(nil),                    // 210: quorate.api.v1.TrustInfo
-	(*AuthorityInfo)(nil),                // 211: quorate.api.v1.AuthorityInfo
-	(*TrustNode)(nil),                    // 212: quorate.api.v1.TrustNode
-	(*TrustRotateRequest)(nil),           // 213: quorate.api.v1.TrustRotateRequest
-	(*NetworkSetRequest)(nil),            // 214: quorate.api.v1.NetworkSetRequest
-	(*NetworkSetResponse)(nil),           // 215: quorate.api.v1.NetworkSetResponse
-	(*ClusterInfo)(nil),                  // 216: quorate.api.v1.ClusterInfo
-	(*QuorumInfo)(nil),                   // 217: quorate.api.v1.QuorumInfo
-	(*Vote)(nil),                         // 218: quorate.api.v1.Vote
-	(*Witness)(nil),                      // 219: quorate.api.v1.Witness
-	(*NodeInfo)(nil),                     // 220: quorate.api.v1.NodeInfo
-	(*WatchdogInfo)(nil),                 // 221: quorate.api.v1.WatchdogInfo
-	(*DiskInfo)(nil),                     // 222: quorate.api.v1.DiskInfo
-	(*VolumeInfo)(nil),                   // 223: quorate.api.v1.VolumeInfo
-	(*VolumeOnNode)(nil),                 // 224: quorate.api.v1.VolumeOnNode
-	(*PauseCount)(nil),                   // 225: quorate.api.v1.PauseCount
-	(*GroupInfo)(nil),                    // 226: quorate.api.v1.GroupInfo
-	(*WatchInfo)(nil),                    // 227: quorate.api.v1.WatchInfo
-	(*WatchItem)(nil),                    // 228: quorate.api.v1.WatchItem
-	(*ResourceInfo)(nil),                 // 229: quorate.api.v1.ResourceInfo
-	(*GroupCreateRequest)(nil),           // 230: quorate.api.v1.GroupCreateRequest
-	(*GroupCreateResponse)(nil),          // 231: quorate.api.v1.GroupCreateResponse
-	(*GroupMoveRequest)(nil),             // 232: quorate.api.v1.GroupMoveRequest
-	(*GroupMoveResponse)(nil),            // 233: quorate.api.v1.GroupMoveResponse
-	(*ResourceSetRequest)(nil),           // 234: quorate.api.v1.ResourceSetRequest
-	(*Needs)(nil),                        // 235: quorate.api.v1.Needs
-	(*ResourceSetResponse)(nil),          // 236: quorate.api.v1.ResourceSetResponse
-	(*ResourceRemoveRequest)(nil),        // 237: quorate.api.v1.ResourceRemoveRequest
-	(*ResourceRemoveResponse)(nil),       // 238: quorate.api.v1.ResourceRemoveResponse
-	(*PolicyInfo)(nil),                   // 239: quorate.api.v1.PolicyInfo
-	(*PlacementSetRequest)(nil),          // 240: quorate.api.v1.PlacementSetRequest
-	(*PlacementShowRequest)(nil),         // 241: quorate.api.v1.PlacementShowRequest
-	(*PlacementInfo)(nil),                // 242: quorate.api.v1.PlacementInfo
-	(*RoomInfo)(nil),                     // 243: quorate.api.v1.RoomInfo
-	(*ShortageInfo)(nil),                 // 244: quorate.api.v1.ShortageInfo
-	(*FailoverListRequest)(nil),          // 245: quorate.api.v1.FailoverListRequest
-	(*FailoverListResponse)(nil),         // 246: quorate.api.v1.FailoverListResponse
-	(*FailoverInfo)(nil),                 // 247: quorate.api.v1.FailoverInfo
-	(*FailoverProofInfo)(nil),            // 248: quorate.api.v1.FailoverProofInfo
-	(*FailoverGroupInfo)(nil),            // 249: quorate.api.v1.FailoverGroupInfo
-	(*FailoverPartInfo)(nil),             // 250: quorate.api.v1.FailoverPartInfo
-	(*RuleInfo)(nil),                     // 251: quorate.api.v1.RuleInfo
-	(*Profile)(nil),                      // 252: quorate.api.v1.Profile
-	(*QuorumSetRequest)(nil),             // 253: quorate.api.v1.QuorumSetRequest
-	(*QuorumForceRequest)(nil),           // 254: quorate.api.v1.QuorumForceRequest
-	(*QuorumForceResponse)(nil),          // 255: quorate.api.v1.QuorumForceResponse
-	(*QuorumSetResponse)(nil),            // 256: quorate.api.v1.QuorumSetResponse
-	(*DiskAddRequest)(nil),               // 257: quorate.api.v1.DiskAddRequest
-	(*DiskAddResponse)(nil),              // 258: quorate.api.v1.DiskAddResponse
-	(*CsvEnableRequest)(nil),             // 259: quorate.api.v1.CsvEnableRequest
-	(*CsvEnableResponse)(nil),            // 260: quorate.api.v1.CsvEnableResponse
-	(*CsvAddRequest)(nil),                // 261: quorate.api.v1.CsvAddRequest
-	(*CsvAddResponse)(nil),               // 262: quorate.api.v1.CsvAddResponse
-	(*CsvCheckRequest)(nil),              // 263: quorate.api.v1.CsvCheckRequest
-	(*CsvCheckResponse)(nil),             // 264: quorate.api.v1.CsvCheckResponse
-	(*VolumeFinding)(nil),                // 265: quorate.api.v1.VolumeFinding
-	(*CsvMaintenanceRequest)(nil),        // 266: quorate.api.v1.CsvMaintenanceRequest
-	(*CsvMaintenanceResponse)(nil),       // 267: quorate.api.v1.CsvMaintenanceResponse
-	(*CsvSetRequest)(nil),                // 268: quorate.api.v1.CsvSetRequest
-	(*CsvSetResponse)(nil),               // 269: quorate.api.v1.CsvSetResponse
-	(*CsvRemoveRequest)(nil),             // 270: quorate.api.v1.CsvRemoveRequest
-	(*CsvRemoveResponse)(nil),            // 271: quorate.api.v1.CsvRemoveResponse
-	(*AnswerDirectoryRequest)(nil),       // 272: quorate.api.v1.AnswerDirectoryRequest
-	(*AnswerDirectoryResponse)(nil),      // 273: quorate.api.v1.AnswerDirectoryResponse
-	(*GrowVolumeRequest)(nil),            // 274: quorate.api.v1.GrowVolumeRequest
-	(*GrowVolumeResponse)(nil),           // 275: quorate.api.v1.GrowVolumeResponse
-	(*CsvGrowRequest)(nil),               // 276: quorate.api.v1.CsvGrowRequest
-	(*CsvGrowResponse)(nil),              // 277: quorate.api.v1.CsvGrowResponse
-	(*CsvMoveRequest)(nil),               // 278: quorate.api.v1.CsvMoveRequest
-	(*CsvMoveResponse)(nil),              // 279: quorate.api.v1.CsvMoveResponse
-	(*VmCreateRequest)(nil),              // 280: quorate.api.v1.VmCreateRequest
-	(*CloudInit)(nil),                    // 281: quorate.api.v1.CloudInit
-	(*VmHardware)(nil),                   // 282: quorate.api.v1.VmHardware
-	(*VmCreateResponse)(nil),             // 283: quorate.api.v1.VmCreateResponse
-	(*VmImportRequest)(nil),              // 284: quorate.api.v1.VmImportRequest
-	(*ImportNetwork)(nil),                // 285: quorate.api.v1.ImportNetwork
-	(*VmImportResponse)(nil),             // 286: quorate.api.v1.VmImportResponse
-	(*ImportedDisk)(nil),                 // 287: quorate.api.v1.ImportedDisk
-	(*ImportedCard)(nil),                 // 288: quorate.api.v1.ImportedCard
-	(*VmCreateProgressRequest)(nil),      // 289: quorate.api.v1.VmCreateProgressRequest
-	(*VmCreateProgressResponse)(nil),     // 290: quorate.api.v1.VmCreateProgressResponse
-	(*VmAddRequest)(nil),                 // 291: quorate.api.v1.VmAddRequest
-	(*VmAddResponse)(nil),                // 292: quorate.api.v1.VmAddResponse
-	(*VmRemoveRequest)(nil),              // 293: quorate.api.v1.VmRemoveRequest
-	(*VmRemoveResponse)(nil),             // 294: quorate.api.v1.VmRemoveResponse
-	(*VmDeleteRequest)(nil),              // 295: quorate.api.v1.VmDeleteRequest
-	(*VmDeleteResponse)(nil),             // 296: quorate.api.v1.VmDeleteResponse
-	(*VmCloneRequest)(nil),               // 297: quorate.api.v1.VmCloneRequest
-	(*VmCloneResponse)(nil),              // 298: quorate.api.v1.VmCloneResponse
-	(*VmTemplateRequest)(nil),            // 299: quorate.api.v1.VmTemplateRequest
-	(*VmTemplateResponse)(nil),           // 300: quorate.api.v1.VmTemplateResponse
-	(*VmRenameRequest)(nil),              // 301: quorate.api.v1.VmRenameRequest
-	(*VmRenameResponse)(nil),             // 302: quorate.api.v1.VmRenameResponse
-	(*VmStartRequest)(nil),               // 303: quorate.api.v1.VmStartRequest
-	(*VmStartResponse)(nil),              // 304: quorate.api.v1.VmStartResponse
-	(*VmStopRequest)(nil),                // 305: quorate.api.v1.VmStopRequest
-	(*VmStopResponse)(nil),               // 306: quorate.api.v1.VmStopResponse
-	(*VmSaveRequest)(nil),                // 307: quorate.api.v1.VmSaveRequest
-	(*VmSaveResponse)(nil),               // 308: quorate.api.v1.VmSaveResponse
-	(*CheckpointInfo)(nil),               // 309: quorate.api.v1.CheckpointInfo
-	(*CheckpointListRequest)(nil),        // 310: quorate.api.v1.CheckpointListRequest
-	(*CheckpointListResponse)(nil),       // 311: quorate.api.v1.CheckpointListResponse
-	(*CheckpointCreateRequest)(nil),      // 312: quorate.api.v1.CheckpointCreateRequest
-	(*CheckpointRevertRequest)(nil),      // 313: quorate.api.v1.CheckpointRevertRequest
-	(*CheckpointRevertResponse)(nil),     // 314: quorate.api.v1.CheckpointRevertResponse
-	(*CheckpointDeleteRequest)(nil),      // 315: quorate.api.v1.CheckpointDeleteRequest
-	(*CheckpointDeleteResponse)(nil),     // 316: quorate.api.v1.CheckpointDeleteResponse
-	(*VmDiscardStateRequest)(nil),        // 317: quorate.api.v1.VmDiscardStateRequest
-	(*VmDiscardStateResponse)(nil),       // 318: quorate.api.v1.VmDiscardStateResponse
-	(*VmMoveRequest)(nil),                // 319: quorate.api.v1.VmMoveRequest
-	(*VmMoveResponse)(nil),               // 320: quorate.api.v1.VmMoveResponse
-	(*VmMediumRequest)(nil),              // 321: quorate.api.v1.VmMediumRequest
-	(*VmMediumResponse)(nil),             // 322: quorate.api.v1.VmMediumResponse
-	(*VmChangeRequest)(nil),              // 323: quorate.api.v1.VmChangeRequest
-	(*VmSet)(nil),                        // 324: quorate.api.v1.VmSet
-	(*VmTags)(nil),                       // 325: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                    // 326: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                    // 327: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                   // 328: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                 // 329: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                    // 330: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                    // 331: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                 // 332: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),             // 333: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                 // 334: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                   // 335: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                   // 336: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                   // 337: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),              // 338: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                  // 339: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                    // 340: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),             // 341: quorate.api.v1.MediaAddResponse
-	(*MediaListRequest)(nil),             // 342: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),            // 343: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),           // 344: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),          // 345: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),          // 346: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),         // 347: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),            // 348: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),           // 349: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                // 350: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),               // 351: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                        // 352: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),          // 353: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),           // 354: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),             // 355: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),        // 356: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),       // 357: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                   // 358: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),        // 359: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),       // 360: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),             // 361: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),         // 362: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),        // 363: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),       // 364: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),      // 365: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),            // 366: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),          // 367: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),         // 368: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),              // 369: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),              // 370: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),             // 371: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),            // 372: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                     // 373: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                // 374: quorate.api.v1.EventsRequest
-	(*Event)(nil),                        // 375: quorate.api.v1.Event
-	nil,                                  // 376: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                  // 377: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                  // 378: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                  // 379: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                  // 380: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                  // 381: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                  // 382: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                  // 383: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                  // 384: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*descriptorpb.MessageOptions)(nil),  // 385: google.protobuf.MessageOptions
+	(*BackupArchive)(nil),                // 104: quorate.api.v1.BackupArchive
+	(*BackupTargetSettings)(nil),         // 105: quorate.api.v1.BackupTargetSettings
+	(*BackupTargetListRequest)(nil),      // 106: quorate.api.v1.BackupTargetListRequest
+	(*BackupTargetListResponse)(nil),     // 107: quorate.api.v1.BackupTargetListResponse
+	(*BackupTargetAddRequest)(nil),       // 108: quorate.api.v1.BackupTargetAddRequest
+	(*BackupTargetSetRequest)(nil),       // 109: quorate.api.v1.BackupTargetSetRequest
+	(*BackupTargetRemoveRequest)(nil),    // 110: quorate.api.v1.BackupTargetRemoveRequest
+	(*BackupTargetRemoveResponse)(nil),   // 111: quorate.api.v1.BackupTargetRemoveResponse
+	(*BackupReachRequest)(nil),           // 112: quorate.api.v1.BackupReachRequest
+	(*BackupReachResponse)(nil),          // 113: quorate.api.v1.BackupReachResponse
+	(*BackupScheduleInfo)(nil),           // 114: quorate.api.v1.BackupScheduleInfo
+	(*BackupScheduleListRequest)(nil),    // 115: quorate.api.v1.BackupScheduleListRequest
+	(*BackupScheduleListResponse)(nil),   // 116: quorate.api.v1.BackupScheduleListResponse
+	(*BackupScheduleSetRequest)(nil),     // 117: quorate.api.v1.BackupScheduleSetRequest
+	(*BackupScheduleRemoveRequest)(nil),  // 118: quorate.api.v1.BackupScheduleRemoveRequest
+	(*BackupScheduleRemoveResponse)(nil), // 119: quorate.api.v1.BackupScheduleRemoveResponse
+	(*BackupStanding)(nil),               // 120: quorate.api.v1.BackupStanding
+	(*BackupStatusRequest)(nil),          // 121: quorate.api.v1.BackupStatusRequest
+	(*BackupStatusResponse)(nil),         // 122: quorate.api.v1.BackupStatusResponse
+	(*BackupJobInfo)(nil),                // 123: quorate.api.v1.BackupJobInfo
+	(*BackupRunRequest)(nil),             // 124: quorate.api.v1.BackupRunRequest
+	(*BackupJobsRequest)(nil),            // 125: quorate.api.v1.BackupJobsRequest
+	(*BackupJobsResponse)(nil),           // 126: quorate.api.v1.BackupJobsResponse
+	(*BackupCancelRequest)(nil),          // 127: quorate.api.v1.BackupCancelRequest
+	(*BackupCancelResponse)(nil),         // 128: quorate.api.v1.BackupCancelResponse
+	(*BackupProgressRequest)(nil),        // 129: quorate.api.v1.BackupProgressRequest
+	(*BackupProgressResponse)(nil),       // 130: quorate.api.v1.BackupProgressResponse
+	(*BackupPointInfo)(nil),              // 131: quorate.api.v1.BackupPointInfo
+	(*BackupDiskInfo)(nil),               // 132: quorate.api.v1.BackupDiskInfo
+	(*BackupListRequest)(nil),            // 133: quorate.api.v1.BackupListRequest
+	(*BackupListResponse)(nil),           // 134: quorate.api.v1.BackupListResponse
+	(*BackupChoice)(nil),                 // 135: quorate.api.v1.BackupChoice
+	(*BackupShowRequest)(nil),            // 136: quorate.api.v1.BackupShowRequest
+	(*BackupFetchRequest)(nil),           // 137: quorate.api.v1.BackupFetchRequest
+	(*BackupFetchResponse)(nil),          // 138: quorate.api.v1.BackupFetchResponse
+	(*BackupRemoveRequest)(nil),          // 139: quorate.api.v1.BackupRemoveRequest
+	(*BackupVerifyRequest)(nil),          // 140: quorate.api.v1.BackupVerifyRequest
+	(*BackupRestoreRequest)(nil),         // 141: quorate.api.v1.BackupRestoreRequest
+	(*BackupUpdate)(nil),                 // 142: quorate.api.v1.BackupUpdate
+	(*FenceNowRequest)(nil),              // 143: quorate.api.v1.FenceNowRequest
+	(*FenceNowResponse)(nil),             // 144: quorate.api.v1.FenceNowResponse
+	(*TestPowerRequest)(nil),             // 145: quorate.api.v1.TestPowerRequest
+	(*TestPowerResponse)(nil),            // 146: quorate.api.v1.TestPowerResponse
+	(*QuarantineClearRequest)(nil),       // 147: quorate.api.v1.QuarantineClearRequest
+	(*QuarantineClearResponse)(nil),      // 148: quorate.api.v1.QuarantineClearResponse
+	(*DisarmRequest)(nil),                // 149: quorate.api.v1.DisarmRequest
+	(*DisarmResponse)(nil),               // 150: quorate.api.v1.DisarmResponse
+	(*DisarmInfo)(nil),                   // 151: quorate.api.v1.DisarmInfo
+	(*ArmRequest)(nil),                   // 152: quorate.api.v1.ArmRequest
+	(*ArmResponse)(nil),                  // 153: quorate.api.v1.ArmResponse
+	(*StatusRequest)(nil),                // 154: quorate.api.v1.StatusRequest
+	(*StatusResponse)(nil),               // 155: quorate.api.v1.StatusResponse
+	(*ProblemInfo)(nil),                  // 156: quorate.api.v1.ProblemInfo
+	(*GroupSetRequest)(nil),              // 157: quorate.api.v1.GroupSetRequest
+	(*GroupNames)(nil),                   // 158: quorate.api.v1.GroupNames
+	(*NodeNames)(nil),                    // 159: quorate.api.v1.NodeNames
+	(*GroupSetResponse)(nil),             // 160: quorate.api.v1.GroupSetResponse
+	(*RuleSetRequest)(nil),               // 161: quorate.api.v1.RuleSetRequest
+	(*RuleSetResponse)(nil),              // 162: quorate.api.v1.RuleSetResponse
+	(*RuleRemoveRequest)(nil),            // 163: quorate.api.v1.RuleRemoveRequest
+	(*RuleRemoveResponse)(nil),           // 164: quorate.api.v1.RuleRemoveResponse
+	(*ExplainRequest)(nil),               // 165: quorate.api.v1.ExplainRequest
+	(*ExplainResponse)(nil),              // 166: quorate.api.v1.ExplainResponse
+	(*NodeVerdict)(nil),                  // 167: quorate.api.v1.NodeVerdict
+	(*PlanRequest)(nil),                  // 168: quorate.api.v1.PlanRequest
+	(*PlanResponse)(nil),                 // 169: quorate.api.v1.PlanResponse
+	(*PlanItem)(nil),                     // 170: quorate.api.v1.PlanItem
+	(*VirtualNetworkInfo)(nil),           // 171: quorate.api.v1.VirtualNetworkInfo
+	(*VirtualNetworkNode)(nil),           // 172: quorate.api.v1.VirtualNetworkNode
+	(*VirtualNetworkSetRequest)(nil),     // 173: quorate.api.v1.VirtualNetworkSetRequest
+	(*VirtualNetworkSetResponse)(nil),    // 174: quorate.api.v1.VirtualNetworkSetResponse
+	(*VirtualNetworkRemoveRequest)(nil),  // 175: quorate.api.v1.VirtualNetworkRemoveRequest
+	(*VirtualNetworkRemoveResponse)(nil), // 176: quorate.api.v1.VirtualNetworkRemoveResponse
+	(*NetworkInfo)(nil),                  // 177: quorate.api.v1.NetworkInfo
+	(*NetworkAddress)(nil),               // 178: quorate.api.v1.NetworkAddress
+	(*ClusterSetRequest)(nil),            // 179: quorate.api.v1.ClusterSetRequest
+	(*ClusterSetResponse)(nil),           // 180: quorate.api.v1.ClusterSetResponse
+	(*ClusterCpuRequest)(nil),            // 181: quorate.api.v1.ClusterCpuRequest
+	(*ClusterCpuSetRequest)(nil),         // 182: quorate.api.v1.ClusterCpuSetRequest
+	(*ClusterCpuResponse)(nil),           // 183: quorate.api.v1.ClusterCpuResponse
+	(*CpuNode)(nil),                      // 184: quorate.api.v1.CpuNode
+	(*CpuMachine)(nil),                   // 185: quorate.api.v1.CpuMachine
+	(*ClusterUpgradeRequest)(nil),        // 186: quorate.api.v1.ClusterUpgradeRequest
+	(*ClusterUpgradeResponse)(nil),       // 187: quorate.api.v1.ClusterUpgradeResponse
+	(*ClusterBackupRequest)(nil),         // 188: quorate.api.v1.ClusterBackupRequest
+	(*ClusterBackupResponse)(nil),        // 189: quorate.api.v1.ClusterBackupResponse
+	(*ClusterRestoreRequest)(nil),        // 190: quorate.api.v1.ClusterRestoreRequest
+	(*ClusterDestroyRequest)(nil),        // 191: quorate.api.v1.ClusterDestroyRequest
+	(*ConfigExportRequest)(nil),          // 192: quorate.api.v1.ConfigExportRequest
+	(*ConfigExportResponse)(nil),         // 193: quorate.api.v1.ConfigExportResponse
+	(*UserAddRequest)(nil),               // 194: quorate.api.v1.UserAddRequest
+	(*UserRenewRequest)(nil),             // 195: quorate.api.v1.UserRenewRequest
+	(*UserRenewResponse)(nil),            // 196: quorate.api.v1.UserRenewResponse
+	(*ConsoleLoginRequest)(nil),          // 197: quorate.api.v1.ConsoleLoginRequest
+	(*ConsoleLoginResponse)(nil),         // 198: quorate.api.v1.ConsoleLoginResponse
+	(*ConsoleRedeemRequest)(nil),         // 199: quorate.api.v1.ConsoleRedeemRequest
+	(*ConsoleRedeemResponse)(nil),        // 200: quorate.api.v1.ConsoleRedeemResponse
+	(*ConsoleSignOutRequest)(nil),        // 201: quorate.api.v1.ConsoleSignOutRequest
+	(*ConsoleSignOutResponse)(nil),       // 202: quorate.api.v1.ConsoleSignOutResponse
+	(*ConfigListRequest)(nil),            // 203: quorate.api.v1.ConfigListRequest
+	(*ConfigListResponse)(nil),           // 204: quorate.api.v1.ConfigListResponse
+	(*AdministratorInfo)(nil),            // 205: quorate.api.v1.AdministratorInfo
+	(*ConfigRevokeRequest)(nil),          // 206: quorate.api.v1.ConfigRevokeRequest
+	(*ConfigRevokeResponse)(nil),         // 207: quorate.api.v1.ConfigRevokeResponse
+	(*CertifyRequest)(nil),               // 208: quorate.api.v1.CertifyRequest
+	(*CertifyResponse)(nil),              // 209: quorate.api.v1.CertifyResponse
+	(*SecretRequest)(nil),                // 210: quorate.api.v1.SecretRequest
+	(*SecretResponse)(nil),               // 211: quorate.api.v1.SecretResponse
+	(*TrustShowRequest)(nil),             // 212: quorate.api.v1.TrustShowRequest
+	(*TrustInfo)(nil),                    // 213: quorate.api.v1.TrustInfo
+	(*AuthorityInfo)(nil),                // 214: quorate.api.v1.AuthorityInfo
+	(*TrustNode)(nil),                    // 215: quorate.api.v1.TrustNode
+	(*TrustRotateRequest)(nil),           // 216: quorate.api.v1.TrustRotateRequest
+	(*NetworkSetRequest)(nil),            // 217: quorate.api.v1.NetworkSetRequest
+	(*NetworkSetResponse)(nil),           // 218: quorate.api.v1.NetworkSetResponse
+	(*ClusterInfo)(nil),                  // 219: quorate.api.v1.ClusterInfo
+	(*QuorumInfo)(nil),                   // 220: quorate.api.v1.QuorumInfo
+	(*Vote)(nil),                         // 221: quorate.api.v1.Vote
+	(*Witness)(nil),                      // 222: quorate.api.v1.Witness
+	(*NodeInfo)(nil),                     // 223: quorate.api.v1.NodeInfo
+	(*WatchdogInfo)(nil),                 // 224: quorate.api.v1.WatchdogInfo
+	(*DiskInfo)(nil),                     // 225: quorate.api.v1.DiskInfo
+	(*VolumeInfo)(nil),                   // 226: quorate.api.v1.VolumeInfo
+	(*VolumeOnNode)(nil),                 // 227: quorate.api.v1.VolumeOnNode
+	(*PauseCount)(nil),                   // 228: quorate.api.v1.PauseCount
+	(*GroupInfo)(nil),                    // 229: quorate.api.v1.GroupInfo
+	(*WatchInfo)(nil),                    // 230: quorate.api.v1.WatchInfo
+	(*WatchItem)(nil),                    // 231: quorate.api.v1.WatchItem
+	(*ResourceInfo)(nil),                 // 232: quorate.api.v1.ResourceInfo
+	(*GroupCreateRequest)(nil),           // 233: quorate.api.v1.GroupCreateRequest
+	(*GroupCreateResponse)(nil),          // 234: quorate.api.v1.GroupCreateResponse
+	(*GroupMoveRequest)(nil),             // 235: quorate.api.v1.GroupMoveRequest
+	(*GroupMoveResponse)(nil),            // 236: quorate.api.v1.GroupMoveResponse
+	(*ResourceSetRequest)(nil),           // 237: quorate.api.v1.ResourceSetRequest
+	(*Needs)(nil),                        // 238: quorate.api.v1.Needs
+	(*ResourceSetResponse)(nil),          // 239: quorate.api.v1.ResourceSetResponse
+	(*ResourceRemoveRequest)(nil),        // 240: quorate.api.v1.ResourceRemoveRequest
+	(*ResourceRemoveResponse)(nil),       // 241: quorate.api.v1.ResourceRemoveResponse
+	(*PolicyInfo)(nil),                   // 242: quorate.api.v1.PolicyInfo
+	(*PlacementSetRequest)(nil),          // 243: quorate.api.v1.PlacementSetRequest
+	(*PlacementShowRequest)(nil),         // 244: quorate.api.v1.PlacementShowRequest
+	(*PlacementInfo)(nil),                // 245: quorate.api.v1.PlacementInfo
+	(*RoomInfo)(nil),                     // 246: quorate.api.v1.RoomInfo
+	(*ShortageInfo)(nil),                 // 247: quorate.api.v1.ShortageInfo
+	(*FailoverListRequest)(nil),          // 248: quorate.api.v1.FailoverListRequest
+	(*FailoverListResponse)(nil),         // 249: quorate.api.v1.FailoverListResponse
+	(*FailoverInfo)(nil),                 // 250: quorate.api.v1.FailoverInfo
+	(*FailoverProofInfo)(nil),            // 251: quorate.api.v1.FailoverProofInfo
+	(*FailoverGroupInfo)(nil),            // 252: quorate.api.v1.FailoverGroupInfo
+	(*FailoverPartInfo)(nil),             // 253: quorate.api.v1.FailoverPartInfo
+	(*RuleInfo)(nil),                     // 254: quorate.api.v1.RuleInfo
+	(*Profile)(nil),                      // 255: quorate.api.v1.Profile
+	(*QuorumSetRequest)(nil),             // 256: quorate.api.v1.QuorumSetRequest
+	(*QuorumForceRequest)(nil),           // 257: quorate.api.v1.QuorumForceRequest
+	(*QuorumForceResponse)(nil),          // 258: quorate.api.v1.QuorumForceResponse
+	(*QuorumSetResponse)(nil),            // 259: quorate.api.v1.QuorumSetResponse
+	(*DiskAddRequest)(nil),               // 260: quorate.api.v1.DiskAddRequest
+	(*DiskAddResponse)(nil),              // 261: quorate.api.v1.DiskAddResponse
+	(*CsvEnableRequest)(nil),             // 262: quorate.api.v1.CsvEnableRequest
+	(*CsvEnableResponse)(nil),            // 263: quorate.api.v1.CsvEnableResponse
+	(*CsvAddRequest)(nil),                // 264: quorate.api.v1.CsvAddRequest
+	(*CsvAddResponse)(nil),               // 265: quorate.api.v1.CsvAddResponse
+	(*CsvCheckRequest)(nil),              // 266: quorate.api.v1.CsvCheckRequest
+	(*CsvCheckResponse)(nil),             // 267: quorate.api.v1.CsvCheckResponse
+	(*VolumeFinding)(nil),                // 268: quorate.api.v1.VolumeFinding
+	(*CsvMaintenanceRequest)(nil),        // 269: quorate.api.v1.CsvMaintenanceRequest
+	(*CsvMaintenanceResponse)(nil),       // 270: quorate.api.v1.CsvMaintenanceResponse
+	(*CsvSetRequest)(nil),                // 271: quorate.api.v1.CsvSetRequest
+	(*CsvSetResponse)(nil),               // 272: quorate.api.v1.CsvSetResponse
+	(*CsvRemoveRequest)(nil),             // 273: quorate.api.v1.CsvRemoveRequest
+	(*CsvRemoveResponse)(nil),            // 274: quorate.api.v1.CsvRemoveResponse
+	(*AnswerDirectoryRequest)(nil),       // 275: quorate.api.v1.AnswerDirectoryRequest
+	(*AnswerDirectoryResponse)(nil),      // 276: quorate.api.v1.AnswerDirectoryResponse
+	(*GrowVolumeRequest)(nil),            // 277: quorate.api.v1.GrowVolumeRequest
+	(*GrowVolumeResponse)(nil),           // 278: quorate.api.v1.GrowVolumeResponse
+	(*CsvGrowRequest)(nil),               // 279: quorate.api.v1.CsvGrowRequest
+	(*CsvGrowResponse)(nil),              // 280: quorate.api.v1.CsvGrowResponse
+	(*CsvMoveRequest)(nil),               // 281: quorate.api.v1.CsvMoveRequest
+	(*CsvMoveResponse)(nil),              // 282: quorate.api.v1.CsvMoveResponse
+	(*VmCreateRequest)(nil),              // 283: quorate.api.v1.VmCreateRequest
+	(*CloudInit)(nil),                    // 284: quorate.api.v1.CloudInit
+	(*VmHardware)(nil),                   // 285: quorate.api.v1.VmHardware
+	(*VmCreateResponse)(nil),             // 286: quorate.api.v1.VmCreateResponse
+	(*VmImportRequest)(nil),              // 287: quorate.api.v1.VmImportRequest
+	(*ImportNetwork)(nil),                // 288: quorate.api.v1.ImportNetwork
+	(*VmImportResponse)(nil),             // 289: quorate.api.v1.VmImportResponse
+	(*ImportedDisk)(nil),                 // 290: quorate.api.v1.ImportedDisk
+	(*ImportedCard)(nil),                 // 291: quorate.api.v1.ImportedCard
+	(*VmCreateProgressRequest)(nil),      // 292: quorate.api.v1.VmCreateProgressRequest
+	(*VmCreateProgressResponse)(nil),     // 293: quorate.api.v1.VmCreateProgressResponse
+	(*VmAddRequest)(nil),                 // 294: quorate.api.v1.VmAddRequest
+	(*VmAddResponse)(nil),                // 295: quorate.api.v1.VmAddResponse
+	(*VmRemoveRequest)(nil),              // 296: quorate.api.v1.VmRemoveRequest
+	(*VmRemoveResponse)(nil),             // 297: quorate.api.v1.VmRemoveResponse
+	(*VmDeleteRequest)(nil),              // 298: quorate.api.v1.VmDeleteRequest
+	(*VmDeleteResponse)(nil),             // 299: quorate.api.v1.VmDeleteResponse
+	(*VmCloneRequest)(nil),               // 300: quorate.api.v1.VmCloneRequest
+	(*VmCloneResponse)(nil),              // 301: quorate.api.v1.VmCloneResponse
+	(*VmTemplateRequest)(nil),            // 302: quorate.api.v1.VmTemplateRequest
+	(*VmTemplateResponse)(nil),           // 303: quorate.api.v1.VmTemplateResponse
+	(*VmRenameRequest)(nil),              // 304: quorate.api.v1.VmRenameRequest
+	(*VmRenameResponse)(nil),             // 305: quorate.api.v1.VmRenameResponse
+	(*VmStartRequest)(nil),               // 306: quorate.api.v1.VmStartRequest
+	(*VmStartResponse)(nil),              // 307: quorate.api.v1.VmStartResponse
+	(*VmStopRequest)(nil),                // 308: quorate.api.v1.VmStopRequest
+	(*VmStopResponse)(nil),               // 309: quorate.api.v1.VmStopResponse
+	(*VmSaveRequest)(nil),                // 310: quorate.api.v1.VmSaveRequest
+	(*VmSaveResponse)(nil),               // 311: quorate.api.v1.VmSaveResponse
+	(*CheckpointInfo)(nil),               // 312: quorate.api.v1.CheckpointInfo
+	(*CheckpointListRequest)(nil),        // 313: quorate.api.v1.CheckpointListRequest
+	(*CheckpointListResponse)(nil),       // 314: quorate.api.v1.CheckpointListResponse
+	(*CheckpointCreateRequest)(nil),      // 315: quorate.api.v1.CheckpointCreateRequest
+	(*CheckpointRevertRequest)(nil),      // 316: quorate.api.v1.CheckpointRevertRequest
+	(*CheckpointRevertResponse)(nil),     // 317: quorate.api.v1.CheckpointRevertResponse
+	(*CheckpointDeleteRequest)(nil),      // 318: quorate.api.v1.CheckpointDeleteRequest
+	(*CheckpointDeleteResponse)(nil),     // 319: quorate.api.v1.CheckpointDeleteResponse
+	(*VmDiscardStateRequest)(nil),        // 320: quorate.api.v1.VmDiscardStateRequest
+	(*VmDiscardStateResponse)(nil),       // 321: quorate.api.v1.VmDiscardStateResponse
+	(*VmMoveRequest)(nil),                // 322: quorate.api.v1.VmMoveRequest
+	(*VmMoveResponse)(nil),               // 323: quorate.api.v1.VmMoveResponse
+	(*VmMediumRequest)(nil),              // 324: quorate.api.v1.VmMediumRequest
+	(*VmMediumResponse)(nil),             // 325: quorate.api.v1.VmMediumResponse
+	(*VmChangeRequest)(nil),              // 326: quorate.api.v1.VmChangeRequest
+	(*VmSet)(nil),                        // 327: quorate.api.v1.VmSet
+	(*VmTags)(nil),                       // 328: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                    // 329: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                    // 330: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                   // 331: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                 // 332: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                    // 333: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                    // 334: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                 // 335: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),             // 336: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                 // 337: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                   // 338: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                   // 339: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                   // 340: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),              // 341: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                  // 342: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                    // 343: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),             // 344: quorate.api.v1.MediaAddResponse
+	(*MediaListRequest)(nil),             // 345: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),            // 346: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),           // 347: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),          // 348: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),          // 349: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),         // 350: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),            // 351: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),           // 352: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                // 353: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),               // 354: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                        // 355: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),          // 356: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),           // 357: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),             // 358: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),        // 359: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),       // 360: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                   // 361: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),        // 362: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),       // 363: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),             // 364: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),         // 365: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),        // 366: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),       // 367: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),      // 368: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),            // 369: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),          // 370: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),         // 371: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),              // 372: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),              // 373: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),             // 374: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),            // 375: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                     // 376: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                // 377: quorate.api.v1.EventsRequest
+	(*Event)(nil),                        // 378: quorate.api.v1.Event
+	nil,                                  // 379: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                  // 380: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                  // 381: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                  // 382: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                  // 383: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                  // 384: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                  // 385: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                  // 386: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                  // 387: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	(*descriptorpb.MessageOptions)(nil),  // 388: google.protobuf.MessageOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	5,   // 0: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
 	11,  // 1: quorate.api.v1.NodeDescription.cpu_models:type_name -> quorate.api.v1.CpuModel
 	9,   // 2: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
-	168, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	171, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
 	8,   // 4: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	376, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	379, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
 	10,  // 6: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
 	15,  // 7: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
 	17,  // 8: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
@@ -26892,13 +27127,13 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	39,  // 15: quorate.api.v1.SurveyResponse.time:type_name -> quorate.api.v1.TimeSource
 	40,  // 16: quorate.api.v1.SurveyResponse.hosts:type_name -> quorate.api.v1.ResolvedHost
 	41,  // 17: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
-	369, // 18: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	372, // 18: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
 	53,  // 19: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
 	54,  // 20: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
 	53,  // 21: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
 	58,  // 22: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
 	61,  // 23: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	377, // 24: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	380, // 24: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
 	66,  // 25: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
 	70,  // 26: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
 	60,  // 27: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
@@ -26906,450 +27141,455 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	68,  // 29: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
 	73,  // 30: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
 	81,  // 31: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	378, // 32: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	381, // 32: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
 	85,  // 33: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	379, // 34: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	382, // 34: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
 	91,  // 35: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
 	92,  // 36: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
 	100, // 37: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
-	103, // 38: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
-	104, // 39: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	104, // 40: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	113, // 41: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
-	119, // 42: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
-	122, // 43: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	122, // 44: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	131, // 45: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
-	130, // 46: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
-	134, // 47: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
-	134, // 48: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
-	134, // 49: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
-	134, // 50: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
-	130, // 51: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
-	91,  // 52: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
-	148, // 53: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	216, // 54: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	217, // 55: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	220, // 56: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
-	222, // 57: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
-	223, // 58: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
-	226, // 59: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
-	252, // 60: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
-	174, // 61: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
-	168, // 62: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	148, // 63: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	251, // 64: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
-	244, // 65: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
-	65,  // 66: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
-	119, // 67: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
-	153, // 68: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
-	156, // 69: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
-	156, // 70: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
-	155, // 71: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
-	155, // 72: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
-	226, // 73: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	251, // 74: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
-	251, // 75: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
-	226, // 76: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
-	164, // 77: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
-	167, // 78: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
-	169, // 79: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	380, // 80: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	168, // 81: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
-	175, // 82: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
-	216, // 83: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	181, // 84: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
-	182, // 85: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
-	202, // 86: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
-	211, // 87: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
-	212, // 88: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
-	174, // 89: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
-	219, // 90: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
-	218, // 91: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
-	5,   // 92: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
-	82,  // 93: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
-	221, // 94: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
-	224, // 95: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
-	225, // 96: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
-	239, // 97: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
-	229, // 98: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
-	227, // 99: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
-	228, // 100: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	381, // 101: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
-	226, // 102: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	226, // 103: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	382, // 104: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
-	235, // 105: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
-	226, // 106: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	243, // 107: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
-	244, // 108: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
-	247, // 109: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
-	248, // 110: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
-	249, // 111: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
-	250, // 112: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
-	217, // 113: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	222, // 114: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
-	223, // 115: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	265, // 116: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
-	223, // 117: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	223, // 118: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	223, // 119: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	223, // 120: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	282, // 121: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	281, // 122: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	285, // 123: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	287, // 124: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	288, // 125: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	226, // 126: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	281, // 127: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	226, // 128: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	226, // 129: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	226, // 130: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	309, // 131: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	226, // 132: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	226, // 133: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	226, // 134: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	324, // 135: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	326, // 136: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	327, // 137: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	328, // 138: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	329, // 139: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	330, // 140: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	331, // 141: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	332, // 142: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	325, // 143: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	334, // 144: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	339, // 145: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	340, // 146: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	337, // 147: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	337, // 148: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	337, // 149: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	226, // 150: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	335, // 151: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	336, // 152: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	334, // 153: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	355, // 154: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	358, // 155: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	383, // 156: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	384, // 157: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	361, // 158: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	369, // 159: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	355, // 160: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	355, // 161: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	366, // 162: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	61,  // 163: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	385, // 164: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	385, // 165: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	385, // 166: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	1,   // 167: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	3,   // 168: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	6,   // 169: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	12,  // 170: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	14,  // 171: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	18,  // 172: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	22,  // 173: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	24,  // 174: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	26,  // 175: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	28,  // 176: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	30,  // 177: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	34,  // 178: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	37,  // 179: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	32,  // 180: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	42,  // 181: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	59,  // 182: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	44,  // 183: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	356, // 184: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	359, // 185: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	263, // 186: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	272, // 187: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	274, // 188: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	142, // 189: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	101, // 190: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	128, // 191: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	111, // 192: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	205, // 193: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	207, // 194: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	49,  // 195: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	51,  // 196: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	55,  // 197: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	56,  // 198: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	57,  // 199: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	77,  // 200: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	79,  // 201: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	83,  // 202: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	144, // 203: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	86,  // 204: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	88,  // 205: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	89,  // 206: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	140, // 207: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	146, // 208: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	149, // 209: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	154, // 210: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	230, // 211: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	232, // 212: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	234, // 213: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	237, // 214: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	158, // 215: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	160, // 216: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	162, // 217: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	165, // 218: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	240, // 219: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	241, // 220: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	67,  // 221: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	68,  // 222: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	71,  // 223: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	74,  // 224: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	62,  // 225: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	63,  // 226: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	64,  // 227: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	245, // 228: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	151, // 229: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	253, // 230: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	254, // 231: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	257, // 232: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	259, // 233: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	261, // 234: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	263, // 235: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	278, // 236: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	266, // 237: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	270, // 238: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	268, // 239: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	276, // 240: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	280, // 241: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	284, // 242: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	289, // 243: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	291, // 244: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	293, // 245: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	295, // 246: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	297, // 247: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	299, // 248: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	301, // 249: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	303, // 250: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	305, // 251: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	307, // 252: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	317, // 253: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	310, // 254: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	312, // 255: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	313, // 256: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	315, // 257: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	319, // 258: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	350, // 259: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	321, // 260: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	323, // 261: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	338, // 262: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	342, // 263: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	344, // 264: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	346, // 265: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	348, // 266: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	46,  // 267: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	352, // 268: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	352, // 269: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	354, // 270: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	353, // 271: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	359, // 272: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	362, // 273: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	364, // 274: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	367, // 275: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	93,  // 276: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	95,  // 277: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	96,  // 278: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	98,  // 279: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	105, // 280: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	107, // 281: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	108, // 282: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	109, // 283: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	114, // 284: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	116, // 285: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	117, // 286: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	120, // 287: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	123, // 288: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	124, // 289: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	126, // 290: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	132, // 291: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	135, // 292: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	136, // 293: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	137, // 294: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	138, // 295: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	374, // 296: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	370, // 297: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	372, // 298: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	214, // 299: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	170, // 300: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	172, // 301: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	176, // 302: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	178, // 303: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	179, // 304: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	183, // 305: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	185, // 306: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	187, // 307: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	188, // 308: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	189, // 309: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	191, // 310: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	192, // 311: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	194, // 312: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	196, // 313: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	198, // 314: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	200, // 315: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	203, // 316: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	209, // 317: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	213, // 318: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	2,   // 319: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	4,   // 320: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	7,   // 321: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	13,  // 322: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	16,  // 323: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	19,  // 324: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	23,  // 325: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	25,  // 326: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	27,  // 327: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	29,  // 328: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	31,  // 329: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	35,  // 330: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	38,  // 331: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	33,  // 332: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	43,  // 333: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	60,  // 334: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	45,  // 335: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	357, // 336: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	360, // 337: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	264, // 338: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	273, // 339: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	275, // 340: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	143, // 341: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	102, // 342: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	129, // 343: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	112, // 344: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	206, // 345: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	208, // 346: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	50,  // 347: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	52,  // 348: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	48,  // 349: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	48,  // 350: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	76,  // 351: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	78,  // 352: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	80,  // 353: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	84,  // 354: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	145, // 355: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	87,  // 356: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	85,  // 357: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	90,  // 358: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	141, // 359: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	147, // 360: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	150, // 361: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	157, // 362: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	231, // 363: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	233, // 364: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	236, // 365: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	238, // 366: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	159, // 367: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	161, // 368: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	163, // 369: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	166, // 370: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	242, // 371: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	242, // 372: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	69,  // 373: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	69,  // 374: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	72,  // 375: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	75,  // 376: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	65,  // 377: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	65,  // 378: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	65,  // 379: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	246, // 380: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	152, // 381: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	256, // 382: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	255, // 383: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	258, // 384: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	260, // 385: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	262, // 386: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	264, // 387: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	279, // 388: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	267, // 389: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	271, // 390: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	269, // 391: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	277, // 392: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	283, // 393: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	286, // 394: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	290, // 395: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	292, // 396: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	294, // 397: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	296, // 398: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	298, // 399: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	300, // 400: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	302, // 401: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	304, // 402: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	306, // 403: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	308, // 404: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	318, // 405: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	311, // 406: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	309, // 407: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	314, // 408: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	316, // 409: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	320, // 410: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	351, // 411: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	322, // 412: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	333, // 413: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	341, // 414: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	343, // 415: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	345, // 416: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	347, // 417: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	349, // 418: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	47,  // 419: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	352, // 420: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	352, // 421: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	369, // 422: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	369, // 423: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	360, // 424: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	363, // 425: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	365, // 426: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	368, // 427: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	94,  // 428: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	92,  // 429: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	97,  // 430: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	99,  // 431: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	106, // 432: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	103, // 433: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	103, // 434: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	110, // 435: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	115, // 436: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	113, // 437: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	118, // 438: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	121, // 439: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	125, // 440: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	125, // 441: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	127, // 442: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	133, // 443: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	130, // 444: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	130, // 445: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	139, // 446: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	139, // 447: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	375, // 448: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	371, // 449: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	373, // 450: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	215, // 451: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	171, // 452: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	173, // 453: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	177, // 454: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	180, // 455: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	180, // 456: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	184, // 457: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	186, // 458: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	48,  // 459: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	48,  // 460: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	190, // 461: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	190, // 462: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	193, // 463: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	195, // 464: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	197, // 465: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	199, // 466: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	201, // 467: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	204, // 468: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	210, // 469: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	48,  // 470: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	319, // [319:471] is the sub-list for method output_type
-	167, // [167:319] is the sub-list for method input_type
-	167, // [167:167] is the sub-list for extension type_name
-	164, // [164:167] is the sub-list for extension extendee
-	0,   // [0:164] is the sub-list for field type_name
+	104, // 38: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
+	103, // 39: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
+	105, // 40: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	105, // 41: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	114, // 42: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
+	120, // 43: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
+	123, // 44: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	123, // 45: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	132, // 46: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
+	131, // 47: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
+	135, // 48: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
+	135, // 49: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
+	131, // 50: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	135, // 51: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
+	135, // 52: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
+	135, // 53: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
+	131, // 54: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
+	91,  // 55: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
+	151, // 56: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	219, // 57: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	220, // 58: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	223, // 59: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
+	225, // 60: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
+	226, // 61: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
+	229, // 62: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
+	255, // 63: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
+	177, // 64: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
+	171, // 65: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	151, // 66: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	254, // 67: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
+	247, // 68: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
+	65,  // 69: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
+	120, // 70: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
+	156, // 71: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
+	159, // 72: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
+	159, // 73: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
+	158, // 74: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
+	158, // 75: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
+	229, // 76: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	254, // 77: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
+	254, // 78: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
+	229, // 79: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
+	167, // 80: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
+	170, // 81: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
+	172, // 82: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
+	383, // 83: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	171, // 84: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
+	178, // 85: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
+	219, // 86: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	184, // 87: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
+	185, // 88: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
+	205, // 89: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
+	214, // 90: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
+	215, // 91: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
+	177, // 92: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
+	222, // 93: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
+	221, // 94: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
+	5,   // 95: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
+	82,  // 96: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
+	224, // 97: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
+	227, // 98: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
+	228, // 99: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
+	242, // 100: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
+	232, // 101: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
+	230, // 102: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
+	231, // 103: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
+	384, // 104: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	229, // 105: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	229, // 106: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	385, // 107: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	238, // 108: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
+	229, // 109: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	246, // 110: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
+	247, // 111: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
+	250, // 112: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
+	251, // 113: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
+	252, // 114: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
+	253, // 115: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
+	220, // 116: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	225, // 117: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
+	226, // 118: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	268, // 119: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
+	226, // 120: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	226, // 121: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	226, // 122: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	226, // 123: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	285, // 124: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	284, // 125: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	288, // 126: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	290, // 127: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	291, // 128: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	229, // 129: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	284, // 130: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	229, // 131: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	229, // 132: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	229, // 133: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	312, // 134: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	229, // 135: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	229, // 136: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	229, // 137: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	327, // 138: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	329, // 139: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	330, // 140: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	331, // 141: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	332, // 142: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	333, // 143: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	334, // 144: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	335, // 145: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	328, // 146: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	337, // 147: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	342, // 148: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	343, // 149: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	340, // 150: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	340, // 151: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	340, // 152: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	229, // 153: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	338, // 154: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	339, // 155: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	337, // 156: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	358, // 157: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	361, // 158: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	386, // 159: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	387, // 160: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	364, // 161: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	372, // 162: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	358, // 163: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	358, // 164: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	369, // 165: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	61,  // 166: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	388, // 167: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	388, // 168: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	388, // 169: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	1,   // 170: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	3,   // 171: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	6,   // 172: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	12,  // 173: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	14,  // 174: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	18,  // 175: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	22,  // 176: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	24,  // 177: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	26,  // 178: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	28,  // 179: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	30,  // 180: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	34,  // 181: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	37,  // 182: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	32,  // 183: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	42,  // 184: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	59,  // 185: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	44,  // 186: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	359, // 187: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	362, // 188: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	266, // 189: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	275, // 190: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	277, // 191: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	145, // 192: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	101, // 193: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	129, // 194: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	112, // 195: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	208, // 196: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	210, // 197: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	49,  // 198: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	51,  // 199: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	55,  // 200: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	56,  // 201: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	57,  // 202: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	77,  // 203: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	79,  // 204: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	83,  // 205: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	147, // 206: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	86,  // 207: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	88,  // 208: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	89,  // 209: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	143, // 210: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	149, // 211: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	152, // 212: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	157, // 213: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	233, // 214: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	235, // 215: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	237, // 216: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	240, // 217: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	161, // 218: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	163, // 219: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	165, // 220: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	168, // 221: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	243, // 222: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	244, // 223: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	67,  // 224: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	68,  // 225: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	71,  // 226: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	74,  // 227: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	62,  // 228: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	63,  // 229: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	64,  // 230: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	248, // 231: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	154, // 232: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	256, // 233: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	257, // 234: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	260, // 235: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	262, // 236: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	264, // 237: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	266, // 238: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	281, // 239: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	269, // 240: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	273, // 241: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	271, // 242: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	279, // 243: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	283, // 244: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	287, // 245: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	292, // 246: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	294, // 247: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	296, // 248: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	298, // 249: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	300, // 250: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	302, // 251: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	304, // 252: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	306, // 253: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	308, // 254: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	310, // 255: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	320, // 256: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	313, // 257: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	315, // 258: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	316, // 259: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	318, // 260: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	322, // 261: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	353, // 262: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	324, // 263: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	326, // 264: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	341, // 265: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	345, // 266: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	347, // 267: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	349, // 268: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	351, // 269: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	46,  // 270: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	355, // 271: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	355, // 272: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	357, // 273: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	356, // 274: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	362, // 275: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	365, // 276: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	367, // 277: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	370, // 278: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	93,  // 279: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	95,  // 280: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	96,  // 281: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	98,  // 282: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	106, // 283: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	108, // 284: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	109, // 285: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	110, // 286: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	115, // 287: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	117, // 288: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	118, // 289: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	121, // 290: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	124, // 291: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	125, // 292: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	127, // 293: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	133, // 294: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	136, // 295: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	137, // 296: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	139, // 297: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	140, // 298: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	141, // 299: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	377, // 300: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	373, // 301: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	375, // 302: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	217, // 303: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	173, // 304: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	175, // 305: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	179, // 306: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	181, // 307: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	182, // 308: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	186, // 309: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	188, // 310: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	190, // 311: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	191, // 312: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	192, // 313: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	194, // 314: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	195, // 315: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	197, // 316: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	199, // 317: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	201, // 318: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	203, // 319: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	206, // 320: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	212, // 321: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	216, // 322: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	2,   // 323: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	4,   // 324: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	7,   // 325: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	13,  // 326: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	16,  // 327: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	19,  // 328: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	23,  // 329: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	25,  // 330: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	27,  // 331: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	29,  // 332: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	31,  // 333: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	35,  // 334: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	38,  // 335: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	33,  // 336: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	43,  // 337: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	60,  // 338: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	45,  // 339: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	360, // 340: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	363, // 341: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	267, // 342: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	276, // 343: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	278, // 344: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	146, // 345: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	102, // 346: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	130, // 347: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	113, // 348: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	209, // 349: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	211, // 350: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	50,  // 351: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	52,  // 352: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	48,  // 353: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	48,  // 354: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	76,  // 355: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	78,  // 356: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	80,  // 357: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	84,  // 358: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	148, // 359: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	87,  // 360: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	85,  // 361: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	90,  // 362: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	144, // 363: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	150, // 364: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	153, // 365: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	160, // 366: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	234, // 367: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	236, // 368: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	239, // 369: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	241, // 370: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	162, // 371: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	164, // 372: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	166, // 373: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	169, // 374: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	245, // 375: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	245, // 376: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	69,  // 377: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	69,  // 378: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	72,  // 379: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	75,  // 380: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	65,  // 381: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	65,  // 382: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	65,  // 383: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	249, // 384: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	155, // 385: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	259, // 386: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	258, // 387: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	261, // 388: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	263, // 389: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	265, // 390: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	267, // 391: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	282, // 392: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	270, // 393: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	274, // 394: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	272, // 395: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	280, // 396: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	286, // 397: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	289, // 398: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	293, // 399: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	295, // 400: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	297, // 401: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	299, // 402: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	301, // 403: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	303, // 404: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	305, // 405: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	307, // 406: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	309, // 407: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	311, // 408: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	321, // 409: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	314, // 410: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	312, // 411: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	317, // 412: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	319, // 413: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	323, // 414: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	354, // 415: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	325, // 416: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	336, // 417: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	344, // 418: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	346, // 419: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	348, // 420: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	350, // 421: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	352, // 422: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	47,  // 423: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	355, // 424: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	355, // 425: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	372, // 426: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	372, // 427: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	363, // 428: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	366, // 429: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	368, // 430: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	371, // 431: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	94,  // 432: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	92,  // 433: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	97,  // 434: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	99,  // 435: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	107, // 436: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	103, // 437: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	103, // 438: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	111, // 439: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	116, // 440: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	114, // 441: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	119, // 442: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	122, // 443: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	126, // 444: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	126, // 445: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	128, // 446: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	134, // 447: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	131, // 448: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	138, // 449: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	131, // 450: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	142, // 451: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	142, // 452: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	378, // 453: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	374, // 454: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	376, // 455: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	218, // 456: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	174, // 457: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	176, // 458: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	180, // 459: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	183, // 460: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	183, // 461: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	187, // 462: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	189, // 463: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	48,  // 464: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	48,  // 465: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	193, // 466: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	193, // 467: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	196, // 468: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	198, // 469: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	200, // 470: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	202, // 471: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	204, // 472: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	207, // 473: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	213, // 474: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	48,  // 475: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	323, // [323:476] is the sub-list for method output_type
+	170, // [170:323] is the sub-list for method input_type
+	170, // [170:170] is the sub-list for extension type_name
+	167, // [167:170] is the sub-list for extension extendee
+	0,   // [0:167] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -27361,16 +27601,16 @@ func file_cluster_api_apipb_api_proto_init() {
 	file_cluster_api_apipb_api_proto_msgTypes[57].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[68].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[88].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[104].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[116].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[154].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[170].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[176].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[214].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[234].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[240].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[282].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[323].OneofWrappers = []any{
+	file_cluster_api_apipb_api_proto_msgTypes[105].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[117].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[157].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[173].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[179].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[217].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[237].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[243].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[285].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[326].OneofWrappers = []any{
 		(*VmChangeRequest_Set)(nil),
 		(*VmChangeRequest_AddDisk)(nil),
 		(*VmChangeRequest_SetDisk)(nil),
@@ -27380,17 +27620,17 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_SetCard)(nil),
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[324].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[331].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[355].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[367].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[327].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[334].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[358].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[370].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   385,
+			NumMessages:   388,
 			NumExtensions: 3,
 			NumServices:   3,
 		},

@@ -360,6 +360,9 @@ const (
 	// ClusterServiceBackupShowProcedure is the fully-qualified name of the ClusterService's BackupShow
 	// RPC.
 	ClusterServiceBackupShowProcedure = "/quorate.api.v1.ClusterService/BackupShow"
+	// ClusterServiceBackupFetchProcedure is the fully-qualified name of the ClusterService's
+	// BackupFetch RPC.
+	ClusterServiceBackupFetchProcedure = "/quorate.api.v1.ClusterService/BackupFetch"
 	// ClusterServiceBackupRemoveProcedure is the fully-qualified name of the ClusterService's
 	// BackupRemove RPC.
 	ClusterServiceBackupRemoveProcedure = "/quorate.api.v1.ClusterService/BackupRemove"
@@ -1469,7 +1472,7 @@ type ClusterServiceClient interface {
 	BackupTargetList(context.Context, *connect.Request[apipb.BackupTargetListRequest]) (*connect.Response[apipb.BackupTargetListResponse], error)
 	// BackupTargetAdd makes a directory that all nodes share a target, or takes one in with the points that it has.
 	BackupTargetAdd(context.Context, *connect.Request[apipb.BackupTargetAddRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
-	// BackupTargetSet changes a target. Its keys and what protects its points belong to root.
+	// BackupTargetSet changes a target. Its keys, its archive and what protects its points belong to root.
 	BackupTargetSet(context.Context, *connect.Request[apipb.BackupTargetSetRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
 	BackupTargetRemove(context.Context, *connect.Request[apipb.BackupTargetRemoveRequest]) (*connect.Response[apipb.BackupTargetRemoveResponse], error)
 	BackupScheduleList(context.Context, *connect.Request[apipb.BackupScheduleListRequest]) (*connect.Response[apipb.BackupScheduleListResponse], error)
@@ -1485,6 +1488,8 @@ type ClusterServiceClient interface {
 	// BackupList reads the points from the targets, also those of machines that the cluster does not have.
 	BackupList(context.Context, *connect.Request[apipb.BackupListRequest]) (*connect.Response[apipb.BackupListResponse], error)
 	BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error)
+	// BackupFetch copies a point from the archive of a target to the target, which has no points of that machine.
+	BackupFetch(context.Context, *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error)
 	BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error)
 	// BackupVerify reads a point back, on this node. It ends when the caller leaves.
 	BackupVerify(context.Context, *connect.Request[apipb.BackupVerifyRequest]) (*connect.ServerStreamForClient[apipb.BackupUpdate], error)
@@ -2137,6 +2142,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("BackupShow")),
 			connect.WithClientOptions(opts...),
 		),
+		backupFetch: connect.NewClient[apipb.BackupFetchRequest, apipb.BackupFetchResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupFetchProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupFetch")),
+			connect.WithClientOptions(opts...),
+		),
 		backupRemove: connect.NewClient[apipb.BackupRemoveRequest, apipb.BackupPointInfo](
 			httpClient,
 			baseURL+ClusterServiceBackupRemoveProcedure,
@@ -2396,6 +2407,7 @@ type clusterServiceClient struct {
 	backupCancel         *connect.Client[apipb.BackupCancelRequest, apipb.BackupCancelResponse]
 	backupList           *connect.Client[apipb.BackupListRequest, apipb.BackupListResponse]
 	backupShow           *connect.Client[apipb.BackupShowRequest, apipb.BackupPointInfo]
+	backupFetch          *connect.Client[apipb.BackupFetchRequest, apipb.BackupFetchResponse]
 	backupRemove         *connect.Client[apipb.BackupRemoveRequest, apipb.BackupPointInfo]
 	backupVerify         *connect.Client[apipb.BackupVerifyRequest, apipb.BackupUpdate]
 	backupRestore        *connect.Client[apipb.BackupRestoreRequest, apipb.BackupUpdate]
@@ -2914,6 +2926,11 @@ func (c *clusterServiceClient) BackupShow(ctx context.Context, req *connect.Requ
 	return c.backupShow.CallUnary(ctx, req)
 }
 
+// BackupFetch calls quorate.api.v1.ClusterService.BackupFetch.
+func (c *clusterServiceClient) BackupFetch(ctx context.Context, req *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error) {
+	return c.backupFetch.CallUnary(ctx, req)
+}
+
 // BackupRemove calls quorate.api.v1.ClusterService.BackupRemove.
 func (c *clusterServiceClient) BackupRemove(ctx context.Context, req *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
 	return c.backupRemove.CallUnary(ctx, req)
@@ -3204,7 +3221,7 @@ type ClusterServiceHandler interface {
 	BackupTargetList(context.Context, *connect.Request[apipb.BackupTargetListRequest]) (*connect.Response[apipb.BackupTargetListResponse], error)
 	// BackupTargetAdd makes a directory that all nodes share a target, or takes one in with the points that it has.
 	BackupTargetAdd(context.Context, *connect.Request[apipb.BackupTargetAddRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
-	// BackupTargetSet changes a target. Its keys and what protects its points belong to root.
+	// BackupTargetSet changes a target. Its keys, its archive and what protects its points belong to root.
 	BackupTargetSet(context.Context, *connect.Request[apipb.BackupTargetSetRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
 	BackupTargetRemove(context.Context, *connect.Request[apipb.BackupTargetRemoveRequest]) (*connect.Response[apipb.BackupTargetRemoveResponse], error)
 	BackupScheduleList(context.Context, *connect.Request[apipb.BackupScheduleListRequest]) (*connect.Response[apipb.BackupScheduleListResponse], error)
@@ -3220,6 +3237,8 @@ type ClusterServiceHandler interface {
 	// BackupList reads the points from the targets, also those of machines that the cluster does not have.
 	BackupList(context.Context, *connect.Request[apipb.BackupListRequest]) (*connect.Response[apipb.BackupListResponse], error)
 	BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error)
+	// BackupFetch copies a point from the archive of a target to the target, which has no points of that machine.
+	BackupFetch(context.Context, *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error)
 	BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error)
 	// BackupVerify reads a point back, on this node. It ends when the caller leaves.
 	BackupVerify(context.Context, *connect.Request[apipb.BackupVerifyRequest], *connect.ServerStream[apipb.BackupUpdate]) error
@@ -3868,6 +3887,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("BackupShow")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceBackupFetchHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupFetchProcedure,
+		svc.BackupFetch,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupFetch")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceBackupRemoveHandler := connect.NewUnaryHandler(
 		ClusterServiceBackupRemoveProcedure,
 		svc.BackupRemove,
@@ -4222,6 +4247,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceBackupListHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupShowProcedure:
 			clusterServiceBackupShowHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupFetchProcedure:
+			clusterServiceBackupFetchHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupRemoveProcedure:
 			clusterServiceBackupRemoveHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupVerifyProcedure:
@@ -4673,6 +4700,10 @@ func (UnimplementedClusterServiceHandler) BackupList(context.Context, *connect.R
 
 func (UnimplementedClusterServiceHandler) BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupShow is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupFetch(context.Context, *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupFetch is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error) {

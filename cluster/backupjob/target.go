@@ -1,0 +1,70 @@
+package backupjob
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/protection/rclone"
+	"quorate/protection/share"
+	"quorate/protection/store"
+)
+
+const (
+	// mountTimeout is how long the server of a share may take until it is mounted.
+	mountTimeout = 20 * time.Second
+	// archivedChain is the number of increments after which a target with an archive gets a full point.
+	// Points are not merged in the archive, and a restore from there needs the whole chain.
+	archivedChain = 30
+)
+
+// Targets reaches the targets from one node.
+type Targets struct {
+	// RunDir has the mounts of targets that are given as shares.
+	RunDir string
+}
+
+// Folder returns where this node has a target: its directory, or the mount of its share.
+func (n Targets) Folder(t *pb.BackupTarget) string {
+	if filepath.IsAbs(t.Directory) {
+		return t.Directory
+	}
+	run, err := filepath.EvalSymlinks(n.RunDir) // the table of mounts has no links
+	if err != nil {
+		run = n.RunDir
+	}
+	return filepath.Join(run, "targets", fmt.Sprintf("%.8x", sha256.Sum256([]byte(t.Directory))))
+}
+
+// Open returns the store of a target, and mounts its share if that is needed. stall is as in store.Options.
+func (n Targets) Open(ctx context.Context, t *pb.BackupTarget, stall time.Duration) (*store.Store, error) {
+	if !filepath.IsAbs(t.Directory) {
+		ctx, cancel := context.WithTimeout(ctx, mountTimeout)
+		defer cancel()
+		s, err := share.Parse(t.Directory)
+		if err == nil {
+			err = s.Mount(ctx, n.Folder(t))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return store.New(store.Options{Dir: n.Folder(t), AppendOnly: t.AppendOnly, Stall: stall}), nil
+}
+
+// Release unmounts the share of a target, if it has one.
+func (n Targets) Release(t *pb.BackupTarget) error {
+	if filepath.IsAbs(t.Directory) {
+		return nil
+	}
+	return share.Unmount(n.Folder(t))
+}
+
+// ArchiveOf returns the bucket of a target that has one.
+func ArchiveOf(t *pb.BackupTarget) rclone.Remote {
+	a := t.Archive
+	return rclone.Remote{URL: a.Url, Endpoint: a.Endpoint, Region: a.Region, AccessKey: a.AccessKey, SecretKey: a.SecretKey, Rate: int64(t.Bandwidth)}
+}

@@ -1,0 +1,96 @@
+package protect
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/backupjob"
+	pb "quorate/cluster/clusterpb"
+	"quorate/protection"
+)
+
+// archiveTimeout is how long a bucket may take to list the points of a machine.
+const archiveTimeout = 2 * time.Minute
+
+// setArchive gives a target a bucket that answers, or none.
+func setArchive(ctx context.Context, t *pb.BackupTarget, a *apipb.BackupArchive) error {
+	if strings.EqualFold(strings.TrimSpace(a.Url), "none") {
+		t.Archive = nil
+		return nil
+	}
+	t.Archive = &pb.BackupArchive{
+		Url: strings.TrimSpace(a.Url), Endpoint: strings.TrimSpace(a.Endpoint), Region: strings.TrimSpace(a.Region),
+		AccessKey: strings.TrimSpace(a.AccessKey), SecretKey: strings.TrimSpace(a.SecretKey),
+	}
+	if err := backupjob.ArchiveOf(t).Validate(); err != nil {
+		return invalid("%w", err)
+	}
+	_, err := archived(ctx, t, "quorate-test") // it has no such machine, and says so only to a valid key
+	return err
+}
+
+// archived returns the points of a machine in the bucket of a target. Their names begin with their times.
+func archived(ctx context.Context, t *pb.BackupTarget, machine string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
+	defer cancel()
+	ids, err := backupjob.ArchiveOf(t).Indexes(ctx, machine)
+	if err != nil {
+		return nil, refused("%s cannot be read: %w", t.Archive.Url, err)
+	}
+	slices.Sort(ids)
+	return ids, nil
+}
+
+// BackupFetch implements the service.
+func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error) {
+	m, err := h.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := r.Msg.Point
+	t, err := targetNamed(m, c.GetTarget())
+	if err != nil {
+		return nil, err
+	}
+	if t.Archive == nil {
+		return nil, refused("%s has no archive: give it one with `clusterctl backup target set --archive`", t.Name)
+	}
+	if err := protection.CheckMachine(c.GetMachine()); err != nil {
+		return nil, invalid("%w", err)
+	}
+	res := &apipb.BackupFetchResponse{}
+	if res.Archived, err = archived(ctx, t, c.Machine); err != nil || r.Msg.List {
+		return connect.NewResponse(res), err
+	}
+	id := strings.TrimSpace(c.Point)
+	if meansLatest(id) && len(res.Archived) > 0 {
+		id = res.Archived[len(res.Archived)-1]
+	}
+	if !slices.Contains(res.Archived, id) {
+		return nil, notFound("%s has no such point of %q, in this spelling: see `clusterctl backup fetch --list`", t.Archive.Url, c.Machine)
+	}
+	// The points in the target may have been merged, and then do not fit those of the archive.
+	if have, err := pointsIn(ctx, m, t, c.Machine); err != nil {
+		return nil, coded(err)
+	} else if len(have) > 0 {
+		return nil, refused("%s has points of %s: add an empty directory as another target with the same --archive, and fetch there", t.Name, c.Machine)
+	}
+	st, err := open(ctx, m, t)
+	if err == nil {
+		err = st.Fetch(ctx, c.Machine, id, backupjob.ArchiveOf(t))
+	}
+	if err != nil {
+		return nil, coded(err)
+	}
+	p, err := chosen(ctx, m, &apipb.BackupChoice{Machine: c.Machine, Point: id, Target: t.Name})
+	if err != nil {
+		return nil, err
+	}
+	res.Point = p.info()
+	return connect.NewResponse(res), nil
+}
