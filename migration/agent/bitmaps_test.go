@@ -30,7 +30,7 @@ func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
 		must(os.Truncate(path, size))
 	}
 	must(target.Init(t.Context()))
-	large := vm.Disk{Path: filepath.Join(t.TempDir(), "large.raw"), Format: "raw", Size: 2 << 40, Bus: vm.SCSI, Slot: 1}
+	large := vm.Disk{Path: filepath.Join(t.TempDir(), "large.raw"), Format: "raw", Size: 256 << 30, Bus: vm.SCSI, Slot: 1}
 	sparse(large.Path, large.Size)
 	l.settings.Disks = append(l.settings.Disks, large)
 	l.start(l.s1)
@@ -79,7 +79,7 @@ func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
 	// As many bits as 16 large disks have.
 	q, err := m.Monitor(t.Context())
 	must(err)
-	must(q.Transaction(t.Context(), qmp.AddBitmap(fmt.Sprint("disk", l.settings.DiskNumber(1)), qmp.Bitmap{Name: qmp.OwnBitmap + "more", Granularity: 512 << 10, Recording: true})))
+	must(q.Transaction(t.Context(), qmp.AddBitmap(fmt.Sprint("disk", l.settings.DiskNumber(1)), qmp.Bitmap{Name: qmp.OwnBitmap + "more", Granularity: 64 << 10, Recording: true})))
 	must(m.Close())
 	move()
 	backUp(protection.Bitmap)

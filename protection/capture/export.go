@@ -20,6 +20,8 @@ const (
 	releaseEvery = 64 << 20
 	// maxExtents limits the memory for the extents of a disk to 64 MiB. After so many, all the rest is read.
 	maxExtents = 4 << 20
+	// statusSize is for how many bytes QEMU looks for holes at once. It serves no disk meanwhile.
+	statusSize = 128 << 20
 )
 
 // serverSocket is QEMU's name of the socket of its NBD server.
@@ -155,12 +157,13 @@ func (d *disk) Extents(ctx context.Context) (list []protection.Extent, changed b
 			list = appendBlocks(list, offset, offset+length, d.size)
 		}
 	}
+	most := map[bool]int64{true: nbd.MaxRequest, false: statusSize}[changed]
 	for at := int64(0); at < d.size && err == nil; {
 		if len(list) >= maxExtents {
 			add(at, d.size-at, nbd.Dirty)
 			break
 		}
-		at, err = d.client.Status(ctx, at, min(nbd.MaxRequest, d.size-at), add)
+		at, err = d.client.Status(ctx, at, min(most, d.size-at), add)
 	}
 	if err == nil && !changed && d.scratch != "" {
 		list, err = withPreserved(ctx, list, d.scratch, d.size)

@@ -36,12 +36,8 @@ func filesOf(p protection.Point) []string {
 	return files
 }
 
-// unwatched runs a transfer of any length, which has timeouts of its own.
-func (j *job) unwatched(do func() error) error {
-	j.activeAt(time.Now().AddDate(1, 0, 0))
-	defer func() { j.active.Store(int64(time.Since(j.began))) }()
-	return do()
-}
+// transferTime is how long one file may take. An Archive has timeouts of its own for a line that hangs.
+const transferTime = 30 * 24 * time.Hour
 
 // Archive copies the points of a machine that an archive does not have yet, with all that they need,
 // and returns their IDs. A point is there once its index is, which comes last. It is copied once, as
@@ -118,7 +114,7 @@ func (d dir) put(j *job, p protection.Point, to Archive) error {
 		c := chains{job: j, dir: d}
 		f, _, err := c.file(path.Join(p.ID, file))
 		if err == nil {
-			err = j.unwatched(func() error { return to.Put(j.ctx, path.Join(p.Machine, p.ID, file), f) })
+			err = j.allow(transferTime, func() error { return to.Put(j.ctx, path.Join(p.Machine, p.ID, file), f) })
 		}
 		if _ = c.Close(); err != nil {
 			return fmt.Errorf("cannot archive %s: %w", p.ID, err)
@@ -170,7 +166,7 @@ func (f *fetch) get(id, folder, file string) error {
 	if err != nil {
 		return err
 	}
-	return f.job.unwatched(func() error { return out.finish(f.from.Get(f.job.ctx, path.Join(f.machine, id, file), out.file)) })
+	return f.job.allow(transferTime, func() error { return out.finish(f.from.Get(f.job.ctx, path.Join(f.machine, id, file), out.file)) })
 }
 
 // point publishes a point after its parents. Those are hidden, because some are valid only as parents.

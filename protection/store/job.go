@@ -126,6 +126,13 @@ func (j *job) activeAt(t time.Time) {
 	}
 }
 
+// allow runs a step that may take longer than Options.Stall.
+func (j *job) allow(more time.Duration, do func() error) error {
+	j.activeAt(time.Now().Add(more))
+	defer func() { j.active.Store(int64(time.Since(j.began))) }()
+	return do()
+}
+
 // maxBurst is for how long a job that was held up may exceed its rate to catch up.
 const maxBurst = 100 * time.Millisecond
 

@@ -9,6 +9,7 @@ import (
 	"io"
 	"path"
 	"slices"
+	"time"
 
 	"quorate/protection"
 	"quorate/protection/store/qcow2"
@@ -22,6 +23,8 @@ const (
 	readSize = 1 << 20
 	// readAhead is how many reads may wait for the target.
 	readAhead = 4
+	// extentsTime is how long it may take to find the data of a disk with millions of holes.
+	extentsTime = 30 * time.Minute
 )
 
 // diskPlan is how a disk will be stored.
@@ -65,7 +68,9 @@ func (d *draft) planDisk(disk protection.Disk) (diskPlan, error) {
 		p.Parent, p.Method, p.known, p.Increments = d.parent.ID, protection.Compare, known, before.Increments+1
 	}
 	d.job.atSource.Store(true)
-	extents, changed, err := disk.Extents(d.job.ctx)
+	var extents []protection.Extent
+	var changed bool
+	err := d.job.allow(extentsTime, func() (err error) { extents, changed, err = disk.Extents(d.job.ctx); return err })
 	d.job.atSource.Store(false)
 	if err != nil {
 		return p, err
