@@ -43,6 +43,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	g.Saving, g.Saved, g.NotSaved, g.Resumed = nil, nil, "", 0
 	g.Policy, g.Failovers, g.Away, g.Health, g.Answers = nil, nil, 0, nil, nil
 	g.Next, g.StopTimeoutMs, g.Checkpoints = nil, 0, nil
+	g.Backups = d.firstBackups(c)
 	g.Epoch, g.Desire, g.Migration, g.StorageMove, g.Restarts = 1, pb.Desire_DESIRE_STOPPED, nil, nil, 0
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: 1, AtMs: c.AtMs}
 	d.s.Groups[g.Name] = g
@@ -67,6 +68,7 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 		return refuseCheckpointsBusy(g)
 	}
 	d.freeLUNs(g.Resources...)
+	d.cancelBackups(c, g, "the machine was removed", func(*pb.BackupJob) bool { return true })
 	delete(d.s.Groups, k.Name)
 	d.forgetAffinities(k.Name)
 	d.forgetAfter(k.Name)
@@ -314,7 +316,7 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 	case hasProcess(k.Status.State) && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE && g.Status.Ending != pb.Ending_ENDING_UNKNOWN && FormatOf(d.s) >= MachineFormat:
 		// The node saw the process before it ended. The next one begins with a report that it is starting.
 		return refuse(pb.Code_CODE_STALE, "%s has ended", g.Name)
-	case k.Status.State == pb.GroupState_GROUP_STATE_STARTING && (g.Checkpoints.GetWork() != 0 || reverting(g)) && !mutant.On("start during a merge"):
+	case k.Status.State == pb.GroupState_GROUP_STATE_STARTING && (g.Checkpoints.GetWork() != 0 || reverting(g)):
 		return refuseCheckpointsBusy(g)
 	}
 	if why := StartHeld(d.s, g); why != "" && k.Status.State == pb.GroupState_GROUP_STATE_STARTING {

@@ -25,6 +25,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster"
+	"quorate/cluster/backupjob"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
@@ -112,6 +113,7 @@ type Agent struct {
 	Busy   Lanes
 	// Storage are the moves between volumes.
 	Storage *storageMoves
+	Backups *backupjob.Runner
 	// Checkpoints works on those of the machines here.
 	Checkpoints *checkpoint.Worker
 	// Roles are the groups of resources.
@@ -151,6 +153,7 @@ func New(ctx context.Context, conf Config) (*Agent, error) {
 	if conf.World.Clock == nil {
 		err = a.onServer()
 	}
+	a.Backups = a.newBackups()
 	a.Checkpoints = a.newCheckpoints()
 	return a, err
 }

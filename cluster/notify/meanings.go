@@ -5,6 +5,11 @@ type Meaning struct{ Means, Remedy string }
 
 // Meanings are those of warnings and errors. Other events are understood by their text.
 var Meanings = map[string]Meaning{
+	"backup-damaged":       {"This point, and later ones that build on it, cannot be restored. The next backup of the machine is a full one.", "Check the target's disks, and run: clusterctl backup run NAME"},
+	"backup-failed":        {"The machine has no new point. It runs as before.", "Solve what the text says, and run: clusterctl backup run NAME"},
+	"backup-missed":        {"These machines have no point of that time.", "Back them up now, and give the schedule a longer window if this happens again: clusterctl backup status"},
+	"backup-not-pruned":    {"The target fills up. It is tried again after the next backup.", "Check the target: clusterctl backup target list"},
+	"backup-not-thawed":    {"Programs in the machine may wait whenever they write.", "Look at the machine. If it hangs, stop and start it."},
 	"checkpoint-failed":    {"The machine has lost nothing.", "Solve what the text says. Check the free space of its volume: clusterctl csv list"},
 	"checkpoint-old":       {"All that the machine writes takes space beside what the checkpoint keeps.", "Delete it if you do not need it: clusterctl checkpoint list NAME"},
 	"checkpoint-reverted":  {"The machine's disks are as they were at the checkpoint.", "Nothing is to be done."},
