@@ -62,6 +62,10 @@ type Point struct {
 	Files []string `json:"files,omitempty"`
 	// Checksums has the SHA-256, in hexadecimal, of the files in the point's folder that never change.
 	Checksums map[string]string `json:"checksums,omitempty"`
+	// Verified is when the point was last read back, and Damage what was wrong then. They are not in
+	// the index, because that may be immutable.
+	Verified time.Time `json:"-"`
+	Damage   string    `json:"-"`
 }
 
 // PointDisk describes a disk of a point.
@@ -76,6 +80,8 @@ type PointDisk struct {
 	// Method and Read, in bytes, say how the disk was read. A merge does not change them.
 	Method Method `json:"method"`
 	Read   int64  `json:"read"`
+	// Increments counts the points since the disk was last stored in full, also the removed ones.
+	Increments int `json:"increments,omitempty"`
 	// Stored is the size of its image in the store, in bytes. It grows when its parent is removed.
 	Stored int64 `json:"stored"`
 }

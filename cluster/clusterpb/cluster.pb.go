@@ -1850,12 +1850,13 @@ func (x *NotifyRepeat) GetLast() *Event {
 type BackupTarget struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`                      // the same on every node
+	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`                      // the same on every node; or nfs://SERVER/PATH, which each node mounts
 	Bandwidth     uint64                 `protobuf:"varint,3,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`                     // of each backup, bytes a second; 0: no limit
 	AtOnce        uint32                 `protobuf:"varint,4,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`             // backups from one node; 0: the default
 	Recipients    []string               `protobuf:"bytes,5,rep,name=recipients,proto3" json:"recipients,omitempty"`                    // public keys of age to which new points are encrypted
 	HoldMs        int64                  `protobuf:"varint,6,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`             // for how long a new point cannot be removed
 	AppendOnly    bool                   `protobuf:"varint,7,opt,name=append_only,json=appendOnly,proto3" json:"append_only,omitempty"` // no node removes points
+	Archive       *BackupArchive         `protobuf:"bytes,8,opt,name=archive,proto3" json:"archive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1939,6 +1940,90 @@ func (x *BackupTarget) GetAppendOnly() bool {
 	return false
 }
 
+func (x *BackupTarget) GetArchive() *BackupArchive {
+	if x != nil {
+		return x.Archive
+	}
+	return nil
+}
+
+// BackupArchive is a bucket of S3 that gets a copy of each point of a target.
+type BackupArchive struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
+	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	Region        string                 `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
+	AccessKey     string                 `protobuf:"bytes,4,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
+	SecretKey     string                 `protobuf:"bytes,5,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupArchive) Reset() {
+	*x = BackupArchive{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupArchive) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupArchive) ProtoMessage() {}
+
+func (x *BackupArchive) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupArchive.ProtoReflect.Descriptor instead.
+func (*BackupArchive) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BackupArchive) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *BackupArchive) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *BackupArchive) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *BackupArchive) GetAccessKey() string {
+	if x != nil {
+		return x.AccessKey
+	}
+	return ""
+}
+
+func (x *BackupArchive) GetSecretKey() string {
+	if x != nil {
+		return x.SecretKey
+	}
+	return ""
+}
+
 // BackupSchedule says when machines are backed up to a target, and which of those points stay.
 type BackupSchedule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1960,7 +2045,7 @@ type BackupSchedule struct {
 
 func (x *BackupSchedule) Reset() {
 	*x = BackupSchedule{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[6]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2057,7 @@ func (x *BackupSchedule) String() string {
 func (*BackupSchedule) ProtoMessage() {}
 
 func (x *BackupSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[6]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2070,7 @@ func (x *BackupSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSchedule.ProtoReflect.Descriptor instead.
 func (*BackupSchedule) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{6}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupSchedule) GetName() string {
@@ -2087,7 +2172,7 @@ type BackupKeep struct {
 
 func (x *BackupKeep) Reset() {
 	*x = BackupKeep{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[7]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2099,7 +2184,7 @@ func (x *BackupKeep) String() string {
 func (*BackupKeep) ProtoMessage() {}
 
 func (x *BackupKeep) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[7]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2112,7 +2197,7 @@ func (x *BackupKeep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupKeep.ProtoReflect.Descriptor instead.
 func (*BackupKeep) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{7}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupKeep) GetLast() uint32 {
@@ -2166,14 +2251,13 @@ type Backups struct {
 	Failed        map[string]string       `protobuf:"bytes,4,rep,name=failed,proto3" json:"failed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by target: why the last job made no point
 	AddedMs       int64                   `protobuf:"varint,5,opt,name=added_ms,json=addedMs,proto3" json:"added_ms,omitempty"`                                                         // when the machine was added, if there were schedules then
 	Damaged       []string                `protobuf:"bytes,6,rep,name=damaged,proto3" json:"damaged,omitempty"`                                                                         // targets in which its next point must be full
-	Checks        []*BackupCheck          `protobuf:"bytes,7,rep,name=checks,proto3" json:"checks,omitempty"`                                                                           // the newest, oldest first; one for a point
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Backups) Reset() {
 	*x = Backups{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[8]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2185,7 +2269,7 @@ func (x *Backups) String() string {
 func (*Backups) ProtoMessage() {}
 
 func (x *Backups) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[8]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2198,7 +2282,7 @@ func (x *Backups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backups.ProtoReflect.Descriptor instead.
 func (*Backups) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{8}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Backups) GetJobs() []*BackupJob {
@@ -2241,82 +2325,6 @@ func (x *Backups) GetDamaged() []string {
 		return x.Damaged
 	}
 	return nil
-}
-
-func (x *Backups) GetChecks() []*BackupCheck {
-	if x != nil {
-		return x.Checks
-	}
-	return nil
-}
-
-// BackupCheck is what was found when a point was read back.
-type BackupCheck struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Target        string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
-	Point         string                 `protobuf:"bytes,2,opt,name=point,proto3" json:"point,omitempty"`
-	AtMs          int64                  `protobuf:"varint,3,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	Damage        string                 `protobuf:"bytes,4,opt,name=damage,proto3" json:"damage,omitempty"` // empty: it is whole
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *BackupCheck) Reset() {
-	*x = BackupCheck{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *BackupCheck) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*BackupCheck) ProtoMessage() {}
-
-func (x *BackupCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use BackupCheck.ProtoReflect.Descriptor instead.
-func (*BackupCheck) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *BackupCheck) GetTarget() string {
-	if x != nil {
-		return x.Target
-	}
-	return ""
-}
-
-func (x *BackupCheck) GetPoint() string {
-	if x != nil {
-		return x.Point
-	}
-	return ""
-}
-
-func (x *BackupCheck) GetAtMs() int64 {
-	if x != nil {
-		return x.AtMs
-	}
-	return 0
-}
-
-func (x *BackupCheck) GetDamage() string {
-	if x != nil {
-		return x.Damage
-	}
-	return ""
 }
 
 // BackupJob is to make one point of one machine.
@@ -12412,7 +12420,9 @@ func (x *BackupEnd) GetFailed() bool {
 type BackupRead struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
-	Check         *BackupCheck           `protobuf:"bytes,2,opt,name=check,proto3" json:"check,omitempty"`
+	Target        string                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	Point         string                 `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"`
+	Damage        string                 `protobuf:"bytes,4,opt,name=damage,proto3" json:"damage,omitempty"` // empty: it is whole
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12454,11 +12464,25 @@ func (x *BackupRead) GetMachine() string {
 	return ""
 }
 
-func (x *BackupRead) GetCheck() *BackupCheck {
+func (x *BackupRead) GetTarget() string {
 	if x != nil {
-		return x.Check
+		return x.Target
 	}
-	return nil
+	return ""
+}
+
+func (x *BackupRead) GetPoint() string {
+	if x != nil {
+		return x.Point
+	}
+	return ""
+}
+
+func (x *BackupRead) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
 }
 
 // BackupLatest says which point of a machine is the latest in a target, after one was removed.
@@ -19730,7 +19754,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x19\n" +
 	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12\x14\n" +
 	"\x05count\x18\x05 \x01(\rR\x05count\x12-\n" +
-	"\x04last\x18\x06 \x01(\v2\x19.quorate.cluster.v1.EventR\x04last\"\xd1\x01\n" +
+	"\x04last\x18\x06 \x01(\v2\x19.quorate.cluster.v1.EventR\x04last\"\x8e\x02\n" +
 	"\fBackupTarget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x1c\n" +
@@ -19741,7 +19765,16 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"recipients\x12\x17\n" +
 	"\ahold_ms\x18\x06 \x01(\x03R\x06holdMs\x12\x1f\n" +
 	"\vappend_only\x18\a \x01(\bR\n" +
-	"appendOnly\"\xe6\x02\n" +
+	"appendOnly\x12;\n" +
+	"\aarchive\x18\b \x01(\v2!.quorate.cluster.v1.BackupArchiveR\aarchive\"\x93\x01\n" +
+	"\rBackupArchive\x12\x10\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\x12\x1a\n" +
+	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
+	"\x06region\x18\x03 \x01(\tR\x06region\x12\x1d\n" +
+	"\n" +
+	"access_key\x18\x04 \x01(\tR\taccessKey\x12\x1d\n" +
+	"\n" +
+	"secret_key\x18\x05 \x01(\tR\tsecretKey\"\xe6\x02\n" +
 	"\x0eBackupSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
@@ -19764,26 +19797,20 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04days\x18\x03 \x01(\rR\x04days\x12\x14\n" +
 	"\x05weeks\x18\x04 \x01(\rR\x05weeks\x12\x16\n" +
 	"\x06months\x18\x05 \x01(\rR\x06months\x12\x14\n" +
-	"\x05years\x18\x06 \x01(\rR\x05years\"\x80\x04\n" +
+	"\x05years\x18\x06 \x01(\rR\x05years\"\xc7\x03\n" +
 	"\aBackups\x121\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.cluster.v1.BackupJobR\x04jobs\x12;\n" +
 	"\aattempt\x18\x02 \x01(\v2!.quorate.cluster.v1.BackupAttemptR\aattempt\x12?\n" +
 	"\x06latest\x18\x03 \x03(\v2'.quorate.cluster.v1.Backups.LatestEntryR\x06latest\x12?\n" +
 	"\x06failed\x18\x04 \x03(\v2'.quorate.cluster.v1.Backups.FailedEntryR\x06failed\x12\x19\n" +
 	"\badded_ms\x18\x05 \x01(\x03R\aaddedMs\x12\x18\n" +
-	"\adamaged\x18\x06 \x03(\tR\adamaged\x127\n" +
-	"\x06checks\x18\a \x03(\v2\x1f.quorate.cluster.v1.BackupCheckR\x06checks\x1aZ\n" +
+	"\adamaged\x18\x06 \x03(\tR\adamaged\x1aZ\n" +
 	"\vLatestEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x125\n" +
 	"\x05value\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.BackupPointR\x05value:\x028\x01\x1a9\n" +
 	"\vFailedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"h\n" +
-	"\vBackupCheck\x12\x16\n" +
-	"\x06target\x18\x01 \x01(\tR\x06target\x12\x14\n" +
-	"\x05point\x18\x02 \x01(\tR\x05point\x12\x13\n" +
-	"\x05at_ms\x18\x03 \x01(\x03R\x04atMs\x12\x16\n" +
-	"\x06damage\x18\x04 \x01(\tR\x06damage\"\xd3\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd3\x03\n" +
 	"\tBackupJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x16\n" +
@@ -20725,11 +20752,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x125\n" +
 	"\x05point\x18\x04 \x01(\v2\x1f.quorate.cluster.v1.BackupPointR\x05point\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x16\n" +
-	"\x06failed\x18\x06 \x01(\bR\x06failed\"]\n" +
+	"\x06failed\x18\x06 \x01(\bR\x06failed\"l\n" +
 	"\n" +
 	"BackupRead\x12\x18\n" +
-	"\amachine\x18\x01 \x01(\tR\amachine\x125\n" +
-	"\x05check\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.BackupCheckR\x05check\"\x91\x01\n" +
+	"\amachine\x18\x01 \x01(\tR\amachine\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12\x14\n" +
+	"\x05point\x18\x03 \x01(\tR\x05point\x12\x16\n" +
+	"\x06damage\x18\x04 \x01(\tR\x06damage\"\x91\x01\n" +
 	"\fBackupLatest\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x18\n" +
@@ -21408,10 +21437,10 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*NotifyProgress)(nil),                // 26: quorate.cluster.v1.NotifyProgress
 	(*NotifyRepeat)(nil),                  // 27: quorate.cluster.v1.NotifyRepeat
 	(*BackupTarget)(nil),                  // 28: quorate.cluster.v1.BackupTarget
-	(*BackupSchedule)(nil),                // 29: quorate.cluster.v1.BackupSchedule
-	(*BackupKeep)(nil),                    // 30: quorate.cluster.v1.BackupKeep
-	(*Backups)(nil),                       // 31: quorate.cluster.v1.Backups
-	(*BackupCheck)(nil),                   // 32: quorate.cluster.v1.BackupCheck
+	(*BackupArchive)(nil),                 // 29: quorate.cluster.v1.BackupArchive
+	(*BackupSchedule)(nil),                // 30: quorate.cluster.v1.BackupSchedule
+	(*BackupKeep)(nil),                    // 31: quorate.cluster.v1.BackupKeep
+	(*Backups)(nil),                       // 32: quorate.cluster.v1.Backups
 	(*BackupJob)(nil),                     // 33: quorate.cluster.v1.BackupJob
 	(*BackupAttempt)(nil),                 // 34: quorate.cluster.v1.BackupAttempt
 	(*BackupPoint)(nil),                   // 35: quorate.cluster.v1.BackupPoint
@@ -21675,12 +21704,12 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	26,  // 21: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
 	27,  // 22: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
 	108, // 23: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
-	30,  // 24: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	33,  // 25: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	34,  // 26: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	256, // 27: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	257, // 28: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	32,  // 29: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.BackupCheck
+	29,  // 24: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
+	31,  // 25: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
+	33,  // 26: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	34,  // 27: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	256, // 28: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	257, // 29: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
 	0,   // 30: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
 	35,  // 31: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
 	36,  // 32: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
@@ -21756,7 +21785,7 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	94,  // 102: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
 	93,  // 103: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
 	89,  // 104: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	31,  // 105: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	32,  // 105: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
 	87,  // 106: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
 	88,  // 107: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
 	106, // 108: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
@@ -21922,81 +21951,80 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	24,  // 268: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
 	26,  // 269: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
 	28,  // 270: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	29,  // 271: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	30,  // 271: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
 	35,  // 272: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	32,  // 273: quorate.cluster.v1.BackupRead.check:type_name -> quorate.cluster.v1.BackupCheck
-	35,  // 274: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	37,  // 275: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	36,  // 276: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	40,  // 277: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	40,  // 278: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	35,  // 279: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	39,  // 280: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	48,  // 281: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	61,  // 282: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	75,  // 283: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	62,  // 284: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	68,  // 285: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	67,  // 286: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	78,  // 287: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	79,  // 288: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	11,  // 289: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	82,  // 290: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	85,  // 291: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	94,  // 292: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	89,  // 293: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	87,  // 294: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	15,  // 295: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	95,  // 296: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	54,  // 297: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	51,  // 298: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	49,  // 299: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	4,   // 300: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	4,   // 301: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	55,  // 302: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	13,  // 303: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	106, // 304: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	105, // 305: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	102, // 306: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	208, // 307: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	209, // 308: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	100, // 309: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	97,  // 310: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	98,  // 311: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	58,  // 312: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	57,  // 313: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	7,   // 314: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	228, // 315: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	66,  // 316: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	266, // 317: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	9,   // 318: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	61,  // 319: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	78,  // 320: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	80,  // 321: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	85,  // 322: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	59,  // 323: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	60,  // 324: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	95,  // 325: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	24,  // 326: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	36,  // 327: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	39,  // 328: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	28,  // 329: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	29,  // 330: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	35,  // 331: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	64,  // 332: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	64,  // 333: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	82,  // 334: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	267, // 335: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	267, // 336: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	267, // 337: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	268, // 338: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	268, // 339: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	269, // 340: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	341, // [341:341] is the sub-list for method output_type
-	341, // [341:341] is the sub-list for method input_type
-	341, // [341:341] is the sub-list for extension type_name
-	335, // [335:341] is the sub-list for extension extendee
-	0,   // [0:335] is the sub-list for field type_name
+	35,  // 273: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	37,  // 274: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	36,  // 275: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	40,  // 276: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	40,  // 277: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	35,  // 278: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	39,  // 279: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	48,  // 280: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	61,  // 281: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	75,  // 282: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	62,  // 283: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	68,  // 284: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	67,  // 285: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	78,  // 286: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	79,  // 287: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	11,  // 288: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	82,  // 289: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	85,  // 290: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	94,  // 291: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	89,  // 292: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	87,  // 293: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	15,  // 294: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	95,  // 295: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	54,  // 296: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	51,  // 297: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	49,  // 298: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	4,   // 299: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	4,   // 300: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	55,  // 301: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	13,  // 302: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	106, // 303: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	105, // 304: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	102, // 305: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	208, // 306: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	209, // 307: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	100, // 308: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	97,  // 309: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	98,  // 310: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	58,  // 311: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	57,  // 312: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	7,   // 313: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	228, // 314: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	66,  // 315: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	266, // 316: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	9,   // 317: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	61,  // 318: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	78,  // 319: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	80,  // 320: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	85,  // 321: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	59,  // 322: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	60,  // 323: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	95,  // 324: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	24,  // 325: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	36,  // 326: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	39,  // 327: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	28,  // 328: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	30,  // 329: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	35,  // 330: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	64,  // 331: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	64,  // 332: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	82,  // 333: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	267, // 334: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	267, // 335: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	267, // 336: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	268, // 337: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	268, // 338: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	269, // 339: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	340, // [340:340] is the sub-list for method output_type
+	340, // [340:340] is the sub-list for method input_type
+	340, // [340:340] is the sub-list for extension type_name
+	334, // [334:340] is the sub-list for extension extendee
+	0,   // [0:334] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
