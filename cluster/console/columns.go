@@ -1,0 +1,80 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+)
+
+// maxRows is how high a node's column is at most, in rows of the style sheet (classes g1 to g24).
+const maxRows = 24
+
+// column is a node with its machines: as high as its memory.
+type column struct {
+	*apipb.NodeInfo
+	Sign       string // empty: it is up
+	Used, Free uint64 // MiB
+	Rows       int    // of what is free
+	Tiles      []tile
+	More       int // machines for which there is no room in the picture
+}
+
+// tile is a machine: as high as its memory.
+type tile struct {
+	*apipb.GroupInfo
+	Rows  int
+	Class string // is-busy, is-risk or is-bad; empty: it runs
+	Sign  string
+	To    []string // nodes to which it can be moved
+}
+
+// columns puts the machines where they run.
+func columns(s *apipb.StatusResponse) (out []column) {
+	most := uint64(1)
+	var up []string
+	for _, n := range s.Nodes {
+		most = max(most, n.MemoryMib)
+		if n.State == "up" {
+			up = append(up, n.Name)
+		}
+	}
+	unit := max(1024, (most+maxRows-1)/maxRows) // MiB of a row
+	for _, n := range s.Nodes {
+		c := column{NodeInfo: n, Sign: signOf(n.State)}
+		left := max(1, int((n.MemoryMib+unit-1)/unit))
+		for _, g := range s.Groups {
+			if g.Type != cluster.TypeVM || g.Owner != n.Name || g.State == "offline" || g.State == "saved" {
+				continue
+			}
+			c.Used += g.MemoryMib
+			t := tile{GroupInfo: g, Rows: max(1, int((g.MemoryMib+unit/2)/unit)), Sign: signOf(g.State)}
+			if t.Sign != "" {
+				t.Class = "is-" + t.Sign
+			}
+			if g.MigratingTo != "" {
+				t.Class, t.Sign = "is-busy", "busy"
+			}
+			if g.State == "online" && g.MigratingTo == "" {
+				t.To = slices.DeleteFunc(slices.Clone(up), func(name string) bool { return name == n.Name })
+			}
+			c.Tiles = append(c.Tiles, t)
+		}
+		slices.SortStableFunc(c.Tiles, func(a, b tile) int { return cmp.Or(cmp.Compare(b.Rows, a.Rows), strings.Compare(a.Name, b.Name)) })
+		for i, t := range c.Tiles {
+			if left -= t.Rows; left < 0 {
+				c.More, c.Tiles = len(c.Tiles)-i, c.Tiles[:i]
+				left = 0
+				break
+			}
+		}
+		c.Rows = left
+		if n.MemoryMib > c.Used {
+			c.Free = n.MemoryMib - c.Used
+		}
+		out = append(out, c)
+	}
+	return out
+}

@@ -1,0 +1,67 @@
+package console
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+)
+
+// latest returns the events that a function chooses, the newest first.
+func (a asked) latest(choose func(*apipb.Event) bool) (out []*apipb.Event, err error) {
+	stream, err := a.api.Events(a.ctx, connect.NewRequest(&apipb.EventsRequest{}))
+	if err != nil {
+		return nil, err
+	}
+	defer stream.Close()
+	for stream.Receive() {
+		if e := stream.Msg(); choose(e) {
+			out = append(out, e)
+		}
+	}
+	slices.Reverse(out)
+	return out, stream.Err()
+}
+
+type eventsView struct {
+	Levels   map[string]bool
+	Subject  string
+	Text     string
+	Subjects []string
+	Events   []*apipb.Event
+	Found    int
+}
+
+// maxEvents is how many events a page has.
+const maxEvents = 200
+
+func events(a asked) error {
+	v := &eventsView{Levels: map[string]bool{}, Subject: a.q.Get("subject"), Text: a.q.Get("text")}
+	levels := a.q["level"]
+	if len(levels) == 0 {
+		levels = []string{"error", "warning", "info"}
+	}
+	for _, l := range levels {
+		v.Levels[l] = true
+	}
+	subjects, bad := map[string]bool{}, 0
+	var err error
+	v.Events, err = a.latest(func(e *apipb.Event) bool {
+		if subjects[e.Subject] = true; e.Level == "error" {
+			bad++
+		}
+		return v.Levels[e.Level] && (v.Subject == "" || e.Subject == v.Subject) && strings.Contains(strings.ToLower(e.Text), strings.ToLower(strings.TrimSpace(v.Text)))
+	})
+	delete(subjects, "")
+	v.Subjects, v.Found = slices.Sorted(maps.Keys(subjects)), len(v.Events)
+	v.Events = v.Events[:min(maxEvents, len(v.Events))]
+	a.Health = health{Sign: "well", Title: a.T("%d events", v.Found)}
+	if bad > 0 {
+		a.Health.Texts = []string{a.T("%d of all events are errors.", bad)}
+	}
+	a.View = v
+	return err
+}

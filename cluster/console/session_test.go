@@ -1,0 +1,168 @@
+package console
+
+import (
+	"bytes"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"quorate/cluster/access"
+)
+
+func TestSessions(t *testing.T) {
+	c, s := serve(t, &fake{})
+	stranger := *s.Client()
+	stranger.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	if status, _ := read(t, &stranger, s.URL+"/"); status != http.StatusSeeOther {
+		t.Errorf("without a session: %d", status)
+	}
+	if status, _ := read(t, browser(t, c, s, "eve"), s.URL+"/live?page=/"); status != http.StatusUnauthorized {
+		t.Errorf("a revoked user: %d", status)
+	}
+	now := time.Now()
+	text := sign(secret, session{"anna", nil, now.Add(time.Hour).Unix()})
+	if got, is := verify(secret, text, now); !is || got.User != "anna" {
+		t.Errorf("%v, %v", got, is)
+	}
+	for what, wrong := range map[string]string{
+		"nothing": "", "another secret": sign([]byte("another"), session{"anna", nil, now.Add(time.Hour).Unix()}), "cut off": text[:len(text)-4],
+		"over": sign(secret, session{"anna", nil, now.Unix()}), "another user": sign(secret, session{"eve", nil, now.Add(time.Hour).Unix()})[:20] + text[20:],
+	} {
+		if got, is := verify(secret, wrong, now); is {
+			t.Errorf("%s: %v", what, got)
+		}
+	}
+	if _, is := verify(nil, sign(nil, session{"anna", nil, now.Add(time.Hour).Unix()}), now); is {
+		t.Error("a session is valid without a secret")
+	}
+}
+
+func TestCodesAreUsedOnce(t *testing.T) {
+	var all codes
+	now := time.Now()
+	anna := person{Name: "anna", Certificate: []byte("its hash")}
+	code := all.issue(anna, now)
+	if p, err := all.redeem(code, now); err != nil || p.Name != "anna" || string(p.Certificate) != "its hash" {
+		t.Errorf("%v, %v", p, err)
+	}
+	late := all.issue(anna, now)
+	for what, code := range map[string]string{"used": code, "too late": late, "empty": ""} {
+		if p, err := all.redeem(code, now.Add(codeTime+time.Second)); err == nil {
+			t.Errorf("%s: %v", what, p)
+		}
+	}
+	first := all.issue(anna, now)
+	for range maxCodes {
+		all.issue(anna, now.Add(time.Second))
+	}
+	if len(all.all) != maxCodes {
+		t.Errorf("there are %d codes", len(all.all))
+	}
+	if _, err := all.redeem(first, now); err == nil {
+		t.Error("the oldest code can be used, though there are too many")
+	}
+}
+
+// TestCodeOfAnotherNode: people reach another node by the cluster's address than the one that made the code.
+func TestCodeOfAnotherNode(t *testing.T) {
+	other, _ := serve(t, &fake{})
+	c, s := serve(t, &fake{other: other})
+	b := browser(t, other, s, "anna")
+	if status, _ := read(t, b, s.URL+"/nodes"); status != http.StatusOK {
+		t.Fatalf("the code of another node: %d", status)
+	}
+	// The same session holds on the other node, until it is ended on this one.
+	k := b.Jar.Cookies(&url.URL{Scheme: "https", Host: strings.TrimPrefix(s.URL, "https://")})[0]
+	r := httptest.NewRequest(http.MethodGet, "/", nil)
+	r.AddCookie(k)
+	if u, err := other.who(r); err != nil || u.name != "anna" {
+		t.Errorf("on the other node: %v, %v", u, err)
+	}
+	res, err := b.PostForm(s.URL+"/signout", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	res.Body.Close()
+	for where, c := range map[string]*Console{"this": c, "the other": other} {
+		if u, err := c.who(r); err == nil {
+			t.Errorf("a copy of an ended session counts on %s node: %v", where, u)
+		}
+	}
+}
+
+func TestManyWrongCodes(t *testing.T) {
+	c, s := serve(t, &fake{})
+	stranger := *s.Client()
+	for i := range maxTries + 1 {
+		res, err := stranger.PostForm(s.URL+"/signin", url.Values{"code": {"wrong"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _ := io.ReadAll(res.Body)
+		res.Body.Close()
+		if tries := strings.Contains(string(text), "too many wrong codes"); tries != (i == maxTries) {
+			t.Fatalf("try %d: %s", i, text)
+		}
+	}
+	if err := c.codes.mayTry("127.0.0.1", time.Now().Add(2*tryTime)); err != nil {
+		t.Errorf("later: %v", err)
+	}
+	if err := c.codes.mayTry("192.0.2.1", time.Now()); err != nil {
+		t.Errorf("from elsewhere: %v", err)
+	}
+	if _, text := read(t, browser(t, c, s, "anna"), s.URL+"/"); !strings.Contains(text, "<bdi>anna</bdi>") {
+		t.Error("a right code does not count after wrong ones of others")
+	}
+	for i := range 2 * maxSources {
+		c.codes.failed(fmt.Sprint(i), time.Now())
+	}
+	if len(c.codes.wrong) > maxSources {
+		t.Errorf("%d addresses are known", len(c.codes.wrong))
+	}
+}
+
+// TestCertificateOfTheBrowser signs its user in. A node's certificate is not a user's.
+func TestCertificateOfTheBrowser(t *testing.T) {
+	f := &fake{withCertificate: access.Caller{Role: access.Operator, User: "oleg"}}
+	_, s := serve(t, f)
+	if status, text := read(t, s.Client(), s.URL+"/nodes"); status != http.StatusOK || !strings.Contains(text, "<bdi>oleg</bdi>") {
+		t.Errorf("status %d\n%s", status, text)
+	}
+	f.withCertificate = access.Caller{Role: access.Node, Node: 1}
+	if _, text := read(t, s.Client(), s.URL+"/nodes"); !strings.Contains(text, "clusterctl console login") {
+		t.Errorf("a node sees:\n%s", text)
+	}
+}
+
+// TestCertificateIsTheSameOnEveryNode, so that a browser asks once.
+func TestCertificateIsTheSameOnEveryNode(t *testing.T) {
+	seen := map[string]string{}
+	for _, host := range []string{"192.168.100.50", "fd00::1", "console.example.com"} {
+		cert, err := certificate(secret, host)
+		if err != nil {
+			t.Fatal(err)
+		}
+		leaf, err := x509.ParseCertificate(cert.Certificate[0])
+		if err != nil || leaf.VerifyHostname(host) != nil || leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) != nil {
+			t.Errorf("%s: %v, %v", host, err, leaf.VerifyHostname(host))
+		}
+		again, err := certificate(secret, host)
+		if err != nil || !bytes.Equal(again.Certificate[0], cert.Certificate[0]) {
+			t.Errorf("%s: the second certificate is another one, %v", host, err)
+		}
+		other, err := certificate([]byte("another"), host)
+		if err != nil || bytes.Equal(other.Certificate[0], cert.Certificate[0]) {
+			t.Errorf("%s: another cluster has the same certificate, %v", host, err)
+		}
+		if old, is := seen[string(cert.Certificate[0])]; is {
+			t.Errorf("%s and %s have the same certificate", old, host)
+		}
+		seen[string(cert.Certificate[0])] = host
+	}
+}

@@ -1,0 +1,57 @@
+package console
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestEveryTextIsTranslated of the templates and of the code.
+func TestEveryTextIsTranslated(t *testing.T) {
+	used := map[string]bool{}
+	for _, pattern := range []string{"templates/*.html", "*.go"} {
+		paths, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range paths {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if strings.HasSuffix(path, "_test.go") {
+				continue
+			}
+			for _, m := range regexp.MustCompile(`(?:\.T[ (]|[^.]\b(?:Label|Hint|title|intro):\s+|translated\([^"()]+, )"([^"]+)"`).FindAllStringSubmatch(string(text), -1) {
+				used[m[1]] = true
+			}
+		}
+	}
+	for _, a := range acts {
+		used[a.does] = true
+	}
+	for _, p := range phases {
+		used[p.says] = true
+	}
+	for _, text := range drainWords {
+		used[text] = true
+	}
+	for _, text := range quorumTexts {
+		used[text] = true
+	}
+	for text := range used {
+		if russian[text] == "" {
+			t.Errorf("%q has no translation", text)
+		}
+	}
+	for text := range russian {
+		if !used[text] {
+			t.Errorf("%q is translated, and not used", text)
+		}
+	}
+	if len(used) < 80 {
+		t.Errorf("only %d texts were found", len(used))
+	}
+}

@@ -1,0 +1,75 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/internal/shell"
+)
+
+var drainNode = wizard{
+	title: "Drain a node for maintenance", intro: "All that runs there moves to the other nodes, while it runs.", operators: true,
+	fields: func(a asked, in input) ([]field, error) {
+		var up []string
+		for _, n := range a.Status.Nodes {
+			if n.State == "up" {
+				up = append(up, n.Name)
+			}
+		}
+		if len(up) == 0 {
+			return nil, errors.New("no node is up that could be drained")
+		}
+		return []field{
+			choose(field{Name: "node", Label: "Node", Value: in.get("node")}, names(up)...),
+			choose(field{Name: "force", Label: "Machines that cannot move"}, option{Text: a.T("refuse to drain")}, option{Value: "save", Text: a.T("save them")}, option{Value: "stop", Text: a.T("shut them down")}, option{Value: "wait", Text: a.T("wait for them")}),
+			{Name: "why", Label: "Why", Hint: "Others see it.", Kind: "text"},
+		}, nil
+	},
+	check: func(a asked, in input) (plan, error) {
+		r := drainOf(in)
+		r.Check = true
+		res, err := a.api.NodeDrain(a.ctx, connect.NewRequest(r))
+		if err != nil {
+			return plan{}, err
+		}
+		p := plan{Title: a.T("Drain %s?", res.Msg.Node), Command: command("node drain", shell.Quote(res.Msg.Node))}
+		if r.Force != "" {
+			p.Command += " --force " + r.Force
+		}
+		for _, d := range res.Msg.Plan {
+			text := a.T(drainWords[d.How])
+			if d.To != "" {
+				text += " → " + d.To
+			}
+			if d.Why != "" {
+				text += ": " + d.Why
+			}
+			p.Facts = append(p.Facts, fact{d.Name, text})
+			if d.How == "cannot" && r.Force == "" {
+				return plan{}, fmt.Errorf("%s cannot move: %s. Choose what becomes of it", d.Name, d.Why)
+			}
+		}
+		return p, nil
+	},
+	do: func(ctx context.Context, api service, in input, _ func(string)) (outcome, error) {
+		res, err := api.NodeDrain(ctx, connect.NewRequest(drainOf(in)))
+		if err != nil {
+			return outcome{}, err
+		}
+		return outcome{Text: res.Msg.Node + " is being drained", Next: []link{{"/node?name=" + escape(res.Msg.Node), res.Msg.Node}}}, nil
+	},
+}
+
+// drainWords say what becomes of something on a node that is drained (DrainItem.how).
+var drainWords = map[string]string{
+	"live": "moves while it runs", "anew": "stops here, and starts there", "off": "is off, and changes its owner", "start": "will start there",
+	"hands": "changes its node", "waits": "waits", "cannot": "cannot move", "stays": "stays",
+}
+
+func drainOf(in input) *apipb.NodeDrainRequest {
+	return &apipb.NodeDrainRequest{Node: in.get("node"), Force: in.get("force"), Why: in.get("why")}
+}

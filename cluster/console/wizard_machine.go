@@ -1,0 +1,113 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/internal/quantity"
+	"quorate/internal/shell"
+)
+
+var newMachine = wizard{
+	title: "New machine", intro: "It gets a disk on a shared volume, and is kept running by the cluster.",
+	fields: func(a asked, _ input) ([]field, error) {
+		volumes := volumesOf(a)
+		if len(volumes) == 0 {
+			return nil, errNoVolume
+		}
+		isos, err := mediaOf(a, "iso")
+		if err != nil {
+			return nil, err
+		}
+		images, err := mediaOf(a, "qcow2", "raw", "vmdk", "vhdx")
+		none := option{Text: a.T("none")}
+		return []field{
+			{Name: "name", Label: "Name", Kind: "text", Must: true},
+			choose(field{Name: "os", Label: "System", Hint: "The defaults of the hardware follow from it."}, option{Value: "linux", Text: "Linux"}, option{Value: "windows", Text: "Windows"}, option{Value: "other", Text: a.T("another one")}),
+			choose(field{Name: "volume", Label: "Volume"}, volumes...),
+			{Name: "memory", Label: "Memory", Kind: "text", Value: "4 GiB", Must: true},
+			{Name: "cpus", Label: "Processors", Kind: "text", Value: "2", Must: true},
+			{Name: "disk", Label: "Disk", Hint: "It takes space as it is written.", Kind: "text", Value: "40 GiB", Must: true},
+			choose(field{Name: "iso", Label: "Installation medium", Hint: "Add media with clusterctl media add."}, append([]option{none}, isos...)...),
+			choose(field{Name: "image", Label: "Image for the disk"}, append([]option{none}, images...)...),
+			choose(field{Name: "network", Label: "Network"}, networksOf(a)...),
+			{Name: "start", Label: "Start it", Kind: "tick", Value: "yes"},
+		}, err
+	},
+	check: func(a asked, in input) (plan, error) {
+		r, err := machineOf(in)
+		if err != nil {
+			return plan{}, err
+		}
+		for _, g := range a.Status.Groups {
+			if strings.EqualFold(g.Name, r.Name) {
+				return plan{}, fmt.Errorf("there is a machine or group %s already: choose another name", g.Name)
+			}
+		}
+		words := []string{"vm create", shell.Quote(r.Name), "--os", r.Hardware.Os, "--volume", shell.Quote(r.Volume), "--memory", fmt.Sprintf("%dMiB", r.MemoryMib), "--cpus", strconv.Itoa(int(r.Cpus)), "--disk", strconv.FormatInt(r.DiskSize, 10)}
+		facts := []fact{{a.T("Memory"), quantity.Text(r.MemoryMib << 20)}, {a.T("Processors"), strconv.Itoa(int(r.Cpus))}, {a.T("Disk"), quantity.Text(r.DiskSize) + ", " + r.Volume}}
+		for _, x := range []struct{ label, flag, value string }{{"Installation medium", "--iso", r.Iso}, {"Image for the disk", "--image", r.Image}, {"Network", "--network", in.get("network")}} {
+			if x.value != "" {
+				words = append(words, x.flag, shell.Quote(x.value))
+				facts = append(facts, fact{a.T(x.label), x.value})
+			}
+		}
+		text := command(words...) + "\n" + command("vm add", shell.Quote(r.Name))
+		if in.get("start") != "" {
+			text += "\n" + command("vm start", shell.Quote(r.Name))
+		}
+		return plan{Title: a.T("Create %s?", r.Name), Facts: facts, Command: text}, nil
+	},
+	do: func(ctx context.Context, api service, in input, tell func(string)) (outcome, error) {
+		r, err := machineOf(in)
+		if err != nil {
+			return outcome{}, err
+		}
+		tell("creating " + r.Name)
+		if _, err := api.VmCreate(ctx, connect.NewRequest(r)); err != nil {
+			return outcome{}, err
+		}
+		return protect(ctx, api, r.Name, r.Volume, in.get("start") != "", tell)
+	},
+}
+
+// machineOf reads what somebody wants of a new machine.
+func machineOf(in input) (*apipb.VmCreateRequest, error) {
+	memory, cpus, err := sizeOf(in.get("memory"), in.get("cpus"))
+	if err != nil {
+		return nil, err
+	}
+	disk, err := quantity.Size(in.get("disk"), quantity.Disk)
+	if err != nil {
+		return nil, err
+	}
+	r := &apipb.VmCreateRequest{
+		Name: in.get("name"), Volume: in.get("volume"), MemoryMib: memory, Cpus: cpus, DiskSize: disk,
+		Iso: in.get("iso"), Image: in.get("image"), Hardware: &apipb.VmHardware{Os: in.get("os")},
+	}
+	if network := in.get("network"); network != "" {
+		r.Networks = []string{network}
+	}
+	return r, nil
+}
+
+// sizeOf reads how much memory, in MiB, and how many processors a machine is to have.
+func sizeOf(memory, cpus string) (memoryMiB int64, count int32, err error) {
+	size, err := quantity.Size(memory, quantity.Memory)
+	if err == nil && size < 1<<20 {
+		err = fmt.Errorf("%q is less than 1 MiB of memory", memory)
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	n, err := strconv.ParseInt(cpus, 10, 32)
+	if err != nil || n < 1 {
+		return 0, 0, fmt.Errorf("%q is no number of processors: enter 1 or more", cpus)
+	}
+	return size >> 20, int32(n), nil
+}

@@ -1,0 +1,56 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/internal/shell"
+)
+
+// protect makes a machine highly available.
+func protect(ctx context.Context, api service, name, volume string, start bool, tell func(string)) (outcome, error) {
+	tell("making " + name + " highly available")
+	res, err := api.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume}))
+	if err != nil {
+		return outcome{}, fmt.Errorf("%s is on its volume, but is not highly available: %w", name, err)
+	}
+	out := outcome{Text: fmt.Sprintf("%s is highly available; its owner is %s", name, res.Msg.Group.GetOwner()), Next: []link{{"/machine?name=" + escape(name), name}}}
+	if !start {
+		return out, nil
+	}
+	tell("starting " + name)
+	started, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true}))
+	if err != nil {
+		return outcome{}, fmt.Errorf("%s is highly available, but does not start: %w", name, err)
+	}
+	out.Text = fmt.Sprintf("%s runs on %s", name, started.Msg.Group.GetOwner())
+	return out, nil
+}
+
+var protectMachine = wizard{
+	title: "Make a machine highly available", intro: "For a machine whose folder is on a shared volume, and that the cluster does not manage yet.",
+	fields: func(a asked, _ input) ([]field, error) {
+		volumes := append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)
+		return []field{{Name: "name", Label: "Name", Kind: "text", Must: true}, choose(field{Name: "volume", Label: "Volume"}, volumes...), {Name: "start", Label: "Start it", Kind: "tick", Value: "yes"}}, nil
+	},
+	check: func(a asked, in input) (plan, error) {
+		name := in.get("name")
+		for _, g := range a.Status.Groups {
+			if strings.EqualFold(g.Name, name) {
+				return plan{}, fmt.Errorf("%s is highly available already", g.Name)
+			}
+		}
+		m, err := a.api.VmShow(a.ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name}))
+		if err != nil {
+			return plan{}, err
+		}
+		return plan{Title: a.T("Make %s highly available?", name), Facts: []fact{{a.T("Folder"), m.Msg.Folder}}, Command: command("vm add", shell.Quote(name))}, nil
+	},
+	do: func(ctx context.Context, api service, in input, tell func(string)) (outcome, error) {
+		return protect(ctx, api, in.get("name"), in.get("volume"), in.get("start") != "", tell)
+	},
+}

@@ -1,0 +1,44 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+)
+
+var validateCluster = wizard{
+	title: "Validate the cluster", intro: "Tests networks, servers and storage. What would disturb the cluster at work is left out.", operators: true,
+	fields: func(asked, input) ([]field, error) { return nil, nil },
+	check: func(a asked, _ input) (plan, error) {
+		return plan{Title: a.T("Validate %s?", a.Status.Cluster.Name), Facts: []fact{{a.T("Nodes"), strconv.Itoa(len(a.Status.Nodes))}}, Command: command("validate")}, nil
+	},
+	do: func(ctx context.Context, api service, _ input, tell func(string)) (outcome, error) {
+		stream, err := api.Validate(ctx, connect.NewRequest(&apipb.ValidateRequest{}))
+		if err != nil {
+			return outcome{}, err
+		}
+		defer stream.Close()
+		var report *apipb.Report
+		for stream.Receive() {
+			u := stream.Msg()
+			if u.Running != "" {
+				tell(u.Running)
+			}
+			if u.Report != nil {
+				report = u.Report
+			}
+		}
+		if err := stream.Err(); err != nil {
+			return outcome{}, err
+		}
+		if report == nil {
+			return outcome{}, errors.New("the tests ended without a report")
+		}
+		return outcome{Text: fmt.Sprintf("%d tests: %d errors, %d warnings", len(report.Checks), report.Errors, report.Warnings), Report: report}, nil
+	},
+}
