@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"go.uber.org/zap"
 
 	"quorate/cluster"
 	"quorate/cluster/access"
@@ -127,20 +126,48 @@ func (h *API) RedeemElsewhere(ctx context.Context, code string) (user string, ce
 	return user, certificate, nil
 }
 
-// signOutTime limits how long other nodes are told of a session that has ended.
-const signOutTime = 10 * time.Second
+const (
+	// signOutTime limits how long another node is waited for when it is told that a session has ended.
+	signOutTime = 10 * time.Second
+	// signOutPause is after how long a node that did not answer is told again.
+	signOutPause = 2 * time.Second
+)
 
-// EndElsewhere tells the other nodes that a session has ended, without waiting for them.
+// EndElsewhere tells the other nodes that a session has ended, without waiting for them. A node that is away
+// is told when it is back.
 func (h *API) EndElsewhere(session string, until time.Time) {
-	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), signOutTime)
+	m := h.current()
+	if m == nil {
+		return
+	}
+	ctx, cancel := context.WithDeadline(m.Ctx, until)
+	var ids []uint64
+	m.DB.View(func(s *pb.State) { ids = slices.Collect(maps.Keys(s.Nodes)) })
+	told := func(id uint64) bool {
+		c, done, err := m.ClusterOf(id)
+		if err != nil {
+			return false
+		}
+		defer done()
+		ctx, cancel := context.WithTimeout(ctx, signOutTime)
 		defer cancel()
-		h.others(func(c apipbconnect.ClusterServiceClient) {
-			_, err := c.ConsoleSignOut(ctx, connect.NewRequest(&apipb.ConsoleSignOutRequest{Session: session, UntilMs: until.UnixMilli()}))
-			if err != nil {
-				h.Opt.Log.Warn("another node does not know that a session of the console has ended", zap.Error(err))
-			}
-		})
+		_, err = c.ConsoleSignOut(ctx, connect.NewRequest(&apipb.ConsoleSignOutRequest{Session: session, UntilMs: until.UnixMilli()}))
+		return err == nil
+	}
+	go func() {
+		defer cancel()
+		var all sync.WaitGroup
+		for _, id := range ids {
+			all.Go(func() {
+				for id != m.ID.NodeID && ctx.Err() == nil && !told(id) {
+					select {
+					case <-ctx.Done():
+					case <-time.After(signOutPause):
+					}
+				}
+			})
+		}
+		all.Wait()
 	}()
 }
 

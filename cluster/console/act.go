@@ -2,7 +2,7 @@ package console
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -12,21 +12,58 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/internal/shell"
 )
 
-// act is a button: something that can be done with a machine or a node.
+// act is a button: something that can be done with a machine, a group, a node or a volume.
 type act struct {
 	Name, On, To string
-	Says         string
-	First        bool // the one that is most likely wanted
+	// Was is how that stood when the button was shown. The button does nothing once that has changed. So a
+	// request that is sent again, also to another node after a failover, is not done again.
+	Was     string
+	Says    string
+	First   bool     // the one that is most likely wanted
+	Choices []string // nodes, of which the user chooses one for To
+	Loses   string   // what is lost by it, which the user has to confirm
+}
+
+func groupStanding(g *apipb.GroupInfo) string {
+	return fmt.Sprintf("%s/%d/%s/%s", g.GetOwner(), g.GetEpoch(), g.GetDesired(), g.GetMigratingTo())
+}
+
+func nodeStanding(n *apipb.NodeInfo) string { return fmt.Sprintf("%s/%d", n.GetState(), n.GetEpoch()) }
+
+func volumeStanding(v *apipb.VolumeInfo) string {
+	return fmt.Sprintf("%s/%d", v.GetCoordinator(), v.GetEpoch())
+}
+
+func ofGroup(s *apipb.StatusResponse, name string) string { return groupStanding(groupNamed(s, name)) }
+
+func ofNode(s *apipb.StatusResponse, name string) string { return nodeStanding(nodeNamed(s, name)) }
+
+func ofVolume(s *apipb.StatusResponse, name string) string {
+	for _, v := range s.Volumes {
+		if v.Name == name {
+			return volumeStanding(v)
+		}
+	}
+	return ""
+}
+
+func groupAct(g *apipb.GroupInfo, name, says string) act {
+	return act{Name: name, On: g.Name, Was: groupStanding(g), Says: says}
 }
 
 // Command is what does the same in a terminal.
 func (a act) Command() string {
-	text := strings.ReplaceAll(acts[a.Name].command, "NAME", shell.Quote(a.On))
-	return "clusterctl " + strings.ReplaceAll(text, "NODE", shell.Quote(a.To))
+	text := command(acts[a.Name].command, shell.Quote(a.On))
+	if len(a.Choices) > 0 {
+		return text + " --to NODE"
+	}
+	if a.To != "" {
+		text += " --to " + shell.Quote(a.To)
+	}
+	return text
 }
 
 // actTime limits how long an answer is waited for. What takes longer goes on, and the page shows it.
@@ -34,49 +71,54 @@ const actTime = 10 * time.Second
 
 // acts are what the buttons do, by their names.
 var acts = map[string]struct {
-	command string
-	does    string // a sentence about what has begun, with the name
-	do      func(ctx context.Context, api apipbconnect.ClusterServiceClient, on, to string) error
+	command  string
+	does     string // a sentence about what was asked for, with the name
+	standing func(s *apipb.StatusResponse, name string) string
+	do       func(ctx context.Context, api service, on, to string) error
 }{
-	"start":       {"vm start NAME", "%s starts.", start},
-	"group-start": {"group start NAME", "%s starts.", start},
-	"stop":        {"vm stop NAME", "%s shuts down.", stop},
-	"group-stop":  {"group stop NAME", "%s stops.", stop},
-	"save": {"vm save NAME", "%s is being saved.", func(ctx context.Context, api apipbconnect.ClusterServiceClient, on, _ string) error {
+	"start":       {"vm start", "%s was told to start.", ofGroup, start},
+	"group-start": {"group start", "%s was told to start.", ofGroup, start},
+	"stop":        {"vm stop", "%s was told to shut down.", ofGroup, stop},
+	"group-stop":  {"group stop", "%s was told to stop.", ofGroup, stop},
+	"save": {"vm save", "%s was told to save its memory.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
 		_, err := api.VmSave(ctx, connect.NewRequest(&apipb.VmSaveRequest{Name: on}))
 		return err
 	}},
-	"migrate": {"live-migrate NAME --to NODE", "%s moves.", migrate},
-	"give": {"group move NAME --to NODE", "%s moves.", func(ctx context.Context, api apipbconnect.ClusterServiceClient, on, to string) error {
+	"migrate": {"live-migrate", "%s was told to move.", ofGroup, migrate},
+	"give": {"group move", "%s was told to move.", ofGroup, func(ctx context.Context, api service, on, to string) error {
 		_, err := api.GroupMove(ctx, connect.NewRequest(&apipb.GroupMoveRequest{Name: on, To: to}))
 		return err
 	}},
-	"off": {"vm stop NAME --hard", "%s is switched off.", func(ctx context.Context, api apipbconnect.ClusterServiceClient, on, _ string) error {
+	"off": {"vm stop --hard", "%s was switched off.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
 		_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, Hard: true}))
 		return err
 	}},
-	"cancel": {"migration cancel NAME", "The move of %s is cancelled.", func(ctx context.Context, api apipbconnect.ClusterServiceClient, on, _ string) error {
+	"cancel": {"migration cancel", "The move of %s was cancelled.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
 		_, err := api.MigrationCancel(ctx, connect.NewRequest(&apipb.MigrationCancelRequest{Vm: on}))
 		return err
 	}},
-	"resume": {"node resume NAME", "%s takes machines again.", func(ctx context.Context, api apipbconnect.ClusterServiceClient, on, _ string) error {
-		_, err := api.NodeResume(ctx, connect.NewRequest(&apipb.NodeResumeRequest{Node: on}))
+	"clear": {"node quarantine clear", "The quarantine of %s was ended.", ofNode, func(ctx context.Context, api service, on, _ string) error {
+		_, err := api.QuarantineClear(ctx, connect.NewRequest(&apipb.QuarantineClearRequest{Node: on}))
+		return err
+	}},
+	"coordinate": {"csv move", "%s got another coordinator.", ofVolume, func(ctx context.Context, api service, on, to string) error {
+		_, err := api.CsvMove(ctx, connect.NewRequest(&apipb.CsvMoveRequest{Volume: on, To: to}))
 		return err
 	}},
 }
 
-func start(ctx context.Context, api apipbconnect.ClusterServiceClient, on, _ string) error {
+func start(ctx context.Context, api service, on, _ string) error {
 	_, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: on}))
 	return err
 }
 
-func stop(ctx context.Context, api apipbconnect.ClusterServiceClient, on, _ string) error {
+func stop(ctx context.Context, api service, on, _ string) error {
 	_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on}))
 	return err
 }
 
 // migrate returns when the move has been accepted. The cluster makes it, whether anybody watches or not.
-func migrate(ctx context.Context, api apipbconnect.ClusterServiceClient, on, to string) error {
+func migrate(ctx context.Context, api service, on, to string) error {
 	stream, err := api.LiveMigrate(ctx, connect.NewRequest(&apipb.LiveMigrateRequest{Vm: on, To: to}))
 	if err != nil {
 		return err
@@ -90,29 +132,46 @@ func migrate(ctx context.Context, api apipbconnect.ClusterServiceClient, on, to 
 
 // do does what a button says, and goes back to the page with what came of it.
 func (c *Console) do(w http.ResponseWriter, r *http.Request, u user) {
-	back := r.PostFormValue("back")
-	if p, err := url.Parse(back); err != nil || p.IsAbs() || p.Host != "" || !strings.HasPrefix(p.Path, "/") {
-		back = "/"
+	back := "/"
+	if p, err := url.Parse(r.PostFormValue("back")); err == nil && views[patternOf(p.Path)].make != nil {
+		back = p.RequestURI()
 	}
-	a, is := acts[r.PostFormValue("act")]
-	on, to := r.PostFormValue("on"), r.PostFormValue("to")
-	if !is || on == "" {
+	a := act{Name: r.PostFormValue("act"), On: r.PostFormValue("on"), To: r.PostFormValue("to"), Was: r.PostFormValue("was")}
+	if _, is := acts[a.Name]; !is || a.On == "" {
 		http.Error(w, "this button is unknown: reload the page", http.StatusBadRequest)
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), actTime)
-	defer cancel()
-	err := a.do(ctx, c.client(u), on, to)
-	if errors.Is(err, context.DeadlineExceeded) || connect.CodeOf(err) == connect.CodeDeadlineExceeded {
-		err = nil // it goes on
-	}
-	text := translated(langOf(r), a.does, on)
-	if err != nil {
-		text = plain(err)
-	}
-	c.Log.Info("somebody acts in the console", zap.String("user", u.name), zap.String("act", r.PostFormValue("act")), zap.String("on", on), zap.String("to", to), zap.Error(err))
-	said(w, text)
+	// The requests of a double click get one answer. The browser drops the first one, which must not end it.
+	end, _, _ := c.pressed.Do(fmt.Sprintf("%q", []string{u.name, a.Name, a.On, a.To, a.Was}), func() (any, error) {
+		return c.press(context.WithoutCancel(r.Context()), u, a), nil
+	})
+	said(w, end.(phrase).in(langOf(r)))
 	http.Redirect(w, r, back, http.StatusSeeOther)
+}
+
+// press does an act unless its button is out of date, and returns what came of it.
+func (c *Console) press(ctx context.Context, u user, a act) phrase {
+	ctx, cancel := context.WithTimeout(ctx, actTime)
+	defer cancel()
+	api, how := c.client(u), acts[a.Name]
+	now, err := api.Status(ctx, connect.NewRequest(&apipb.StatusRequest{}))
+	switch {
+	case err != nil:
+		return say("This has failed: %s", err)
+	case now.Msg.Stale:
+		return say("Nothing was done, because there is no quorum.")
+	case how.standing(now.Msg, a.On) != a.Was:
+		return say("%s has changed since the button was shown, so nothing more was done.", a.On)
+	}
+	err = how.do(ctx, api, a.On, a.To)
+	c.Log.Info("somebody acts in the console", zap.String("user", u.name), zap.String("act", a.Name), zap.String("on", a.On), zap.String("to", a.To), zap.Error(err))
+	switch {
+	case err == nil:
+		return say(how.does, a.On)
+	case ctx.Err() != nil:
+		return say("The cluster has not finished yet. This page shows how it goes on.")
+	}
+	return say("This has failed: %s", err)
 }
 
 // saidCookie has what the next page says about the last action.
@@ -127,7 +186,7 @@ func said(w http.ResponseWriter, text string) {
 		age = -1
 	}
 	if len(value) > maxSaid {
-		value = url.QueryEscape(text[:maxSaid/6]) + "..."
+		value = url.QueryEscape(strings.ToValidUTF8(text[:maxSaid/4], "")) + "..."
 	}
 	http.SetCookie(w, &http.Cookie{Name: saidCookie, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode, MaxAge: age})
 }

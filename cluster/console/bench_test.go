@@ -1,38 +1,78 @@
 package console
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
+	"net/url"
+	"slices"
 	"testing"
 	"time"
 
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
 	chromium "quorate/test/browser"
 )
 
-// BenchmarkSummary opens the summary of 64 nodes and 4,000 machines in Chromium. It reports when something is
-// seen first, and for how long the browser works when the state of a node changes.
-func BenchmarkSummary(b *testing.B) {
-	c, s := serve(b, &fake{large: 62})
-	k := sign(secret, session{"anna", nil, time.Now().Add(time.Hour).Unix()})
-	s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.AddCookie(&http.Cookie{Name: cookie, Value: k})
-		c.Handler().ServeHTTP(w, r)
-	})
-	w := chromium.Start(b, chromium.Options{Hosts: []string{"127.0.0.1"}, Width: 1920, Height: 1080})
-	var paint, update float64
-	for b.Loop() {
-		w.Open(s.URL)
-		w.Until("see something", `performance.getEntriesByName("first-contentful-paint").length`)
-		paint += w.Number(`performance.getEntriesByName("first-contentful-paint")[0].startTime`)
-		update += w.Number(`(() => {
-  const main = document.querySelector("main"), next = document.createElement("main"), text = main.innerHTML.replace('<li data-name="a30">', '<li data-name="a30" class="is-bad">')
+// BenchmarkPages opens pages of 64 nodes and 4,000 machines in Chromium. It reports when something is seen first,
+// and for how long the browser works on an update: script, style and layout. In the summary, a node has failed
+// or come back; in the list, all rows are others.
+func BenchmarkPages(b *testing.B) {
+	for _, test := range []struct{ name, path, other string }{{"summary", "/", "/"}, {"machines", "/machines", "/machines?from=2000"}} {
+		b.Run(test.name, func(b *testing.B) {
+			c, s := serve(b, &fake{large: 62, plain: true})
+			k := sign(secret, session{"anna", nil, time.Now().Add(time.Hour).Unix()})
+			pages := c.Handler()
+			s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				r.AddCookie(&http.Cookie{Name: cookie, Value: k})
+				pages.ServeHTTP(w, r)
+			})
+			after := contentAfterALoss(b, test.other)
+			w := chromium.Start(b, chromium.Options{Hosts: []string{"127.0.0.1"}, Width: 1920, Height: 1080})
+			var paints, updates []float64
+			for b.Loop() {
+				w.Open(s.URL + test.path)
+				w.Until("see something", `performance.getEntriesByName("first-contentful-paint").length`)
+				paints = append(paints, w.Number(`performance.getEntriesByName("first-contentful-paint")[0].startTime`))
+				updates = append(updates, w.Number(`(() => {
+  const main = document.querySelector("main"), html = `+after+`, before = main.textContent
   const began = performance.now()
-  next.innerHTML = text
-  for (const { name, value } of main.attributes) next.setAttribute(name, value)
-  move(() => patch(main, next))
+  update(main, html)
   document.body.getBoundingClientRect()
-  return document.querySelector(".is-bad") ? performance.now() - began : NaN
-})()`)
+  const took = performance.now() - began
+  if (main.textContent === before) throw new Error("the page has not changed")
+  return took
+})()`))
+			}
+			for unit, all := range map[string][]float64{"paint": paints, "update": updates} {
+				slices.Sort(all)
+				b.ReportMetric(all[len(all)/2], "ms/"+unit+"-p50")
+				b.ReportMetric(all[len(all)-1], "ms/"+unit+"-max")
+			}
+		})
 	}
-	b.ReportMetric(paint/float64(b.N), "ms/paint")
-	b.ReportMetric(update/float64(b.N), "ms/update")
+}
+
+// contentAfterALoss is what the server sends for a page when the node a30 has failed, as JSON.
+func contentAfterALoss(b *testing.B, path string) string {
+	f := &fake{large: 62, plain: true}
+	f.change(func(s *apipb.StatusResponse) {
+		nodeNamed(s, "a30").State = "down"
+		for i, g := range s.Groups {
+			if g.Owner == "a30" {
+				g.Owner, g.State = fmt.Sprintf("a%02d", 31+i%32), "starting"
+			}
+		}
+	})
+	c, _ := serve(b, f)
+	at, err := url.Parse(path)
+	if err != nil {
+		b.Fatal(err)
+	}
+	content, err := c.makeContent(user{name: "anna", role: access.Administrator}, at, "en")
+	if err != nil {
+		b.Fatal(err)
+	}
+	text, _ := json.Marshal(content)
+	return string(text)
 }

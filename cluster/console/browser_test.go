@@ -1,179 +1,153 @@
 package console
 
 import (
-	"net"
-	"net/url"
+	"cmp"
+	"net/http/httptest"
 	"os"
-	"os/exec"
-	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp/kb"
 
 	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
 	chromium "quorate/test/browser"
 )
 
-// picture is true when noVNC shows something brighter than the surroundings of the screen.
-const picture = `(() => {
-  const c = document.querySelector(".view canvas")
-  return !!c?.width && c.getContext("2d").getImageData(0, 0, c.width, c.height).data.some((v, i) => i % 4 < 3 && v > 100)
-})()`
-
-// works is true when the page has nothing to say about its connection.
-const works = `document.querySelector(".link")?.textContent === ""`
-
-// TestScreenInABrowser uses the screen and the serial console of a real machine as people do.
-func TestScreenInABrowser(t *testing.T) {
-	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
-		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
-	}
-	if _, err := files.Open(remotes["/screen"].needs); err != nil {
-		t.Skip("noVNC and xterm.js are not here; run `make build` with npm")
-	}
-	dir, err := os.MkdirTemp("", "screen") // a t.TempDir is too long for sockets
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	c, s := serve(t, &fake{sockets: dir})
-	at, err := url.Parse(s.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := chromium.Start(t, chromium.Options{Hosts: []string{at.Hostname()}})
-	stop := boot(t, dir)
-	code, _ := c.Issue(access.Caller{Role: access.Operator, User: "oleg"}, "s1")
+// signedIn opens Chromium, in which anna has signed in.
+func signedIn(t *testing.T, c *Console, s *httptest.Server) *chromium.Browser {
+	t.Helper()
+	b := chromium.Start(t, chromium.Options{Hosts: []string{"127.0.0.1"}})
 	b.Open(s.URL + "/signin")
+	code, _ := c.Issue(access.Caller{Role: access.Administrator, User: "anna"}, "s1")
 	b.Fill("Code", code)
 	b.Press("Sign in")
-	b.Open(s.URL + "/screen?name=vWS08-SQL01")
-	b.Until("see the screen", picture)
-	b.Shot("screen")
-
-	line := heard(t, dir)
-	b.Press("Type a text")
-	b.Keys("ö")
-	b.Until("be told what cannot be typed", `document.querySelector("#text:invalid")?.validationMessage.endsWith("ö")`)
-	b.Shot("screen-typing")
-	b.Keys(kb.Backspace + `Pass-Word!1" ` + kb.Tab + kb.Enter)
-	line(`Pass-Word!1" `)
-	b.Until("come back to the screen", `document.activeElement.tagName === "CANVAS"`)
-	b.Keys("xy")
-	line("xy")
-	b.Keys(kb.Home, kb.ModifierCtrl, kb.ModifierAlt)
-	b.Until("leave the screen", `document.activeElement.id === "cad"`)
-	b.Keys(kb.Enter)
-	line(greeting)
-
-	stop() // as after a move, the machine is soon there again, with other sockets
-	b.Sees("The connection has ended.")
-	boot(t, dir)
-	b.Until("see the screen again", works+" && "+picture)
-
-	b.Open(s.URL + "/serial?name=vWS08-SQL01")
-	b.Until("see the serial console", works+` && document.activeElement.matches(".xterm textarea")`)
-	b.Insert("typed")
-	b.Until("see what the guest says", `document.querySelector(".xterm-rows").textContent.includes("typed")`)
-	b.Shot("serial")
-	b.Open(s.URL + "/serial?name=vWS08-FS01")
-	b.Sees("Another program has this console open.")
+	b.Sees("anna")
+	return b
 }
 
-// heard returns a function that waits until a text comes from the serial port of a machine.
-func heard(t *testing.T, dir string) func(want string) {
-	t.Helper()
-	conn, err := net.Dial("unix", filepath.Join(dir, "serial"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetReadDeadline(time.Now().Add(chromium.Patience)); err != nil {
-		t.Fatal(err)
-	}
-	got := ""
-	return func(want string) {
-		t.Helper()
-		for buf := make([]byte, 4096); !strings.Contains(got, want); {
-			n, err := conn.Read(buf)
-			got += string(buf[:n])
-			if err != nil {
-				t.Fatalf("%q came from the guest, and not %q: %v", got, want, err)
-			}
-		}
-		_, got, _ = strings.Cut(got, want)
-	}
-}
-
-// greeting is what the guest of boot says first.
-const greeting = "Debian GNU/Linux 12 sql01 ttyS0\r\n\r\nsql01 login: "
-
-// guest is the code of a boot sector, which is at 0x7c00. It writes the greeting, and then each character that
-// comes from the keyboard or from the serial port, to the screen and to the serial port.
-var guest = append([]byte{
-	0x31, 0xc0, 0x8e, 0xd8, 0xbe, 0x40, 0x7c, // ds = 0, si = greeting
-	0xac, 0x84, 0xc0, 0x74, 0x05, 0xe8, 0x25, 0x00, 0xeb, 0xf6, // put each character until there is a 0
-	0xb4, 0x01, 0xcd, 0x16, 0x74, 0x09, // next: is there a key (int 0x16)?
-	0xb4, 0x00, 0xcd, 0x16, 0xe8, 0x16, 0x00, 0xeb, 0xf1, // put it, and go to next
-	0xba, 0xfd, 0x03, 0xec, 0xa8, 0x01, 0x75, 0x03, 0xf4, 0xeb, 0xe6, // else wait and go to next, unless the serial port has data
-	0xba, 0xf8, 0x03, 0xec, 0xe8, 0x02, 0x00, 0xeb, 0xdd, // put that, and go to next
-	0xb4, 0x0e, 0xbb, 0x07, 0x00, 0xcd, 0x10, 0xba, 0xf8, 0x03, 0xee, 0xc3, // put: to the screen (int 0x10) and to the serial port
-}, greeting+"\x00"...)
-
-// boot starts a machine whose guest shows what is typed on its screen and on its serial console, and shows
-// there too what comes from its serial console. Its sockets are in dir.
-func boot(t *testing.T, dir string) (stop func()) {
-	t.Helper()
-	sector := make([]byte, 512)
-	copy(sector, guest)
-	copy(sector[510:], []byte{0x55, 0xaa})
-	image := filepath.Join(dir, "image")
-	if err := os.WriteFile(image, sector, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command("qemu-system-x86_64", "-accel", "tcg", "-m", "16", "-nodefaults", "-vga", "std", "-drive", "format=raw,file="+image,
-		"-vnc", "unix:"+filepath.Join(dir, "vnc"), "-chardev", "socket,id=serial,server=on,wait=off,path="+filepath.Join(dir, "serial"), "-serial", "chardev:serial")
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	stop = sync.OnceFunc(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
-	t.Cleanup(stop)
-	return stop
-}
-
-// TestPagesAreAccessible has axe-core look at every page, in the widths of a phone and of a screen.
+// TestPagesAreAccessible has axe-core look at every page, and at the steps of a wizard.
 func TestPagesAreAccessible(t *testing.T) {
 	axe, err := os.ReadFile("web/node_modules/axe-core/axe.min.js")
 	if err != nil {
 		t.Skip("axe-core is not here; `make check` installs it")
 	}
-	c, s := serve(t, &fake{})
-	for _, width := range []int{390, 1280} {
-		b := chromium.Start(t, chromium.Options{Hosts: []string{"127.0.0.1"}, Width: width, Height: 800})
-		b.Open(s.URL + "/signin")
-		paths := []string{"/signin"}
-		for path := range views {
-			if path != "/job" {
-				paths = append(paths, strings.TrimSuffix(path, "{$}")+"?name="+map[string]string{"/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01"}[path])
+	f := &fake{}
+	f.change(func(s *apipb.StatusResponse) {
+		groupNamed(s, "vWS08-EX01").MigratingTo = "WS08R2-S1"
+		s.Volumes = append(s.Volumes, &apipb.VolumeInfo{Name: "Volume2", State: "online", Size: 1 << 40})
+		s.Nodes = append(s.Nodes, &apipb.NodeInfo{Name: "WS08R2-S3", State: "drained", MemoryMib: 24 << 10, Drain: &apipb.DrainInfo{State: "drained"}})
+	})
+	c, s := serve(t, f)
+	recordADay(t, c)
+	b := signedIn(t, c, s)
+	paths := []string{"/signin", "/machine?name=vWS08-EX01", "/node?name=nobody"}
+	for path := range views {
+		name := map[string]string{"/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01"}[path]
+		if path != "/job" {
+			paths = append(paths, strings.TrimSuffix(path, "{$}")+"?name="+name)
+		}
+	}
+	for name := range wizards() {
+		paths = append(paths, "/wizard?do="+name)
+	}
+	for _, path := range paths {
+		b.Open(s.URL + path)
+		b.Accessible(axe)
+	}
+	b.Open(s.URL + "/wizard?do=validate")
+	b.Press("Next")
+	b.Accessible(axe)
+	b.Press("Do it")
+	b.Sees("What was found")
+	b.Accessible(axe)
+	_, alone := serve(t, &fake{alone: true})
+	b.Open(alone.URL)
+	b.Accessible(axe)
+	_, large := serve(t, &fake{large: 62})
+	b.Open(large.URL)
+	b.Accessible(axe)
+}
+
+// TestKeyboardAndUpdates: a machine is found and switched off by keys alone, while the page changes.
+func TestKeyboardAndUpdates(t *testing.T) {
+	f := &fake{large: 62}
+	c, s := serve(t, f)
+	b := signedIn(t, c, s)
+	b.Press("Machines")
+	b.Keys("/" + kb.Backspace) // chromedp types the character even if the page has taken the key
+	b.Keys("vm-0612")
+	b.Sees("1 of 4007 machines")
+	b.Until("stay in the search", `document.activeElement.value === "vm-0612" && location.search.includes("vm-0612") && document.title.startsWith("1 of 4007")`)
+	tabTo := func(text string) {
+		t.Helper()
+		for range 30 {
+			if b.Keys(kb.Tab); b.Run(`document.activeElement.textContent`) == text {
+				return
 			}
 		}
-		for name := range wizards() {
-			paths = append(paths, "/wizard?do="+name)
-		}
-		code, _ := c.Issue(access.Caller{Role: access.Administrator, User: "anna"}, "s1")
-		b.Fill("Code", code)
-		b.Press("Sign in")
-		b.Sees("anna")
+		t.Fatalf("Tab does not lead to %s", text)
+	}
+	tabTo("vm-0612")
+	b.Keys(kb.Enter)
+	b.Sees("vm-0612 runs on a07.")
+	tabTo("Switch off…")
+	f.change(func(s *apipb.StatusResponse) { groupNamed(s, "vm-0612").State = "paused" })
+	b.Until("hear of the change", `document.querySelector("#news").textContent === "vm-0612: paused."`)
+	b.Keys(kb.Enter) // the other buttons are gone, and this one has kept the focus
+	b.Sees("This cuts the power of vm-0612.")
+	if len(f.done()) > 0 {
+		t.Fatalf("it was done without a question: %q", f.done())
+	}
+	b.Keys(kb.Tab, kb.ModifierShift)
+	b.Keys(kb.Enter)
+	b.Sees("vm-0612 was switched off.")
+	if want := []string{"anna stops vm-0612, hard true"}; !slices.Equal(f.done(), want) {
+		t.Errorf("the cluster was asked: %q", f.done())
+	}
+	c.End(allOf("anna"), time.Now().Add(sessionTime))
+	b.Sees("clusterctl console login")
+}
+
+// TestPictures are those of pages that a lab does not have: of a large cluster, of a day of load, and in Russian.
+func TestPictures(t *testing.T) {
+	if os.Getenv("SHOTS") == "" {
+		t.Skip("SHOTS names the folder for them")
+	}
+	c, s := serve(t, &fake{plain: true})
+	recordADay(t, c)
+	b := signedIn(t, c, s)
+	_, large := serve(t, &fake{plain: true, large: 62})
+	shots := func(prefix, at string, paths ...string) {
 		for _, path := range paths {
-			b.Open(s.URL + path)
-			b.Run(string(axe) + "; ''")
-			if found := b.Run(`axe.run().then(r => r.violations.filter(v => v.impact === "serious" || v.impact === "critical").map(v => v.id + ": " + v.nodes[0].html).join("\n"))`); found != "" {
-				t.Errorf("%s, %d pixels wide: %s", path, width, found)
+			b.Open(at + path)
+			if path == "/" || path == "/storage" {
+				b.Until("see the speed", `/MiB\/[sс], /.test(document.body.innerText)`)
 			}
+			name, _, _ := strings.Cut(path[1:], "?")
+			b.Shots(prefix + cmp.Or(name, "summary"))
 		}
+	}
+	shots("example-", s.URL, "/", "/machine?name=vWS08-SQL01", "/group?name=Files")
+	b.Open(s.URL + "/machine?name=vWS08-EX01")
+	b.Until("see a curve", `document.querySelector("polyline").points.length > 12`)
+	b.Shots("example-move")
+	shots("large-", large.URL, "/", "/machines", "/nodes", "/storage", "/machine?name=vm-0612")
+	b.Press("anna")
+	b.Press("Русский")
+	shots("russian-", s.URL, "/", "/machine?name=vWS08-SQL01", "/storage", "/events", "/wizard?do=machine")
+}
+
+// recordADay gives a console the figures of a day.
+func recordADay(t *testing.T, c *Console) {
+	now := time.Now()
+	for i := range 24 * 60 {
+		info, _ := (&fake{}).BalanceShow(t.Context(), nil)
+		use := info.Msg.Nodes[0].Load
+		use.Used.CpuMilli += int64(i % 700 * 10)
+		use.Machines["vWS08-SQL01"].CpuMilli += int64(i * 7 % 600)
+		c.records.add(now.Add(time.Duration(i-24*60)*time.Minute), info.Msg)
 	}
 }

@@ -2,7 +2,6 @@ package console
 
 import (
 	"crypto/rand"
-	"errors"
 	"maps"
 	"strings"
 	"sync"
@@ -42,8 +41,8 @@ type grant struct {
 }
 
 var (
-	errTries = errors.New("too many wrong codes were entered: wait a minute")
-	errCode  = errors.New("the code is wrong, was used already, or is older than 5 minutes: run `clusterctl console login` again")
+	errTries = fault("too many wrong codes were entered: wait a minute")
+	errCode  = fault("the code is wrong, was used already, or is older than 5 minutes: run `clusterctl console login` again")
 )
 
 // issue makes a code of 12 letters and digits, which are 60 random bits.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 )
 
@@ -28,25 +27,20 @@ type tile struct {
 	Rows  int
 	Class string // is-busy, is-risk or is-bad; empty: it runs
 	Sign  string
-	To    []string // nodes to which it can be moved
 }
 
 // columns puts the machines where they run.
 func columns(s *apipb.StatusResponse) (out []column) {
 	most := uint64(1)
-	var up []string
 	for _, n := range s.Nodes {
 		most = max(most, n.MemoryMib)
-		if n.State == "up" {
-			up = append(up, n.Name)
-		}
 	}
 	unit := max(1024, (most+maxRows-1)/maxRows) // MiB of a row
 	for _, n := range s.Nodes {
 		c := column{NodeInfo: n, Sign: signOf(n.State)}
 		left := max(1, int((n.MemoryMib+unit-1)/unit))
 		for _, g := range s.Groups {
-			if g.Type != cluster.TypeVM || g.Owner != n.Name || g.State == "offline" || g.State == "saved" {
+			if !isMachine(g) || g.Owner != n.Name || isOff(g) {
 				continue
 			}
 			c.Used += g.MemoryMib
@@ -56,9 +50,6 @@ func columns(s *apipb.StatusResponse) (out []column) {
 			}
 			if g.MigratingTo != "" {
 				t.Class, t.Sign = "is-busy", "busy"
-			}
-			if g.State == "online" && g.MigratingTo == "" {
-				t.To = slices.DeleteFunc(slices.Clone(up), func(name string) bool { return name == n.Name })
 			}
 			c.Tiles = append(c.Tiles, t)
 		}

@@ -4,7 +4,7 @@
 // the API, as that user, so that the same rules and the same audit hold as for clusterctl.
 //
 // Traps: a session is valid on every node, and no node keeps it. It ends when its time is over, when the
-// user is revoked, or when the key of gossip changes, because a node has left.
+// user is revoked, or when the key of gossip changes, because a node has left. Nodes keep those that people ended.
 package console
 
 import (
@@ -12,13 +12,14 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"embed"
-	"errors"
 	"html/template"
 	"io/fs"
 	"net/http"
+	"path/filepath"
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/sync/singleflight"
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb/apipbconnect"
@@ -39,7 +40,7 @@ type Cluster interface {
 	UserAuthorities() *x509.CertPool
 	// RedeemElsewhere asks the other nodes whose code it is.
 	RedeemElsewhere(ctx context.Context, code string) (user string, certificate []byte, err error)
-	// EndElsewhere has the other nodes refuse a session, those that can be reached, and does not wait for them.
+	// EndElsewhere has the other nodes refuse a session, and does not wait for them.
 	EndElsewhere(session string, until time.Time)
 }
 
@@ -47,6 +48,7 @@ type Cluster interface {
 type Config struct {
 	Cluster Cluster
 	Node    string // its name
+	Dir     string // where it keeps which sessions were ended; empty: in memory only
 	Log     *zap.Logger
 }
 
@@ -59,8 +61,10 @@ type Console struct {
 	jobs     jobs
 	records  records
 	rates    rates
-	live     chan struct{} // has room for as many pages as are updated at once
-	screens  chan struct{} // has room for as many screens and serial consoles as are open at once
+	speeds   speeds
+	pressed  singleflight.Group // buttons whose answer is waited for
+	live     chan struct{}      // has room for as many pages as are updated at once
+	screens  chan struct{}      // has room for as many screens and serial consoles as are open at once
 	pages    *template.Template
 	// alone stands for the secret of a cluster while there is none.
 	alone []byte
@@ -78,7 +82,13 @@ func New(c Config) (*Console, error) {
 		c.Log = zap.NewNop()
 	}
 	pages, err := template.New("").Funcs(functions).ParseFS(files, "templates/*.html")
-	return &Console{Config: c, live: make(chan struct{}, maxLive), pages: pages, alone: []byte(rand.Text()), screens: make(chan struct{}, maxScreens)}, err
+	console := &Console{Config: c, live: make(chan struct{}, maxLive), pages: pages, alone: []byte(rand.Text()), screens: make(chan struct{}, maxScreens)}
+	if c.Dir != "" {
+		if err := console.ended.load(filepath.Join(c.Dir, endedFile)); err != nil { // which must not hold up the node
+			c.Log.Error("sessions that were ended count again on this node", zap.Error(err))
+		}
+	}
+	return console, err
 }
 
 // Handler answers browsers.
@@ -93,6 +103,8 @@ func (c *Console) Handler() http.Handler {
 	m.HandleFunc("POST /signin", c.signin)
 	m.HandleFunc("/create", c.createPage)
 	m.HandleFunc("POST /signout", c.signout)
+	m.HandleFunc("POST /sessions", c.signedIn(c.endSessions))
+	m.HandleFunc("POST /language", chooseLanguage)
 	m.HandleFunc("GET /live", c.signedIn(c.updates))
 	m.HandleFunc("POST /do", c.signedIn(c.do))
 	m.HandleFunc("/wizard", c.signedIn(c.wizardPage))
@@ -123,13 +135,14 @@ func guarded(next http.Handler) http.Handler {
 }
 
 // errNoCluster means that there is nothing to see here yet.
-var errNoCluster = errors.New("this server is in no cluster")
+var errNoCluster = fault("this server is in no cluster")
 
 // user is who is signed in.
 type user struct {
 	name      string
 	role      access.Role
-	certified bool // by the certificate of the browser, and not by a session that can be ended
+	certified bool      // by the certificate of the browser, and not by a session that can be ended
+	ends      time.Time // of the session
 }
 
 // client calls the API of this node as a user.

@@ -3,6 +3,7 @@ package console
 import (
 	"bufio"
 	"flag"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
 )
 
 func serve(t testing.TB, f *fake) (*Console, *httptest.Server) {
@@ -72,14 +74,7 @@ func TestServe(t *testing.T) {
 		t.Skip("-serve says where")
 	}
 	c, s := serve(t, &fake{large: *large, plain: true})
-	now := time.Now()
-	for i := range 24 * 60 {
-		info, _ := (&fake{}).BalanceShow(t.Context(), nil)
-		use := info.Msg.Nodes[0].Load
-		use.Used.CpuMilli += int64(i % 700 * 10)
-		use.Machines["vWS08-SQL01"].CpuMilli += int64(i * 7 % 600)
-		c.records.add(now.Add(time.Duration(i-24*60)*time.Minute), info.Msg)
-	}
+	recordADay(t, c)
 	anna := &http.Cookie{Name: cookie, Value: sign(secret, session{"anna", nil, time.Now().Add(time.Hour).Unix()})}
 	signedIn := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.AddCookie(anna)
@@ -100,9 +95,9 @@ func TestPages(t *testing.T) {
 	for path, wants := range map[string][]string{
 		"/": {"vWS08-SQL01", "Бухгалтерия-1С", "612\u00a0GiB", "WS08R2-S2 has no path", "by anna"}, "/machines": {"vWS08-WEB01", "offline"}, "/machines?find=s2": {"3 of 7 machines"},
 		"/machine?name=vWS08-SQL01": {"runs on WS08R2-S1", "Live migrate to WS08R2-S2", "clusterctl live-migrate vWS08-SQL01 --to WS08R2-S2"}, "/machine?name=" + url.QueryEscape(harmful): {"runs on"},
-		"/groups": {"1 services", "address"}, "/group?name=files": {"Files runs on WS08R2-S1", "192.168.100.60"}, "/networks": {"192.168.100.0/24", "br0"},
+		"/groups": {"1 service<", "address"}, "/group?name=files": {"Files runs on WS08R2-S1", "192.168.100.60"}, "/networks": {"192.168.100.0/24", "br0"},
 		"/nodes": {"2 of 2 nodes are up."}, "/node?name=ws08r2-s1": {"What if this node failed?", "it is the only other node"}, "/storage": {"redirected: no path to the LUN", "naa.6001"},
-		"/events": {"3 events", "The cluster heard nothing of the node"}, "/events?level=error&text=DOWN": {"1 events", "WS08R2-S2 was down"},
+		"/events": {"3 events", "The cluster heard nothing of the node"}, "/events?level=error&text=DOWN": {"1 event<", "WS08R2-S2 was down"},
 	} {
 		status, text := read(t, b, s.URL+path)
 		for _, want := range wants {
@@ -114,7 +109,7 @@ func TestPages(t *testing.T) {
 			t.Errorf("%s has a text of a user as HTML, or something that the security policy blocks", path)
 		}
 	}
-	if status, text := read(t, b, s.URL+"/machine?name=nobody"); status != http.StatusBadGateway || !strings.Contains(text, "there is no machine nobody") {
+	if status, text := read(t, b, s.URL+"/machine?name=nobody"); status != http.StatusNotFound || !strings.Contains(text, "There is no machine nobody") {
 		t.Errorf("a machine that does not exist: %d\n%s", status, text)
 	}
 }
@@ -123,16 +118,11 @@ func TestWhoMayDoWhat(t *testing.T) {
 	f := &fake{}
 	c, s := serve(t, f)
 	start := func(b *http.Client, name string) string {
-		res, err := b.PostForm(s.URL+"/do", url.Values{"act": {"start"}, "on": {name}, "back": {"/machines"}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer res.Body.Close()
-		text, _ := io.ReadAll(res.Body)
-		return string(text)
+		status, _ := f.Status(t.Context(), nil)
+		return send(t, b, s.URL+"/do", url.Values{"act": {"start"}, "on": {name}, "was": {ofGroup(status.Msg, name)}, "back": {"/machines"}})
 	}
 	oleg, rita := browser(t, c, s, "oleg"), browser(t, c, s, "rita")
-	if text := start(oleg, "web"); !strings.Contains(text, `role="status">web starts.`) {
+	if text := start(oleg, "web"); !strings.Contains(text, `role="status">web was told to start.`) {
 		t.Errorf("an operator is told:\n%s", text)
 	}
 	if text := start(oleg, harmful); !strings.Contains(text, "no node can have &lt;img") {
@@ -144,8 +134,8 @@ func TestWhoMayDoWhat(t *testing.T) {
 	if want := []string{"oleg starts web", "oleg starts " + harmful}; !slices.Equal(f.asked, want) {
 		t.Errorf("the cluster was asked: %q", f.asked)
 	}
-	for _, path := range []string{"/", "/machine?name=vWS08-SQL01", "/node?name=WS08R2-S1"} {
-		if _, text := read(t, rita, s.URL+path); strings.Contains(text, `action="/do"`) {
+	for _, path := range []string{"/", "/machines", "/machine?name=vWS08-SQL01", "/groups", "/group?name=Files", "/nodes", "/node?name=WS08R2-S1", "/storage", "/networks"} {
+		if _, text := read(t, rita, s.URL+path); strings.Contains(text, `action="/do"`) || strings.Contains(text, "/wizard") {
 			t.Errorf("%s has buttons for a reader", path)
 		}
 	}
@@ -168,9 +158,8 @@ func TestOpenPageFollowsTheCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
-	begin := make([]byte, 100)
-	if _, err := io.ReadFull(res.Body, begin); err != nil || !strings.HasPrefix(string(begin), `data: "\u003csection class=`) {
-		t.Errorf("%q, %v", begin, err)
+	if text := firstContent(t, res.Body); !strings.Contains(text, "2 of 2 nodes are up.") {
+		t.Error(text)
 	}
 }
 
@@ -205,8 +194,116 @@ func TestOpenPagesShareTheWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
-	line, err := bufio.NewReader(res.Body).ReadString('\n')
-	if err != nil || !strings.Contains(line, "/wizard?do=machine") {
-		t.Errorf("%v: %s", err, line)
+	if text := firstContent(t, res.Body); !strings.Contains(text, "/wizard?do=machine") {
+		t.Error(text)
+	}
+}
+
+// firstContent returns the first message of a stream that is more than a sign of life.
+func firstContent(t *testing.T, stream io.Reader) string {
+	t.Helper()
+	for lines := bufio.NewReader(stream); ; {
+		line, err := lines.ReadString('\n')
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.HasPrefix(line, `data: "`) {
+			return line
+		}
+	}
+}
+
+// TestOpenPageOfWhatIsGone says so, and not that the connection is lost.
+func TestOpenPageOfWhatIsGone(t *testing.T) {
+	c, s := serve(t, &fake{})
+	res, err := browser(t, c, s, "anna").Get(s.URL + "/live?page=" + url.QueryEscape("/machine?name=deleted"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if text := firstContent(t, res.Body); !strings.Contains(text, "There is no machine deleted.") {
+		t.Error(text)
+	}
+}
+
+// has fails the test unless a page has some texts. One that begins with "!" must not be there.
+func has(t *testing.T, b *http.Client, address string, wants ...string) {
+	t.Helper()
+	_, text := read(t, b, address)
+	text = strings.ReplaceAll(text, "\u00a0", " ")
+	for _, want := range wants {
+		if want, not := strings.CutPrefix(want, "!"); strings.Contains(text, want) == not {
+			t.Errorf("%s has %q: %v\n%s", address, want, not, text)
+		}
+	}
+}
+
+func TestLongLists(t *testing.T) {
+	c, s := serve(t, &fake{large: 62})
+	b := browser(t, c, s, "anna")
+	has(t, b, s.URL+"/machines", "4007 machines", "1 to 100 of 4007", "/machines?from=100", "!Previous rows")
+	has(t, b, s.URL+"/machines?from=99999", "4001 to 4007 of 4007", "/machines?from=3900", "!More rows")
+	has(t, b, s.URL+"/machines?from=-5", "1 to 100 of 4007")
+	has(t, b, s.URL+"/machines?find=A07+vm-0612", "1 of 4007 machines", "name=vm-0612")
+	has(t, b, s.URL+"/machines?find="+url.QueryEscape("БУХ"), "1 of 4007 machines")
+	has(t, b, s.URL+"/machines?find=files", "0 of 4007 machines", "/group?name=Files")
+	has(t, b, s.URL+"/machines?node=a01", "64 machines")
+	has(t, b, s.URL+"/machines?off=on", "1 machine<", "vWS08-WEB01")
+	has(t, b, s.URL+"/nodes?find=a6", "name=a62", "!name=a59")
+	has(t, b, s.URL+"/machine?name=vm-0612", "Live migrate to the best node", ">a62</option>", "!>a07</option>")
+	has(t, b, s.URL+"/storage", "63 nodes use it directly")
+}
+
+func TestMoveHasCurveAndForecast(t *testing.T) {
+	c, s := serve(t, &fake{plain: true})
+	b := browser(t, c, s, "anna")
+	has(t, b, s.URL+"/machine?name=vWS08-EX01", `aria-current="step">Copy`, `<polyline class="line" points="0.0,0.0 40.0,0.0"`, `<polyline class="line-to-come" points="40.0,0.0 100,0.0"`, "in about 6 s")
+	has(t, b, s.URL+"/", "in about 6 s", `aria-label="85 %"`, "Any 1 of them may still fail.")
+}
+
+// TestWithoutQuorum the pages show what the node knows, and offer nothing.
+func TestWithoutQuorum(t *testing.T) {
+	f := &fake{}
+	f.change(func(s *apipb.StatusResponse) { s.Stale, s.Quorum.State, s.Quorum.Have = true, "lost", 1 })
+	c, s := serve(t, f)
+	b := browser(t, c, s, "anna")
+	for _, path := range []string{"/", "/machine?name=vWS08-SQL01", "/group?name=Files", "/node?name=WS08R2-S1", "/machines", "/nodes", "/storage", "/networks", "/groups"} {
+		has(t, b, s.URL+path, "here is no quorum", `!action="/do"`, "!/wizard")
+	}
+}
+
+func TestRussian(t *testing.T) {
+	c, s := serve(t, &fake{})
+	b := browser(t, c, s, "anna")
+	send(t, b, s.URL+"/language", url.Values{"language": {"ru"}})
+	has(t, b, s.URL+"/", `<html lang="ru">`, "Том Volume1 требует внимания.", "WS08R2-S2 has no path")
+	has(t, b, s.URL+"/machine?name=vWS08-FS01", "vWS08-FS01: запускается.")
+	has(t, b, s.URL+"/node?name=nobody", "Узла &#34;nobody&#34; нет.")
+	has(t, b, s.URL+"/machines?find="+url.QueryEscape("запускается"), "Машин: 1 из 7")
+	send(t, b, s.URL+"/language", url.Values{"language": {""}})
+	has(t, b, s.URL+"/", `<html lang="en">`)
+}
+
+func TestSpeeds(t *testing.T) {
+	var s speeds
+	now := time.Unix(1_800_000_000, 0)
+	of := func(node string, read, written uint64) *apipb.VolumeTraffic {
+		return &apipb.VolumeTraffic{Volume: "V", Node: node, ReadBytes: read, WrittenBytes: written}
+	}
+	for i, step := range []struct {
+		after  time.Duration
+		counts []*apipb.VolumeTraffic
+		want   *speed
+	}{
+		{0, []*apipb.VolumeTraffic{of("s1", 1000, 1000), of("s2", 0, 0)}, nil},
+		{2 * time.Second, []*apipb.VolumeTraffic{of("s1", 1200, 1400), of("s2", 20, 0)}, &speed{110, 200}},
+		{time.Second, []*apipb.VolumeTraffic{of("s1", 5, 5), of("s2", 30, 7), of("s3", 9999, 9999)}, &speed{10, 7}}, // s1 has restarted, s3 is new
+		{time.Hour, []*apipb.VolumeTraffic{of("s2", 99999, 99999)}, nil},
+	} {
+		now = now.Add(step.after)
+		s.add(now, step.counts)
+		if got := s.byVolume["V"]; fmt.Sprint(got) != fmt.Sprint(step.want) {
+			t.Errorf("step %d: %v, want %v", i, got, step.want)
+		}
 	}
 }

@@ -26,17 +26,22 @@ func (a asked) latest(choose func(*apipb.Event) bool) (out []*apipb.Event, err e
 	return out, stream.Err()
 }
 
+// maxHistory is how many events the page of a machine, a group or a node has.
+const maxHistory = 20
+
+// history returns the latest events about something.
+func (a asked) history(subject string) ([]*apipb.Event, error) {
+	all, err := a.latest(func(e *apipb.Event) bool { return e.Subject == subject })
+	return all[:min(maxHistory, len(all))], err
+}
+
 type eventsView struct {
 	Levels   map[string]bool
 	Subject  string
 	Text     string
 	Subjects []string
-	Events   []*apipb.Event
-	Found    int
+	list[*apipb.Event]
 }
-
-// maxEvents is how many events a page has.
-const maxEvents = 200
 
 func events(a asked) error {
 	v := &eventsView{Levels: map[string]bool{}, Subject: a.q.Get("subject"), Text: a.q.Get("text")}
@@ -48,16 +53,15 @@ func events(a asked) error {
 		v.Levels[l] = true
 	}
 	subjects, bad := map[string]bool{}, 0
-	var err error
-	v.Events, err = a.latest(func(e *apipb.Event) bool {
+	all, err := a.latest(func(e *apipb.Event) bool {
 		if subjects[e.Subject] = true; e.Level == "error" {
 			bad++
 		}
 		return v.Levels[e.Level] && (v.Subject == "" || e.Subject == v.Subject) && strings.Contains(strings.ToLower(e.Text), strings.ToLower(strings.TrimSpace(v.Text)))
 	})
 	delete(subjects, "")
-	v.Subjects, v.Found = slices.Sorted(maps.Keys(subjects)), len(v.Events)
-	v.Events = v.Events[:min(maxEvents, len(v.Events))]
+	v.Subjects = slices.Sorted(maps.Keys(subjects))
+	v.list = listed(a, all, func(e *apipb.Event) []string { return []string{e.Text} })
 	a.Health = health{Sign: "well", Title: a.T("%d events", v.Found)}
 	if bad > 0 {
 		a.Health.Texts = []string{a.T("%d of all events are errors.", bad)}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -35,6 +36,8 @@ type fake struct {
 	plain    bool         // without texts that would do harm, and without a fault
 	alone    bool         // it is in no cluster
 	large    int          // how many more nodes there are, with 4,000 machines
+	// changes are made to each status; guarded by mu.
+	changes []func(*apipb.StatusResponse)
 	// withCertificate is who shows a certificate.
 	withCertificate access.Caller
 }
@@ -106,8 +109,9 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 	s.AnsweredBy = "WS08R2-S1"
 	for i := range f.large {
 		node := fmt.Sprintf("a%02d", i+1)
-		s.Nodes = append(s.Nodes, &apipb.NodeInfo{Name: node, State: "up", MemoryMib: 512 << 10, Cpus: 64})
-		for j := range 4000 / f.large {
+		s.Nodes = append(s.Nodes, &apipb.NodeInfo{Name: node, State: "up", MemoryMib: 512 << 10, Cpus: 64, Address: fmt.Sprint("192.168.100.", 20+i), Version: "0.9.0"})
+		s.Volumes[0].On = append(s.Volumes[0].On, &apipb.VolumeOnNode{Node: node, State: "direct"})
+		for j := range (4000 + i) / f.large { // these add up to 4,000
 			s.Groups = append(s.Groups, &apipb.GroupInfo{Name: fmt.Sprintf("vm-%02d%02d", i, j), Type: "vm", Owner: node, State: "online", MemoryMib: 4 << 10, Volume: "Volume1", Cpus: 2})
 		}
 	}
@@ -119,6 +123,11 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 				g.MigratingTo = "WS08R2-S1"
 			}
 		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, change := range f.changes {
+		change(s)
 	}
 	s.Problems = answer.Problems(s)
 	return connect.NewResponse(s), nil
@@ -143,7 +152,7 @@ func (f *fake) Events(_ context.Context, _ *connect.Request[apipb.EventsRequest]
 
 func (f *fake) MigrationList(context.Context, *connect.Request[apipb.MigrationListRequest]) (*connect.Response[apipb.MigrationListResponse], error) {
 	return connect.NewResponse(&apipb.MigrationListResponse{Moves: []*apipb.MigrationUpdate{{
-		Id: 1, Vm: "vWS08-EX01", From: "WS08R2-S2", To: "WS08R2-S1", Phase: "copy", Rate: 110<<20 + time.Now().UnixMilli()%7<<20, DirtyRate: 24<<20 + time.Now().UnixMilli()%11<<20, Remaining: 256 << 20, ExpectedMs: 3000,
+		Id: 1, Vm: "vWS08-EX01", From: "WS08R2-S2", To: "WS08R2-S1", Phase: "copy", Rate: 110<<20 + time.Now().UnixMilli()%7<<20, DirtyRate: 24<<20 + time.Now().UnixMilli()%11<<20, Bytes: 3 << 30, Remaining: 512 << 20, ExpectedMs: 6000,
 		Network: "Migration", Carriage: "2 streams, compressed",
 	}}}), nil
 }
@@ -163,12 +172,49 @@ func (f *fake) say(ctx context.Context, text string, values ...any) {
 	f.asked = append(f.asked, access.CallerOf(ctx).User+" "+fmt.Sprintf(text, values...))
 }
 
+func (f *fake) change(how func(*apipb.StatusResponse)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.changes = append(f.changes, how)
+}
+
+// done returns what the cluster was asked to do.
+func (f *fake) done() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.asked)
+}
+
+// LiveMigrate has the machine arrive at once.
+func (f *fake) LiveMigrate(ctx context.Context, r *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate]) error {
+	f.say(ctx, "moves %s to %q", r.Msg.Vm, r.Msg.To)
+	f.change(func(s *apipb.StatusResponse) { groupNamed(s, r.Msg.Vm).Owner = cmp.Or(r.Msg.To, "WS08R2-S2") })
+	return out.Send(&apipb.MigrationUpdate{Vm: r.Msg.Vm})
+}
+
+func (f *fake) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest]) (*connect.Response[apipb.VmStopResponse], error) {
+	f.say(ctx, "stops %s, hard %v", r.Msg.Name, r.Msg.Hard)
+	return connect.NewResponse(&apipb.VmStopResponse{}), nil
+}
+
+func (f *fake) CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error) {
+	ms := uint64(time.Now().UnixMilli() % 1e9)
+	return connect.NewResponse(&apipb.CsvTrafficResponse{Traffic: []*apipb.VolumeTraffic{{Volume: "Volume1", Node: "WS08R2-S1", ReadBytes: ms * 84_000, WrittenBytes: ms * 31_000}}}), nil
+}
+
+func (f *fake) ConfigList(context.Context, *connect.Request[apipb.ConfigListRequest]) (*connect.Response[apipb.ConfigListResponse], error) {
+	return connect.NewResponse(&apipb.ConfigListResponse{Administrators: []*apipb.AdministratorInfo{{User: "anna"}, {User: "oleg"}, {User: "rita"}}}), nil
+}
+
 func (f *fake) MediaList(context.Context, *connect.Request[apipb.MediaListRequest]) (*connect.Response[apipb.MediaListResponse], error) {
 	return connect.NewResponse(&apipb.MediaListResponse{Media: []*apipb.MediumInfo{{Name: "debian.iso", Kind: "iso", Size: 600 << 20}, {Name: "shop.ova", Kind: "ova", Size: 3 << 30}}}), nil
 }
 
 func (f *fake) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error) {
 	f.say(ctx, "creates %s with %d MiB, %d processors, %d bytes and %s", r.Msg.Name, r.Msg.MemoryMib, r.Msg.Cpus, r.Msg.DiskSize, r.Msg.Iso)
+	f.change(func(s *apipb.StatusResponse) {
+		s.Groups = append(s.Groups, &apipb.GroupInfo{Name: r.Msg.Name, Type: "vm", State: "offline"})
+	})
 	return connect.NewResponse(&apipb.VmCreateResponse{Volume: r.Msg.Volume}), nil
 }
 
@@ -201,6 +247,7 @@ func (f *fake) QuorumSet(ctx context.Context, r *connect.Request[apipb.QuorumSet
 func (f *fake) NodeDrain(ctx context.Context, r *connect.Request[apipb.NodeDrainRequest]) (*connect.Response[apipb.NodeDrainResponse], error) {
 	if !r.Msg.Check {
 		f.say(ctx, "drains %s %s", r.Msg.Node, r.Msg.Force)
+		f.change(func(s *apipb.StatusResponse) { nodeNamed(s, r.Msg.Node).Drain = &apipb.DrainInfo{State: "drained"} })
 	}
 	return connect.NewResponse(&apipb.NodeDrainResponse{Node: r.Msg.Node, Plan: []*apipb.DrainItem{{Name: "vWS08-SQL01", Kind: "machine", How: "live", To: "WS08R2-S2"}}}), nil
 }

@@ -2,30 +2,32 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"strings"
-
-	"connectrpc.com/connect"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 )
 
-type groupsView struct{ Groups []*apipb.GroupInfo }
+type groupsView struct {
+	list[*apipb.GroupInfo]
+	Groups []groupRow
+}
 
 // groups are the services and applications that are not machines.
 func groups(a asked) error {
-	v := &groupsView{}
-	a.Health = health{Sign: "well"}
-	for _, g := range a.Status.Groups {
-		if g.Type == cluster.TypeVM {
-			continue
+	v := &groupsView{list: listed(a, slices.DeleteFunc(slices.Clone(a.Status.Groups), isMachine), a.wordsOf)}
+	for _, g := range v.Rows {
+		row := groupRow{GroupInfo: g}
+		switch {
+		case g.State == "offline" && g.Type != cluster.TypeCluster:
+			row.Acts = []act{groupAct(g, "group-start", a.T("Start"))}
+		case g.State == "online" && g.Type != cluster.TypeCluster && len(a.Status.Nodes) > 1:
+			row.Acts = []act{groupAct(g, "give", a.T("Move"))}
 		}
-		v.Groups = append(v.Groups, g)
-		if sign := signOf(g.State); sign == "bad" || sign != "" && a.Health.Sign == "well" {
-			a.Health.Sign = sign
-		}
+		v.Groups = append(v.Groups, row)
 	}
-	a.Health.Title = a.T("%d services", len(v.Groups))
+	a.Health = a.worst(a.T("%d services", v.All), "group")
 	a.View = v
 	return nil
 }
@@ -36,38 +38,33 @@ type groupView struct {
 	Events []*apipb.Event
 }
 
-func group(a asked) error {
+func group(a asked) (err error) {
 	g := groupNamed(a.Status, a.q.Get("name"))
 	if g == nil {
-		return none("group", a.q.Get("name"))
+		return fault("there is no service %q", a.q.Get("name"))
 	}
 	v := &groupView{GroupInfo: g}
-	why, err := a.api.Explain(a.ctx, connect.NewRequest(&apipb.ExplainRequest{Group: g.Name}))
-	if err != nil {
+	if v.Why, err = a.why(g.Name); err != nil {
 		return err
 	}
-	v.Why = why.Msg
-	a.Health = health{Sign: cmp.Or(signOf(g.State), "well"), Title: strings.TrimSuffix(g.Name+": "+g.State+", "+g.Owner, ", ") + "."}
+	a.Health = health{Sign: cmp.Or(signOf(g.State), "well"), Title: strings.TrimSuffix(g.Name+": "+a.Word(g.State)+", "+g.Owner, ", ") + "."}
 	if g.State == "online" {
 		a.Health.Title = a.T("%s runs on %s.", g.Name, g.Owner)
 	}
 	if g.Detail != "" {
 		a.Health.Texts = []string{sentence(g.Detail)}
 	}
-	for _, n := range a.Status.Nodes {
-		if n.State == "up" && n.Name != g.Owner && len(a.Health.Acts) < 4 {
-			a.Health.Acts = append(a.Health.Acts, act{Name: "give", On: g.Name, To: n.Name, Says: a.T("Move to %s", n.Name), First: len(a.Health.Acts) == 0})
-		}
-	}
+	a.explain(g.Name, "group")
+	a.Health.Acts = moves(a.page, g, "give", a.T("Move to the best node"), a.T("Move to %s"))
 	switch {
 	case g.Type == cluster.TypeCluster:
 	case g.State == "offline":
-		a.Health.Acts = []act{{Name: "group-start", On: g.Name, Says: a.T("Start"), First: true}}
-	case g.State == "online":
-		a.Health.Acts = append(a.Health.Acts, act{Name: "group-stop", On: g.Name, Says: a.T("Stop")})
+		a.Health.Acts = []act{groupAct(g, "group-start", a.T("Start"))}
+		a.Health.Acts[0].First = true
+	default:
+		a.Health.Acts = append(a.Health.Acts, groupAct(g, "group-stop", a.T("Stop")))
 	}
-	v.Events, err = a.latest(func(e *apipb.Event) bool { return e.Subject == g.Name })
-	v.Events = v.Events[:min(maxHistory, len(v.Events))]
+	v.Events, err = a.history(g.Name)
 	a.View = v
 	return err
 }

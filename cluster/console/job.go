@@ -2,8 +2,6 @@ package console
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -13,7 +11,6 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/api/apipb/apipbconnect"
 )
 
 const (
@@ -30,11 +27,14 @@ const (
 // job is something that was begun by a form, and goes on whether anybody looks or not. Other nodes do not
 // know it: what it does is shown there by its effect.
 type job struct {
-	id, user, title string
-	began           time.Time
+	id      string // that of its form
+	title   string // in English
+	command string // that does the same
+	again   string // the address of its wizard, with the answers
+	began   time.Time
 
 	mu   sync.Mutex // guards what follows
-	step string
+	step phrase
 	end  *outcome // nil: it runs
 	err  error
 	done chan struct{}
@@ -42,8 +42,10 @@ type job struct {
 
 // outcome is what came of a job.
 type outcome struct {
-	Text   string
-	Next   []link
+	Text   phrase
+	Next   []link // with texts that are translated
+	Made   string // the name of a machine to which the page leads
+	Node   string // the same for a node
 	Report *apipb.Report
 }
 
@@ -56,13 +58,13 @@ type jobs struct {
 }
 
 // errBusy means that too much goes on.
-var errBusy = fmt.Errorf("%d tasks of the console run on this node already: wait until one of them has ended", maxRunning)
+var errBusy = fault("%d tasks of the console run on this node already: wait until one of them has ended", maxRunning)
 
 // begin runs a function as a job of a user. The same form begins one job, however often it is sent.
-func (c *Console) begin(form, title string, u user, do func(context.Context, apipbconnect.ClusterServiceClient, func(string)) (outcome, error)) (*job, error) {
+func (c *Console) begin(j *job, u user, do func(context.Context, service, func(phrase)) (outcome, error)) (*job, error) {
 	c.jobs.mu.Lock()
 	defer c.jobs.mu.Unlock()
-	id := u.name + "/" + form
+	id := u.name + "/" + j.id
 	if old := c.jobs.all[id]; old != nil {
 		return old, nil
 	}
@@ -84,13 +86,13 @@ func (c *Console) begin(form, title string, u user, do func(context.Context, api
 	if c.jobs.all == nil {
 		c.jobs.all = map[string]*job{}
 	}
-	j := &job{id: form, user: u.name, title: title, began: time.Now(), done: make(chan struct{})}
+	j.began, j.done = time.Now(), make(chan struct{})
 	c.jobs.all[id] = j
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), jobTime)
 		defer cancel()
 		end, err := do(ctx, c.client(u), j.tell)
-		c.Log.Info("a task of the console has ended", zap.String("user", u.name), zap.String("task", title), zap.Error(err))
+		c.Log.Info("a task of the console has ended", zap.String("user", u.name), zap.String("task", j.title), zap.Error(err))
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.end, j.err = &end, err
@@ -99,7 +101,14 @@ func (c *Console) begin(form, title string, u user, do func(context.Context, api
 	return j, nil
 }
 
-func (j *job) tell(step string) {
+// of returns the job that a user has begun with a form; nil: there is none on this node.
+func (all *jobs) of(u user, form string) *job {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.all[u.name+"/"+form]
+}
+
+func (j *job) tell(step phrase) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.step = step
@@ -115,32 +124,33 @@ func (j *job) ended() bool {
 }
 
 type jobView struct {
-	Step string
+	Step, Command string
+	Again         string // the address of the wizard, after a failure
 	outcome
 }
 
 // jobPage shows what a job does, and at last what came of it.
 func jobPage(a asked) error {
-	a.console.jobs.mu.Lock()
-	j := a.console.jobs.all[a.User.name+"/"+a.q.Get("id")]
-	a.console.jobs.mu.Unlock()
+	j := a.console.jobs.of(a.User, a.q.Get("id"))
 	if j == nil {
-		return errors.New("this node does not know the task: if another node had begun it, its effect is on the other pages")
+		return fault("this node does not know the task: if another node had begun it, its effect is on the other pages")
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	v := &jobView{Step: j.step}
+	v := &jobView{Command: j.command}
 	if j.end != nil {
 		v.outcome = *j.end
 	}
 	a.View = v
 	switch {
 	case j.end == nil:
-		a.Health = health{Sign: "busy", Title: j.title, Texts: []string{a.T("This goes on, also when you leave this page.")}}
+		v.Step = j.step.in(a.Lang)
+		a.Health = health{Sign: "busy", Title: a.T(j.title), Texts: []string{a.T("This goes on, also when you leave this page.")}}
 	case j.err != nil:
-		a.Health = health{Sign: "bad", Title: j.title, Texts: []string{sentence(plain(j.err))}}
+		v.outcome, v.Again = outcome{}, j.again
+		a.Health = health{Sign: "bad", Title: a.T("%s: this has failed.", a.T(j.title)), Texts: []string{sentence(plain(a.Lang, j.err))}}
 	default:
-		a.Health = health{Sign: "well", Title: sentence(j.end.Text)}
+		a.Health = health{Sign: "well", Title: j.end.Text.in(a.Lang)}
 		if r := j.end.Report; r != nil && r.Errors+r.Warnings > 0 {
 			a.Health.Sign = "risk"
 			if r.Errors > 0 {

@@ -32,33 +32,54 @@ func (c *Console) updates(w http.ResponseWriter, r *http.Request, u user) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := http.NewResponseController(w)
 	_ = out.SetReadDeadline(time.Time{}) // that of the request would end the stream
-	before := ""
-	for tick := time.NewTicker(liveInterval); ; {
-		if _, err := c.who(r); err != nil { // the session is over, or the user revoked
-			tick.Stop()
-			return
-		}
-		now, err := c.content(r, u, at)
-		if err == nil && now != before {
-			text, merr := json.Marshal(now)
-			if merr != nil {
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	changes := make(chan string)
+	go c.follow(ctx, r, u, at, changes)
+	// The page tells by these whether the node is there, also while its content takes long.
+	tick := time.NewTicker(liveInterval)
+	defer tick.Stop()
+	for err == nil { // else the browser asks again, another node if this one is away
+		select {
+		case text, more := <-changes:
+			if !more {
 				return
 			}
 			_, err = fmt.Fprintf(w, "data: %s\n\n", text)
-			before = now
-		} else if err == nil {
-			_, err = fmt.Fprint(w, "event: same\ndata:\n\n") // the page goes by it whether the node is there
+		case <-tick.C:
+			_, err = fmt.Fprint(w, "event: same\ndata:\n\n")
 		}
 		if err == nil {
 			err = out.Flush()
 		}
+	}
+}
+
+// follow sends the content of a page as JSON whenever it has changed. It closes the channel when the session is
+// over, or the user is revoked.
+func (c *Console) follow(ctx context.Context, r *http.Request, u user, at *url.URL, changes chan<- string) {
+	defer close(changes)
+	tick := time.NewTicker(liveInterval)
+	defer tick.Stop()
+	for before := ""; ; {
+		if _, err := c.who(r); err != nil {
+			return
+		}
+		now, err := c.content(r, u, at)
 		if err != nil {
-			tick.Stop()
-			return // the browser asks again, another node if this one is away
+			return
+		}
+		if now != before {
+			text, _ := json.Marshal(now) // a string always can be
+			select {
+			case changes <- string(text):
+			case <-ctx.Done():
+				return
+			}
+			before = now
 		}
 		select {
-		case <-r.Context().Done():
-			tick.Stop()
+		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
@@ -82,7 +103,7 @@ type content struct {
 func (c *Console) content(r *http.Request, u user, at *url.URL) (string, error) {
 	lang, now := langOf(r), time.Now()
 	key := fmt.Sprintf("%d %s %s", u.role, lang, at.RequestURI())
-	if at.Path == "/job" {
+	if at.Path == "/job" || at.Path == "/account" {
 		key += " " + u.name
 	}
 	c.contents.mu.Lock()
@@ -104,8 +125,12 @@ func (c *Console) content(r *http.Request, u user, at *url.URL) (string, error) 
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if now.Sub(x.at) >= liveInterval*9/10 {
+		began := time.Now()
 		x.text, x.err = c.makeContent(u, at, lang)
-		x.at = time.Now()
+		// A page that is made quickly is due at the next tick. After a slow one, those who waited take it too.
+		if x.at = time.Now(); x.at.Sub(began) < liveInterval/2 {
+			x.at = began
+		}
 	}
 	return x.text, x.err
 }
@@ -116,8 +141,9 @@ const forgetContent = 10 * time.Second
 func (c *Console) makeContent(u user, at *url.URL, lang string) (string, error) {
 	// Others wait for it too, so that it does not end with one request.
 	p, file, err := c.show(context.Background(), u, at.Path, at.Query(), lang)
-	if err != nil {
-		return "", err
+	if err != nil { // such as a machine that was deleted meanwhile
+		p.failed(err)
+		file = "error.html"
 	}
 	var b strings.Builder
 	err = c.pages.ExecuteTemplate(&b, strings.TrimSuffix(file, ".html")+"-main", p)

@@ -3,48 +3,80 @@ package console
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 )
 
-type machinesView struct {
-	Find     string
-	Machines []*apipb.GroupInfo
-	All      int
+// groupRow is a machine or a service in a list, with what is most often done with it.
+type groupRow struct {
+	*apipb.GroupInfo
+	Acts []act
 }
 
-// maxListed is how many machines are listed. A search finds the others.
-const maxListed = 500
+type machinesView struct {
+	list[*apipb.GroupInfo]
+	Node     string // whose machines alone are listed
+	Off      bool   // only those that are off are listed
+	Machines []groupRow
+	Others   []link // nodes and services that the search finds too
+}
+
+// maxOthers is how many nodes and services a search for machines names.
+const maxOthers = 10
+
+// wordsOf are those by which a search finds a machine or a service.
+func (p page) wordsOf(g *apipb.GroupInfo) []string {
+	words := []string{g.Name, g.Owner, g.State, p.Word(g.State), g.Volume}
+	for _, r := range g.Resources {
+		words = append(words, r.Name)
+	}
+	return words
+}
 
 func machines(a asked) error {
-	v := &machinesView{Find: strings.TrimSpace(a.q.Get("find"))}
-	wanted := strings.ToLower(v.Find)
-	for _, n := range a.Status.Nodes {
-		if strings.EqualFold(n.Name, v.Find) {
-			wanted = strings.ToLower(n.Name)
+	v := &machinesView{Node: a.q.Get("node"), Off: a.q.Has("off")}
+	all := slices.DeleteFunc(slices.Clone(a.Status.Groups), func(g *apipb.GroupInfo) bool {
+		return !isMachine(g) || v.Node != "" && !strings.EqualFold(g.Owner, v.Node) || v.Off && !isOff(g)
+	})
+	v.list = listed(a, all, a.wordsOf)
+	for _, g := range v.Rows {
+		row := groupRow{GroupInfo: g}
+		switch {
+		case isOff(g):
+			row.Acts = []act{groupAct(g, "start", a.T("Start"))}
+		case g.State == "online" && g.MigratingTo == "" && len(a.Status.Nodes) > 1:
+			row.Acts = []act{groupAct(g, "migrate", a.T("Live migrate"))}
 		}
+		v.Machines = append(v.Machines, row)
 	}
-	for _, g := range a.Status.Groups {
-		if g.Type != cluster.TypeVM {
-			continue
-		}
-		v.All++
-		if text := strings.ToLower(strings.Join([]string{g.Name, g.Owner, g.State, g.Volume}, "\n")); strings.Contains(text, wanted) {
-			v.Machines = append(v.Machines, g)
-		}
-	}
-	a.Health = health{Sign: "well", Title: a.T("%d machines", v.All)}
+	a.Health = a.worst(a.T("%d machines", v.All), "machine")
 	if v.Find != "" {
-		a.Health.Title = a.T("%d of %d machines", len(v.Machines), v.All)
+		a.Health = health{Sign: "well", Title: a.T("%d of %d machines", v.Found, v.All)}
+		v.Others = othersNamed(a.Status, v.Find)
 	}
-	v.Machines = v.Machines[:min(maxListed, len(v.Machines))]
 	a.offer("machine", "import", "protect")
 	a.View = v
 	return nil
+}
+
+// othersNamed returns the nodes and services that have a text in their names.
+func othersNamed(s *apipb.StatusResponse, text string) (out []link) {
+	has := func(name string) bool { return strings.Contains(strings.ToLower(name), strings.ToLower(text)) }
+	for _, n := range s.Nodes {
+		if has(n.Name) {
+			out = append(out, link{"/node?name=" + escape(n.Name), n.Name})
+		}
+	}
+	for _, g := range s.Groups {
+		if !isMachine(g) && has(g.Name) {
+			out = append(out, link{"/group?name=" + escape(g.Name), g.Name})
+		}
+	}
+	return out[:min(maxOthers, len(out))]
 }
 
 type machineView struct {
@@ -55,68 +87,94 @@ type machineView struct {
 	Charts []chart
 }
 
-// maxHistory is how many events the page of a machine or a group has.
-const maxHistory = 20
-
-func machine(a asked) error {
+func machine(a asked) (err error) {
 	name := a.q.Get("name")
-	res, err := a.api.VmShow(a.ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name}))
-	if err != nil {
-		return err
+	v := &machineView{VmShowResponse: &apipb.VmShowResponse{Group: groupNamed(a.Status, name)}}
+	a.View = v
+	if v.Group == nil || !a.Status.Stale { // without quorum, its volume cannot be read
+		res, err := a.api.VmShow(a.ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name}))
+		if err != nil && v.Group == nil {
+			return err
+		}
+		if err == nil {
+			v.VmShowResponse = res.Msg
+		}
 	}
-	v := &machineView{VmShowResponse: res.Msg}
 	g := v.Group
 	if g == nil {
 		a.Health = health{Sign: "well", Title: a.T("%s is not highly available.", name)}
 		a.offer("protect&name="+escape(name), "delete&name="+escape(name))
-		a.View = v
 		return nil
 	}
-	why, err := a.api.Explain(a.ctx, connect.NewRequest(&apipb.ExplainRequest{Group: name}))
-	if err != nil {
+	if v.Why, err = a.why(g.Name); err != nil {
 		return err
 	}
-	v.Why = why.Msg
 	a.Health = machineHealth(a.page, g, v.Why)
-	if g.State != "online" {
-		a.offer("delete&name=" + escape(name))
+	a.explain(g.Name, "machine")
+	if isOff(g) {
+		a.offer("delete&name=" + escape(g.Name))
 	}
-	if len(a.Status.Volumes) > 1 {
-		a.offer("move&name=" + escape(name))
+	if len(a.Status.Volumes) > 1 && g.MigratingTo == "" {
+		a.offer("move&name=" + escape(g.Name))
 	}
-	v.Events, err = a.latest(func(e *apipb.Event) bool { return e.Subject == g.Name })
-	v.Events = v.Events[:min(maxHistory, len(v.Events))]
-	if err == nil && g.MigratingTo != "" {
+	v.Events, err = a.history(g.Name)
+	if err == nil && g.MigratingTo != "" && !a.Status.Stale {
 		v.Move, err = moveOf(a, g.Name)
 	}
 	v.Charts = a.console.records.charts(a.page, "vm/"+g.Name, uint64(g.Cpus), g.MemoryMib)
-	a.View = v
 	return err
+}
+
+// maxNamed is how many nodes get a button of their own as the target of a move. More are in a list to choose from.
+const maxNamed = 2
+
+// moves are the buttons that move a machine or a group: to the best node, and to a named one.
+func moves(p *page, g *apipb.GroupInfo, name, best, named string) (out []act) {
+	targets := upBut(p.Status, g.Owner)
+	if len(targets) > 1 {
+		out = append(out, groupAct(g, name, best))
+	}
+	if len(targets) > maxNamed {
+		a := groupAct(g, name, strings.TrimSpace(fmt.Sprintf(named, "")))
+		a.Choices, targets = targets, nil
+		out = append(out, a)
+	}
+	for _, node := range targets {
+		a := groupAct(g, name, fmt.Sprintf(named, node))
+		a.To = node
+		out = append(out, a)
+	}
+	if len(out) > 0 {
+		out[0].First = true
+	}
+	return out
 }
 
 func machineHealth(p *page, g *apipb.GroupInfo, why *apipb.ExplainResponse) health {
 	h := health{Sign: cmp.Or(signOf(g.State), "well")}
+	start, off := groupAct(g, "start", p.T("Start")), groupAct(g, "off", p.T("Switch off"))
+	start.First, off.Loses = true, p.T("This cuts the power of %s. What it has not written to its disks is lost.", g.Name)
 	switch {
 	case g.MigratingTo != "":
 		h.Sign, h.Title = "busy", p.T("%s moves to %s.", g.Name, g.MigratingTo)
 		h.Texts = []string{p.T("It runs on meanwhile, on %s.", g.Owner)}
-		h.Acts = []act{{Name: "cancel", On: g.Name, Says: p.T("Cancel")}}
+		h.Acts = []act{groupAct(g, "cancel", p.T("Cancel"))}
 	case g.State == "online":
 		h.Title = p.T("%s runs on %s.", g.Name, g.Owner)
-		for _, n := range p.Status.Nodes {
-			if n.State == "up" && n.Name != g.Owner && len(h.Acts) < 4 {
-				h.Acts = append(h.Acts, act{Name: "migrate", On: g.Name, To: n.Name, Says: p.T("Live migrate to %s", n.Name), First: len(h.Acts) == 0})
-			}
-		}
-		h.Acts = append(h.Acts, act{Name: "stop", On: g.Name, Says: p.T("Shut down")}, act{Name: "save", On: g.Name, Says: p.T("Save")}, act{Name: "off", On: g.Name, Says: p.T("Switch off")})
-	case g.State == "offline" || g.State == "saved":
+		h.Acts = moves(p, g, "migrate", p.T("Live migrate to the best node"), p.T("Live migrate to %s"))
+		h.Acts = append(h.Acts, groupAct(g, "stop", p.T("Shut down")), groupAct(g, "save", p.T("Save")), off)
+	case isOff(g):
 		h.Title = p.T("%s is off.", g.Name)
-		if why.Best != "" {
-			h.Texts = []string{p.T("It would start on %s.", why.Best)}
+		if g.State == "saved" {
+			h.Title = p.T("%s is off, and its memory is saved.", g.Name)
 		}
-		h.Acts = []act{{Name: "start", On: g.Name, Says: p.T("Start"), First: true}}
+		if best := why.GetBest(); best != "" {
+			h.Texts = []string{p.T("It would start on %s.", best)}
+		}
+		h.Acts = []act{start}
 	default:
-		h.Title = fmt.Sprintf("%s: %s.", g.Name, g.State)
+		h.Title = fmt.Sprintf("%s: %s.", g.Name, p.Word(g.State))
+		h.Acts = []act{off}
 	}
 	if g.Detail != "" && g.State != "online" {
 		h.Texts = append(h.Texts, sentence(g.Detail))

@@ -11,7 +11,6 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/quantity"
 )
 
 // phases of a move, in the words of the API (migration.Phase), with those for people.
@@ -24,11 +23,17 @@ type phase struct{ name, says string }
 // moveView is a machine on its way to another node.
 type moveView struct {
 	*apipb.MigrationUpdate
-	Phases         []phaseView
-	Rate, Dirty    string // points of polylines in a square of 100 by 100
-	Most           string // the rate at the top
-	Left, Forecast string
+	Phases []phaseView
+	Says   string // its phase
+	// The points of polylines in a square of 100 by 100: what was sent, what was changed, and what is expected.
+	Curve, Dirty, Ahead string
+	Now                 float64 // where the forecast begins in that square
+	Most                int64   // the rate at its top, in bytes a second
+	Seconds             int64   // until the owner is expected to change; 0: not known
 }
+
+// Percent is how much of the memory that has to be sent is sent.
+func (v *moveView) Percent() int64 { return 100 * v.Bytes / max(1, v.Bytes+v.Remaining) }
 
 type phaseView struct {
 	Says      string
@@ -76,44 +81,58 @@ func (r *rates) note(u *apipb.MigrationUpdate, now time.Time) (rate, dirty []int
 	return append([]int64(nil), c.rate...), append([]int64(nil), c.dirty...)
 }
 
-// moveOf returns how a machine's move goes; nil: it does not move.
-func moveOf(a asked, name string) (*moveView, error) {
+// runningMoves are those that have not ended.
+func runningMoves(a asked) ([]*apipb.MigrationUpdate, error) {
 	res, err := a.api.MigrationList(a.ctx, connect.NewRequest(&apipb.MigrationListRequest{}))
 	if err != nil {
 		return nil, err
 	}
-	for _, u := range res.Msg.Moves {
-		if u.Vm != name || u.Done || u.Phase == "over" {
-			continue
-		}
-		v := &moveView{MigrationUpdate: u}
-		at := slices.IndexFunc(phases, func(p phase) bool { return p.name == u.Phase })
-		for i, p := range phases {
-			v.Phases = append(v.Phases, phaseView{Says: a.T(p.says), Done: i < at, Now: i == at})
-		}
-		rate, dirty := a.console.rates.note(u, time.Now())
-		most := int64(1)
-		for i := range rate {
-			most = max(most, rate[i], dirty[i])
-		}
-		v.Rate, v.Dirty, v.Most = points(rate, most), points(dirty, most), unbroken(quantity.Text(most))+"/s"
-		v.Left = unbroken(quantity.Text(u.Remaining))
-		if u.ExpectedMs > 0 {
-			v.Forecast = unbroken(fmt.Sprintf("%d s", (u.ExpectedMs+999)/1000))
-		}
-		return v, nil
-	}
-	return nil, nil
+	return slices.DeleteFunc(res.Msg.Moves, func(u *apipb.MigrationUpdate) bool { return u.Done || u.Phase == "over" }), nil
 }
 
-// points makes a line of figures, the last one at the right.
-func points(all []int64, most int64) string {
-	if len(all) < 2 {
-		return ""
+// moveOf returns how a machine's move goes; nil: it does not move.
+func moveOf(a asked, name string) (*moveView, error) {
+	all, err := runningMoves(a)
+	for _, u := range all {
+		if u.Vm == name {
+			return moveViewOf(a, u), nil
+		}
+	}
+	return nil, err
+}
+
+// mostAhead is the share of a move's picture that its forecast may take, in percent.
+const mostAhead = 60
+
+func moveViewOf(a asked, u *apipb.MigrationUpdate) *moveView {
+	v := &moveView{MigrationUpdate: u, Now: 100, Says: a.T("Waits")}
+	at := slices.IndexFunc(phases, func(p phase) bool { return p.name == u.Phase })
+	for i, p := range phases {
+		v.Phases = append(v.Phases, phaseView{Says: a.T(p.says), Done: i < at, Now: i == at})
+	}
+	if at >= 0 && u.Waits == "" {
+		v.Says = v.Phases[at].Says
+	}
+	rate, dirty := a.console.rates.note(u, time.Now())
+	v.Most = max(1, slices.Max(rate), slices.Max(dirty))
+	if u.ExpectedMs > 0 {
+		v.Seconds = (u.ExpectedMs + 999) / 1000
+		v.Now = 100 - min(mostAhead, 100*float64(v.Seconds)/float64(v.Seconds+int64(len(rate))))
+		y := 100 - 100*float64(rate[len(rate)-1])/float64(v.Most)
+		v.Ahead = fmt.Sprintf("%.1f,%.1f 100,%.1f", v.Now, y, y)
+	}
+	v.Curve, v.Dirty = points(rate, v.Most, v.Now), points(dirty, v.Most, v.Now)
+	return v
+}
+
+// points makes a line of figures from the left edge to a place. One figure makes a level line.
+func points(all []int64, most int64, end float64) string {
+	if len(all) == 1 {
+		all = []int64{all[0], all[0]}
 	}
 	var b strings.Builder
 	for i, x := range all {
-		fmt.Fprintf(&b, "%.1f,%.1f ", 100*float64(i)/float64(len(all)-1), 100-100*float64(x)/float64(most))
+		fmt.Fprintf(&b, "%.1f,%.1f ", end*float64(i)/float64(len(all)-1), 100-100*float64(x)/float64(most))
 	}
 	return strings.TrimSpace(b.String())
 }

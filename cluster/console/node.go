@@ -3,71 +3,87 @@ package console
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
+	"quorate/internal/shell"
 )
 
-type nodesView struct {
-	Columns []column
-	Wall    []card
+// nodeRow is a node in the list, with what runs there.
+type nodeRow struct {
+	*apipb.NodeInfo
+	Machines int
+	Used     uint64 // MiB
 }
 
+// Percent is how much of its memory the machines have.
+func (n *nodeRow) Percent() uint64 { return min(100, 100*n.Used/max(1, n.MemoryMib)) }
+
 func nodes(a asked) error {
-	up := 0
-	for _, n := range a.Status.Nodes {
-		if n.State == "up" {
-			up++
+	rows := make([]*nodeRow, len(a.Status.Nodes))
+	byName := map[string]*nodeRow{}
+	for i, n := range a.Status.Nodes {
+		rows[i] = &nodeRow{NodeInfo: n}
+		byName[n.Name] = rows[i]
+	}
+	for _, g := range a.Status.Groups {
+		if row := byName[g.Owner]; row != nil && isMachine(g) && !isOff(g) {
+			row.Machines, row.Used = row.Machines+1, row.Used+g.MemoryMib
 		}
 	}
-	a.Health = health{Sign: "well", Title: a.T("%d of %d nodes are up.", up, len(a.Status.Nodes))}
-	if up < len(a.Status.Nodes) {
+	up := len(upBut(a.Status, ""))
+	a.Health = a.worst(a.T("%d of %d nodes are up.", up, len(rows)), "node", "version", "watchdog")
+	if up < len(rows) && a.Health.Sign == "well" {
 		a.Health.Sign = "risk"
 	}
 	a.offer("drain", "node", "validate")
-	if len(a.Status.Nodes) > maxColumns {
-		a.View = &nodesView{Wall: wall(a.Status)}
-	} else {
-		a.View = &nodesView{Columns: columns(a.Status)}
-	}
+	a.View = listed(a, rows, func(n *nodeRow) []string { return []string{n.Name, n.State, a.Word(n.State), n.Address, n.Site} })
 	return nil
 }
 
 type nodeView struct {
 	*apipb.NodeInfo
 	Groups []*apipb.GroupInfo
+	More   int // groups that are not listed
 	Plan   *apipb.PlanResponse
 	Charts []chart
+	Events []*apipb.Event
 }
 
-func node(a asked) error {
-	name := a.q.Get("name")
-	i := slices.IndexFunc(a.Status.Nodes, func(n *apipb.NodeInfo) bool { return strings.EqualFold(n.Name, name) })
-	if i < 0 {
-		return none("node", name)
+// PlanCommand answers in a terminal what the loss of the node would do.
+func (v *nodeView) PlanCommand() string { return command("plan --kill", shell.Quote(v.Name)) }
+
+// maxOnNode is how many machines and groups the page of a node names.
+const maxOnNode = 20
+
+func node(a asked) (err error) {
+	n := nodeNamed(a.Status, a.q.Get("name"))
+	if n == nil {
+		return fault("there is no node %q", a.q.Get("name"))
 	}
-	n := a.Status.Nodes[i]
 	v := &nodeView{NodeInfo: n}
 	for _, g := range a.Status.Groups {
-		if g.Owner == n.Name {
+		if g.Owner == n.Name && !isOff(g) {
 			v.Groups = append(v.Groups, g)
 		}
 	}
-	a.Health = health{Sign: cmp.Or(signOf(n.State), "well"), Title: fmt.Sprintf("%s: %s.", n.Name, n.State)}
+	v.Groups, v.More = v.Groups[:min(maxOnNode, len(v.Groups))], max(0, len(v.Groups)-maxOnNode)
+	a.Health = health{Sign: cmp.Or(signOf(n.State), "well"), Title: fmt.Sprintf("%s: %s.", n.Name, a.Word(n.State))}
 	if n.Reason != "" {
 		a.Health.Texts = []string{sentence(n.Reason)}
 	}
+	a.explain(n.Name, "node", "version", "watchdog")
 	switch n.State {
 	case "up":
-		a.Health.Title = a.T("%s is up; %d machines and groups run here.", n.Name, len(v.Groups))
+		a.Health.Title = a.T("%s is up.", n.Name)
 		a.offer("drain&node=" + escape(n.Name))
 	case "draining", "drained":
-		a.Health.Acts = []act{{Name: "resume", On: n.Name, Says: a.T("Resume"), First: n.State == "drained"}}
+		a.offer("resume&node=" + escape(n.Name))
+	case "quarantined":
+		a.Health.Acts = []act{{Name: "clear", On: n.Name, Was: nodeStanding(n), Says: a.T("End the quarantine")}}
 	}
-	if n.State == "up" {
+	if n.State != "down" && n.State != "fencing" && !a.Status.Stale {
 		plan, err := a.api.Plan(a.ctx, connect.NewRequest(&apipb.PlanRequest{Lost: []string{n.Name}}))
 		if err != nil {
 			return err
@@ -75,6 +91,7 @@ func node(a asked) error {
 		v.Plan = plan.Msg
 	}
 	v.Charts = a.console.records.charts(a.page, "node/"+n.Name, n.Cpus, n.MemoryMib)
+	v.Events, err = a.history(n.Name)
 	a.View = v
-	return nil
+	return err
 }

@@ -14,7 +14,6 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster/access"
-	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/cluster/notify"
@@ -35,19 +34,6 @@ type page struct {
 	Health health
 	View   any
 }
-
-// health is the sentence with which a page begins: how it is, and what to do.
-type health struct {
-	Sign  string // well, busy, risk or bad
-	Title string
-	Texts []string
-	Acts  []act
-	Forms []form
-	More  []*apipb.ProblemInfo
-}
-
-// form is a link to a wizard.
-type form struct{ Path, Says string }
 
 // asked is what a view is made of.
 type asked struct {
@@ -77,6 +63,15 @@ var views = map[string]struct {
 	"/networks": {"networks.html", networks},
 	"/screen":   {"remote.html", screen},
 	"/serial":   {"remote.html", serial},
+	"/account":  {"account.html", account},
+}
+
+// patternOf is the key in views of a path.
+func patternOf(path string) string {
+	if path == "/" {
+		return "/{$}"
+	}
+	return path
 }
 
 // Is tells whether this page belongs to a part of the console.
@@ -97,6 +92,12 @@ func (p page) Administers() bool { return p.User.role == access.Administrator }
 // Name is the user's.
 func (p page) Name() string { return p.User.name }
 
+// Certified tells whether the browser's certificate has signed the user in. There is no session to end then.
+func (p page) Certified() bool { return p.User.certified }
+
+// Changes tells whether buttons are shown: the user may press them, and the cluster has the quorum to obey.
+func (p page) Changes() bool { return p.Operates() && !p.Status.Stale }
+
 // T returns a text in the page's language.
 func (p page) T(text string, values ...any) string { return translated(p.Lang, text, values...) }
 
@@ -107,17 +108,13 @@ const viewTime = 10 * time.Second
 func (c *Console) show(ctx context.Context, u user, path string, q url.Values, lang string) (p page, file string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, viewTime)
 	defer cancel()
-	key := path
-	if path == "/" {
-		key = "/{$}"
-	}
-	v, is := views[key]
-	if !is {
-		return p, "", errors.New("there is no such page")
-	}
 	p = page{Lang: lang, Node: c.Node, User: u, Path: path}
 	if len(q) > 0 {
 		p.Path += "?" + q.Encode()
+	}
+	v, is := views[patternOf(path)]
+	if !is {
+		return p, "", fault("there is no such page")
 	}
 	a, err := c.asked(ctx, &p, q)
 	if err != nil {
@@ -137,21 +134,32 @@ func (c *Console) asked(ctx context.Context, p *page, q url.Values) (asked, erro
 	return asked{ctx, api, q, c, p}, nil
 }
 
-// renderError writes a page that says what is wrong.
-func (c *Console) renderError(w http.ResponseWriter, p page) {
-	p.Health = health{Sign: "bad", Title: p.T("This page cannot be shown.")}
+// failed makes a page say why it has no content.
+func (p *page) failed(err error) {
+	p.Health = health{Sign: "bad", Title: p.T("This page cannot be shown."), Texts: []string{sentence(plain(p.Lang, err))}}
 	if p.Status == nil {
-		p.Status = &apipb.StatusResponse{Cluster: &apipb.ClusterInfo{Name: c.Node}}
+		p.Status = &apipb.StatusResponse{Cluster: &apipb.ClusterInfo{Name: p.Node}}
 	}
-	w.WriteHeader(http.StatusBadGateway)
+}
+
+// renderError writes a page that says what is wrong.
+func (c *Console) renderError(w http.ResponseWriter, p page, err error) {
+	p.failed(err)
+	status := http.StatusBadGateway
+	if _, own := errors.AsType[*faultError](err); errors.Is(err, errRole) {
+		status = http.StatusForbidden
+	} else if own || connect.CodeOf(err) == connect.CodeNotFound {
+		status = http.StatusNotFound
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(status)
 	c.render(w, "error.html", p)
 }
 
 func (c *Console) page(w http.ResponseWriter, r *http.Request, u user) {
 	p, file, err := c.show(r.Context(), u, r.URL.Path, r.URL.Query(), langOf(r))
 	if err != nil {
-		p.Said = plain(err)
-		c.renderError(w, p)
+		c.renderError(w, p, err)
 		return
 	}
 	if k, err := r.Cookie(saidCookie); err == nil {
@@ -161,15 +169,6 @@ func (c *Console) page(w http.ResponseWriter, r *http.Request, u user) {
 		said(w, "")
 	}
 	c.render(w, file, p)
-}
-
-// plain is an error without the words of the transport.
-func plain(err error) string {
-	var e *connect.Error
-	if errors.As(err, &e) {
-		return e.Message()
-	}
-	return err.Error()
 }
 
 // render writes a page when all of it is made: an error in the middle would leave half a page.
@@ -191,15 +190,16 @@ var functions = template.FuncMap{
 	"size":    func(bytes int64) string { return unbroken(quantity.Text(bytes)) },
 	"mib":     func(mib uint64) string { return unbroken(quantity.Text(int64(mib) << 20)) },
 	"meaning": func(kind string) notify.Meaning { return notify.Meanings[kind] },
-	"clock":   func(ms int64) string { return time.UnixMilli(ms).Format("15:04:05") },
-	"day":     func(ms int64) string { return time.UnixMilli(ms).Format("2 January 2006") },
-	"iso":     func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) },
+	// The script of the page turns this into the time of the browser's zone.
+	"clock": func(ms int64) string { return time.UnixMilli(ms).Format("2006-01-02 15:04:05 MST") },
+	"iso":   func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) },
 	"percent": func(part, whole int64) int64 {
 		if whole <= 0 {
 			return 0
 		}
 		return min(100, part*100/whole)
 	},
+	"join": strings.Join,
 	"dict": func(pairs ...any) map[string]any {
 		out := map[string]any{}
 		for i := 0; i+1 < len(pairs); i += 2 {
@@ -213,32 +213,3 @@ func escape(text string) string { return url.QueryEscape(text) }
 
 // unbroken keeps a figure and its unit on one line.
 func unbroken(text string) string { return strings.ReplaceAll(text, " ", "\u00a0") }
-
-// whole returns the health of the cluster: its worst problem first.
-func (p page) whole() health {
-	all := p.Status.Problems
-	if len(all) == 0 {
-		h := health{Sign: "well", Title: p.T("All is well. Nothing to do.")}
-		if q := p.Status.Quorum; q.GetSurvives() > 0 {
-			h.Texts = []string{p.T("Any %d of the %d votes may be lost.", q.Survives, q.Total)}
-		}
-		return h
-	}
-	h := health{Sign: "risk", Title: sentence(all[0].Text), Texts: []string{all[0].Means, all[0].Remedy}, More: all[1:]}
-	if all[0].Severity == answer.Critical {
-		h.Sign = "bad"
-	}
-	return h
-}
-
-// sentence begins with a capital letter, unless that is the name of something, and ends with a full stop.
-func sentence(text string) string {
-	for _, word := range []string{"the ", "there ", "one ", "noded ", "clusterd ", "network "} {
-		if strings.HasPrefix(text, word) {
-			text = strings.ToUpper(text[:1]) + text[1:]
-		}
-	}
-	return strings.TrimSuffix(text, ".") + "."
-}
-
-func none(what, name string) error { return fmt.Errorf("there is no %s %q", what, name) }

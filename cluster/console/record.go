@@ -88,6 +88,7 @@ func (r *records) add(now time.Time, info *apipb.BalanceInfo) {
 // record samples until the context ends.
 func (c *Console) record(ctx context.Context) {
 	for tick := time.NewTicker(recordInterval); ; {
+		c.speedsNow() // so that the first page has speeds
 		asked, cancel := context.WithTimeout(ctx, viewTime)
 		info, err := c.client(user{role: access.Reader}).BalanceShow(asked, connect.NewRequest(&apipb.BalanceShowRequest{}))
 		cancel()
@@ -107,10 +108,10 @@ func (c *Console) record(ctx context.Context) {
 
 // chart is a picture of figures over a time, in a square of 100 by 100 that is stretched.
 type chart struct {
-	Title, Begin, End string
-	CPU, Memory       string // points of polylines
-	CPUNow, CPUMost   string
-	MemoryNow         string
+	Title, Begin    string
+	CPU, Memory     string // points of polylines
+	CPUNow, CPUMost string
+	MemoryNow       string
 }
 
 // charts returns the last hour and the last day of a node or machine, with what is 100 %. It returns nothing
@@ -123,15 +124,15 @@ func (r *records) charts(p *page, name string, cpus, memoryMiB uint64) (out []ch
 		return nil
 	}
 	for _, x := range []struct {
-		title   string
-		samples []sample
-		minutes uint32
-	}{{p.T("Last hour"), s.hour, hourSamples}, {p.T("Last day"), s.day, daySamples * dayStep}} {
+		title, begin string
+		samples      []sample
+		minutes      uint32
+	}{{p.T("Last hour"), p.T("an hour ago"), s.hour, hourSamples}, {p.T("Last day"), p.T("a day ago"), s.day, daySamples * dayStep}} {
 		if len(x.samples) < 2 {
 			continue
 		}
 		last := x.samples[len(x.samples)-1]
-		c := chart{Title: x.title, Begin: clock(int64(last.minute-x.minutes) * 60_000), End: clock(int64(last.minute) * 60_000)}
+		c := chart{Title: x.title, Begin: x.begin}
 		var cpu, memory strings.Builder
 		most := 0.0
 		for _, p := range x.samples {
@@ -150,5 +151,3 @@ func (r *records) charts(p *page, name string, cpus, memoryMiB uint64) (out []ch
 }
 
 func percent(x float64) string { return fmt.Sprintf("%.0f\u00a0%%", x) }
-
-func clock(ms int64) string { return time.UnixMilli(ms).Format("15:04") }

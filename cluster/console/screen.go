@@ -66,7 +66,7 @@ func (a asked) remote(path string) error {
 	if g := res.Msg.Group; g == nil {
 		a.Health = health{Sign: "well", Title: a.T("%s is not highly available.", name)}
 	} else {
-		a.Health = machineHealth(a.page, g, &apipb.ExplainResponse{})
+		a.Health = machineHealth(a.page, g, nil)
 		name = g.Name
 		if g.State == "online" {
 			a.Health.Acts = nil // they are on the machine's own page
@@ -131,9 +131,9 @@ func closing(err error) (websocket.StatusCode, string) {
 	case errors.Is(err, errSignedOut):
 		return closedSignedOut, err.Error()
 	case connect.CodeOf(err) == connect.CodePermissionDenied:
-		return closedForbidden, plain(err)
+		return closedForbidden, plain("en", err)
 	}
-	return websocket.StatusInternalError, plain(err)
+	return websocket.StatusInternalError, plain("en", err)
 }
 
 // carry passes on data between a browser and a machine until one of them ends it. nil: the machine did.

@@ -151,8 +151,13 @@ func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 	if _, res, err := dial(t, oleg, s.URL+"/screen/data?name=vWS08-SQL01", "https://example.com"); err == nil || res == nil || res.StatusCode != http.StatusForbidden {
 		t.Errorf("a page of another site is joined to the machine: %v, %v", res, err)
 	}
-	if len(c.screens) != 0 {
-		t.Errorf("%d places are still taken", len(c.screens))
+	// A place is given back a moment after the browser has heard of the end.
+	for taken := range maxScreens {
+		select {
+		case c.screens <- struct{}{}:
+		case <-time.After(time.Minute):
+			t.Fatalf("%d places are still taken", maxScreens-taken)
+		}
 	}
 }
 

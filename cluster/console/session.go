@@ -7,10 +7,8 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"maps"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -64,33 +62,6 @@ func verify(secret []byte, text string, now time.Time) (session, bool) {
 	return s, now.Unix() < s.Ends
 }
 
-// ended are the sessions that people ended before their time.
-type ended struct {
-	mu  sync.Mutex
-	all map[string]time.Time // when they would have ended, by their texts
-}
-
-func (e *ended) add(text string, until time.Time) {
-	now := time.Now()
-	if !until.After(now) || until.After(now.Add(sessionTime+time.Minute)) {
-		return // it is over, or no session
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	maps.DeleteFunc(e.all, func(_ string, until time.Time) bool { return now.After(until) })
-	if e.all == nil {
-		e.all = map[string]time.Time{}
-	}
-	e.all[text] = until
-}
-
-func (e *ended) has(text string) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	_, is := e.all[text]
-	return is
-}
-
 var errOver = errors.New("the session is over")
 
 // who returns the user of a request: by his session, or else by the certificate that his browser has shown.
@@ -108,11 +79,11 @@ func (c *Console) who(r *http.Request) (user, error) {
 		return user{name: by.User, role: by.Role, certified: true}, err
 	}
 	s, is := verify(secret, k.Value, time.Now())
-	if !is || c.ended.has(k.Value) {
+	if !is || c.ended.has(k.Value, s) {
 		return user{}, errOver
 	}
 	role, err := c.Cluster.RoleOf(s.User, s.Certificate)
-	return user{name: s.User, role: role}, err
+	return user{name: s.User, role: role, ends: time.Unix(s.Ends, 0)}, err
 }
 
 // signedIn passes on the requests of people who are signed in. Others go to the page for that.

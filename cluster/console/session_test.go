@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -106,7 +108,7 @@ func TestManyWrongCodes(t *testing.T) {
 		}
 		text, _ := io.ReadAll(res.Body)
 		res.Body.Close()
-		if tries := strings.Contains(string(text), "too many wrong codes"); tries != (i == maxTries) {
+		if tries := strings.Contains(string(text), "Too many wrong codes"); tries != (i == maxTries) {
 			t.Fatalf("try %d: %s", i, text)
 		}
 	}
@@ -165,4 +167,47 @@ func TestCertificateIsTheSameOnEveryNode(t *testing.T) {
 		}
 		seen[string(cert.Certificate[0])] = host
 	}
+}
+
+// TestAllSessionsOfAUserAreEnded on every node, by the user or by an administrator, and stay so after a restart.
+func TestAllSessionsOfAUserAreEnded(t *testing.T) {
+	dir := t.TempDir()
+	start := func() *Console {
+		c, err := New(Config{Cluster: &fake{}, Dir: dir})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	c, s := serve(t, &fake{other: start()})
+	anna, oleg, rita := browser(t, c, s, "anna"), browser(t, c, s, "oleg"), browser(t, c, s, "rita")
+	counts := func(b *http.Client) bool {
+		r := httptest.NewRequest(http.MethodGet, "/", nil)
+		r.AddCookie(b.Jar.Cookies(&url.URL{Scheme: "https", Host: strings.TrimPrefix(s.URL, "https://")})[0])
+		_, here := c.who(r)
+		_, there := start().who(r)
+		if (here == nil) != (there == nil) {
+			t.Errorf("this node says %v, and the other one after a restart %v", here, there)
+		}
+		return here == nil
+	}
+	if text := send(t, rita, s.URL+"/sessions", url.Values{"user": {"oleg"}}); !strings.Contains(text, "Your role does not allow this") || !counts(oleg) {
+		t.Errorf("a reader ends the sessions of another user:\n%s", text)
+	}
+	send(t, anna, s.URL+"/sessions", url.Values{"user": {"oleg"}})
+	if counts(oleg) || !counts(anna) || !counts(rita) {
+		t.Error("an administrator has not ended the sessions of oleg, or not these alone")
+	}
+	first, second := browser(t, c, s, "oleg"), browser(t, c, s, "oleg")
+	if !counts(first) || !counts(second) {
+		t.Fatal("oleg cannot sign in again")
+	}
+	send(t, first, s.URL+"/sessions", nil)
+	if counts(first) || counts(second) {
+		t.Error("oleg is not signed out everywhere")
+	}
+	if err := os.WriteFile(filepath.Join(dir, endedFile), []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	start() // a damaged file does not hold up the node
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"quorate/cluster/access"
 )
 
@@ -29,7 +31,11 @@ func (c *Console) Redeem(code string) (user string, certificate []byte, err erro
 }
 
 // End has a session refused that would have lasted until then.
-func (c *Console) End(session string, until time.Time) { c.ended.add(session, until) }
+func (c *Console) End(session string, until time.Time) {
+	if err := c.ended.add(session, until); err != nil {
+		c.Log.Error("an ended session would count again after a restart of clusterd", zap.Error(err))
+	}
+}
 
 func isUser(c access.Caller) bool {
 	return slices.Contains([]access.Role{access.Reader, access.Operator, access.Administrator}, c.Role)
@@ -46,7 +52,8 @@ func (c *Console) signinPage(w http.ResponseWriter, r *http.Request) {
 func (c *Console) showSignin(w http.ResponseWriter, r *http.Request, err error) {
 	p := page{Node: c.Node, Lang: langOf(r)}
 	if err != nil {
-		p.Said = err.Error()
+		p.Said = sentence(plain(p.Lang, err))
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(http.StatusForbidden)
 	}
 	c.render(w, "signin.html", p)
@@ -70,8 +77,8 @@ func (c *Console) signin(w http.ResponseWriter, r *http.Request) {
 		c.showSignin(w, r, err)
 		return
 	}
-	ends := now.Add(sessionTime)
-	setCookie(w, sign(secret, session{p.Name, p.Certificate, ends.Unix()}), ends)
+	s := c.ended.firstFree(secret, session{p.Name, p.Certificate, now.Add(sessionTime).Unix()})
+	setCookie(w, sign(secret, s), time.Unix(s.Ends, 0))
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 
@@ -100,7 +107,7 @@ func (c *Console) signout(w http.ResponseWriter, r *http.Request) {
 	if k, err := r.Cookie(cookie); err == nil {
 		if s, is := verify(c.Cluster.ConsoleSecret(), k.Value, time.Now()); is {
 			until := time.Unix(s.Ends, 0)
-			c.ended.add(k.Value, until)
+			c.End(k.Value, until)
 			c.Cluster.EndElsewhere(k.Value, until)
 		}
 	}

@@ -1,34 +1,72 @@
 package console
 
 import (
-	"slices"
+	"strings"
 
 	"quorate/cluster/api/apipb"
 )
 
+// volumeRow is a volume with its speed, and with how the nodes reach it.
+type volumeRow struct {
+	*apipb.VolumeInfo
+	Speed  *speed
+	Direct []string              // the nodes that use its LUN themselves
+	Others []*apipb.VolumeOnNode // the other nodes
+	Acts   []act
+}
+
+func volumeRows(a asked) (out []volumeRow) {
+	speeds := a.console.speedsNow()
+	for _, v := range a.Status.Volumes {
+		row := volumeRow{VolumeInfo: v, Speed: speeds[v.Name]}
+		for _, on := range v.On {
+			if on.State == "direct" {
+				row.Direct = append(row.Direct, on.Node)
+			} else {
+				row.Others = append(row.Others, on)
+			}
+		}
+		if to := upBut(a.Status, v.Coordinator); v.State == "online" && v.Directory == "" && len(to) > 0 {
+			move := act{Name: "coordinate", On: v.Name, Was: volumeStanding(v), Says: strings.TrimSpace(a.T("Move to %s", "")), Choices: to}
+			if len(to) == 1 {
+				move.To, move.Says, move.Choices = to[0], a.T("Move to %s", to[0]), nil
+			}
+			row.Acts = []act{move}
+		}
+		out = append(out, row)
+	}
+	return out
+}
+
+type diskRow struct {
+	*apipb.DiskInfo
+	Use, Owner string // the volume or group that it belongs to, and the node that has that
+}
+
 type storageView struct {
-	Nodes []string
-	Ways  map[string]map[string]*apipb.VolumeOnNode // by volume and node
+	Volumes []volumeRow
+	Disks   []diskRow
 }
 
 func storage(a asked) error {
-	v := &storageView{Ways: map[string]map[string]*apipb.VolumeOnNode{}}
-	for _, n := range a.Status.Nodes {
-		v.Nodes = append(v.Nodes, n.Name)
-	}
-	for _, volume := range a.Status.Volumes {
-		v.Ways[volume.Name] = map[string]*apipb.VolumeOnNode{}
-		for _, on := range volume.On {
-			v.Ways[volume.Name][on.Node] = on
+	v := &storageView{Volumes: volumeRows(a)}
+	for _, d := range a.Status.Disks {
+		row := diskRow{DiskInfo: d, Use: d.Group, Owner: groupNamed(a.Status, d.Group).GetOwner()}
+		if d.Role == "witness" {
+			row.Owner = a.Status.Quorum.GetWitness().GetHost()
 		}
-	}
-	a.Health = health{Sign: "well", Title: a.T("All volumes are well.")}
-	for _, p := range a.Status.Problems {
-		if slices.Contains([]string{"volume", "path", "space"}, p.Kind) {
-			a.Health = health{Sign: "risk", Title: sentence(p.Text), Texts: []string{p.Means, p.Remedy}}
-			break
+		for _, volume := range a.Status.Volumes {
+			if volume.Disk == d.Name {
+				row.Use, row.Owner = volume.Name, volume.Coordinator
+			}
 		}
+		v.Disks = append(v.Disks, row)
 	}
+	well := a.T("All volumes are well.")
+	if len(v.Volumes) == 0 {
+		well = a.T("There is no shared volume yet.")
+	}
+	a.Health = a.worst(well, "volume", "path", "space", "witness")
 	a.offer("volume", "quorum")
 	a.View = v
 	return nil

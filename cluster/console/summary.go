@@ -2,11 +2,9 @@ package console
 
 import (
 	"context"
+	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 )
 
@@ -16,27 +14,39 @@ type summaryView struct {
 	Off     []*apipb.GroupInfo
 	OffAll  int
 	Votes   []*apipb.Vote
+	Margin  string // what may still fail
+	Volumes []volumeRow
 	Events  []*apipb.Event
-	Moves   []*apipb.MigrationUpdate
+	Moves   []*moveView
 }
 
-// quorumTime limits how long the summary waits for what needs quorum.
-const quorumTime = 2 * time.Second
+// The summary lists so many machines that are off, moves and events.
+const (
+	maxOff    = 12
+	maxMoves  = 8
+	maxLatest = 8
+)
 
-// maxOff is how many machines that are off the summary lists.
-const maxOff = 12
+// movesTime limits how long the summary waits for other nodes to tell of their moves.
+const movesTime = 2 * time.Second
 
 func summary(a asked) error {
-	a.Health = a.whole()
-	a.offer("machine", "import", "validate")
-	v := &summaryView{}
+	a.Health = a.worst(a.T("All is well. Nothing to do."))
+	if len(a.Status.Volumes) == 0 {
+		a.offer("volume", "validate")
+	} else {
+		a.offer("machine", "import", "validate")
+	}
+	v := &summaryView{Margin: a.margin(), Volumes: volumeRows(a)}
 	if len(a.Status.Nodes) > maxColumns {
 		v.Wall = wall(a.Status)
 	} else {
 		v.Columns = columns(a.Status)
 	}
+	moving := false
 	for _, g := range a.Status.Groups {
-		if g.Type == cluster.TypeVM && (g.State == "offline" || g.State == "saved") {
+		moving = moving || g.MigratingTo != ""
+		if isMachine(g) && isOff(g) {
 			if v.OffAll++; len(v.Off) < maxOff {
 				v.Off = append(v.Off, g)
 			}
@@ -47,20 +57,34 @@ func summary(a asked) error {
 			v.Votes = append(v.Votes, x)
 		}
 	}
-	// Without quorum the status alone answers. That is when this page is needed most.
-	ctx, cancel := context.WithTimeout(a.ctx, quorumTime)
-	defer cancel()
-	a.ctx = ctx
-	if moves, err := a.api.MigrationList(a.ctx, connect.NewRequest(&apipb.MigrationListRequest{})); err == nil {
-		for _, u := range moves.Msg.Moves {
-			if !u.Done && u.Phase != "over" {
-				v.Moves = append(v.Moves, u)
+	// The summary is shown whatever else fails: that is when it is needed most.
+	if all, err := a.latest(func(*apipb.Event) bool { return true }); err == nil {
+		v.Events = all[:min(maxLatest, len(all))]
+	}
+	if moving && !a.Status.Stale {
+		ctx, cancel := context.WithTimeout(a.ctx, movesTime)
+		defer cancel()
+		a.ctx = ctx
+		if all, err := runningMoves(a); err == nil {
+			for _, u := range all[:min(maxMoves, len(all))] {
+				v.Moves = append(v.Moves, moveViewOf(a, u))
 			}
 		}
 	}
-	if all, err := a.latest(func(*apipb.Event) bool { return true }); err == nil {
-		v.Events = all[:min(8, len(all))]
-	}
 	a.View = v
 	return nil
+}
+
+// margin says what may still fail before the quorum is lost.
+func (p page) margin() string {
+	q := p.Status.Quorum
+	switch {
+	case p.Status.Stale || q.GetHave() < q.GetNeeded():
+		return p.T("There is no quorum.")
+	case q.GetSurvives() > 0:
+		return p.T("Any %d of them may still fail.", q.Survives)
+	case len(q.GetNotSurvived()) > 0:
+		return p.T("The loss of any one of these ends the quorum: %s.", strings.Join(q.NotSurvived, ", "))
+	}
+	return p.T("No vote may be lost.")
 }

@@ -1,17 +1,28 @@
 package console
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
+	"connectrpc.com/connect"
 	"golang.org/x/text/language"
 )
 
 // languages are those of the texts. The first one is for everybody else.
 var languages = language.NewMatcher([]language.Tag{language.English, language.Russian})
 
-// langOf returns the language of a page that a browser asks for (RFC 9110, section 12.5.4).
+// langCookie has the language that somebody has chosen instead of the browser's.
+const langCookie = "__Host-quorate-language"
+
+// langOf returns the language that was chosen, or else the one that a browser asks for (RFC 9110, section 12.5.4).
 func langOf(r *http.Request) string {
+	if k, err := r.Cookie(langCookie); err == nil && (k.Value == "en" || k.Value == "ru") {
+		return k.Value
+	}
 	tags, _, err := language.ParseAcceptLanguage(r.Header.Get("Accept-Language"))
 	if err != nil {
 		return "en"
@@ -22,17 +33,69 @@ func langOf(r *http.Request) string {
 	return "en"
 }
 
-// translated returns a text in a language, with its values.
+// singular has the English texts for when their first value is 1. The Russian ones fit every number.
+var singular = map[string]string{
+	"%d events": "%d event", "%d machines": "%d machine", "%d services": "%d service",
+	"%d of all events are errors.":                 "%d of all events is an error.",
+	"%d of %d nodes are up.":                       "%d of %d nodes is up.",
+	"%d of %d votes are there, and %d are needed.": "%d of %d votes is there, and %d are needed.",
+}
+
+// translated returns a text in a language, with its values. Errors among them are translated too.
 func translated(lang, text string, values ...any) string {
 	if lang == "ru" {
-		if t := russian[text]; t != "" {
-			text = t
-		}
+		text = cmp.Or(russian[text], text)
+	} else if len(values) > 0 && fmt.Sprint(values[0]) == "1" {
+		text = cmp.Or(singular[text], text)
 	}
 	if len(values) == 0 {
 		return text
 	}
+	values = slices.Clone(values)
+	for i, v := range values {
+		if err, is := v.(error); is {
+			values[i] = plain(lang, err)
+		}
+	}
 	return fmt.Sprintf(text, values...)
+}
+
+// phrase is a text whose language is not known yet.
+type phrase struct {
+	text   string
+	values []any
+}
+
+func say(text string, values ...any) phrase { return phrase{text, values} }
+
+func (p phrase) in(lang string) string { return translated(lang, p.text, p.values...) }
+
+// faultError is an error of the console's own, which pages show in their language.
+type faultError struct{ phrase }
+
+func fault(text string, values ...any) error { return &faultError{say(text, values...)} }
+
+func (f *faultError) Error() string { return f.in("en") }
+
+// plain is an error for people: in their language if it is the console's own, and without the words of the transport.
+func plain(lang string, err error) string {
+	if own, is := errors.AsType[*faultError](err); is {
+		return own.in(lang)
+	}
+	if e, is := errors.AsType[*connect.Error](err); is {
+		return e.Message()
+	}
+	return err.Error()
+}
+
+// sentence begins with a capital letter, unless that is the name of something, and ends with a full stop.
+func sentence(text string) string {
+	for _, word := range []string{"the ", "there ", "this ", "one ", "all ", "no ", "your ", "type ", "too ", "network "} {
+		if strings.HasPrefix(text, word) {
+			text = strings.ToUpper(text[:1]) + text[1:]
+		}
+	}
+	return strings.TrimSuffix(text, ".") + "."
 }
 
 // Word returns a word of the cluster, such as a state, in the page's language.
@@ -41,14 +104,4 @@ func (p page) Word(word string) string {
 		return russianWords[word]
 	}
 	return word
-}
-
-// russianWords are the states that the cluster has for nodes, machines, groups, volumes, disks and networks.
-var russianWords = map[string]string{
-	"up": "работает", "down": "не отвечает", "fencing": "отключается", "joining": "входит в кластер", "silent": "молчит", "draining": "освобождается",
-	"drained": "освобождён", "quarantined": "в карантине", "unmonitored": "без наблюдения",
-	"online": "в сети", "offline": "не в сети", "starting": "запускается", "stopping": "останавливается", "failed": "сбой", "paused": "на паузе",
-	"saving": "сохраняется", "saved": "память сохранена", "pending": "ожидает", "closing": "закрывается", "maintenance": "на обслуживании", "removing": "удаляется",
-	"direct": "напрямую", "redirected": "через другой узел", "partitioned": "разделена", "unavailable": "недоступна",
-	"witness": "свидетель", "volume": "том", "group": "группа", "available": "свободен",
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -24,7 +25,7 @@ func TestEveryTextIsTranslated(t *testing.T) {
 			if strings.HasSuffix(path, "_test.go") {
 				continue
 			}
-			for _, m := range regexp.MustCompile(`(?:\.T[ (]|[^.]\b(?:Label|Hint|title|intro):\s+|translated\([^"()]+, )"([^"]+)"`).FindAllStringSubmatch(string(text), -1) {
+			for _, m := range regexp.MustCompile(`(?:\.T[ (]|\b(?:say|fault)\(|[^.]\b(?:Label|Hint|title|intro):\s+|translated\([^"()]+, )"([^"]+)"`).FindAllStringSubmatch(string(text), -1) {
 				used[m[1]] = true
 			}
 		}
@@ -41,7 +42,19 @@ func TestEveryTextIsTranslated(t *testing.T) {
 	for _, text := range quorumTexts {
 		used[text] = true
 	}
+	for _, text := range troubles {
+		used[text] = true
+	}
+	verbs := regexp.MustCompile(`%[a-z]`)
+	for text := range singular {
+		if !used[text] {
+			t.Errorf("%q has a singular, and is not used", text)
+		}
+	}
 	for text := range used {
+		if ru := russian[text]; ru != "" && !slices.Equal(verbs.FindAllString(ru, -1), verbs.FindAllString(text, -1)) {
+			t.Errorf("%q has other values than %q", ru, text)
+		}
 		if russian[text] == "" {
 			t.Errorf("%q has no translation", text)
 		}

@@ -3,6 +3,9 @@ package console
 import (
 	"strings"
 
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 )
 
@@ -24,9 +27,9 @@ func signOf(state string) string {
 	switch state {
 	case "starting", "stopping", "saving", "draining", "joining", "pending", "closing":
 		return "busy"
-	case "unmonitored", "quarantined", "drained", "redirected", "path-lost", "maintenance", "silent", "partitioned":
+	case "unmonitored", "quarantined", "drained", "redirected", "path-lost", "maintenance", "silent", "partitioned", "removing":
 		return "risk"
-	case "down", "fencing", "failed", "paused", "lost", "unavailable":
+	case "down", "fencing", "failed", "paused", "lost", "unavailable", "fenced":
 		return "bad"
 	}
 	return ""
@@ -42,4 +45,39 @@ func groupNamed(s *apipb.StatusResponse, name string) *apipb.GroupInfo {
 		}
 	}
 	return nil
+}
+
+func isMachine(g *apipb.GroupInfo) bool { return g.Type == cluster.TypeVM }
+
+func isOff(g *apipb.GroupInfo) bool { return g.State == "offline" || g.State == "saved" }
+
+func nodeNamed(s *apipb.StatusResponse, name string) *apipb.NodeInfo {
+	for _, n := range s.Nodes {
+		if strings.EqualFold(n.Name, name) {
+			return n
+		}
+	}
+	return nil
+}
+
+// upBut returns the nodes that are up, except one.
+func upBut(s *apipb.StatusResponse, except string) (out []string) {
+	for _, n := range s.Nodes {
+		if n.State == "up" && n.Name != except {
+			out = append(out, n.Name)
+		}
+	}
+	return out
+}
+
+// why returns where a machine or a group can run. That is not known without quorum.
+func (a asked) why(name string) (*apipb.ExplainResponse, error) {
+	if a.Status.Stale {
+		return nil, nil
+	}
+	res, err := a.api.Explain(a.ctx, connect.NewRequest(&apipb.ExplainRequest{Group: name}))
+	if err != nil {
+		return nil, err
+	}
+	return res.Msg, nil
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 )
 
@@ -42,7 +41,7 @@ func wall(s *apipb.StatusResponse) (out []card) {
 	memory := make([]uint64, len(out))
 	for _, g := range s.Groups {
 		i, is := at[g.Owner]
-		if !is || g.Type != cluster.TypeVM || g.State == "offline" || g.State == "saved" {
+		if !is || !isMachine(g) || isOff(g) {
 			continue
 		}
 		class := "l1"

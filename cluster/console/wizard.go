@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
 	"quorate/cluster/access"
-	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/internal/shell"
 )
 
 // wizard is a form for what needs several answers. It asks, says what will be done, and then does it.
@@ -23,7 +22,7 @@ type wizard struct {
 	// check returns what would be done, or why it cannot be. It changes nothing.
 	check func(a asked, in input) (plan, error)
 	// do does it, and tells what it is about. nil: only root on a node may do it, by the command.
-	do func(ctx context.Context, api apipbconnect.ClusterServiceClient, in input, tell func(string)) (outcome, error)
+	do func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error)
 }
 
 // field is a question.
@@ -89,27 +88,40 @@ func (c *Console) wizardPage(w http.ResponseWriter, r *http.Request, u user) {
 	v := &wizardView{Name: name, Form: cmp.Or(in.get("form"), rand.Text()), Intro: z.intro, OnlyRoot: z.do == nil}
 	p.View = v
 	step := in.get("step")
-	if r.Method == http.MethodPost && step == "do" && z.do != nil && z.may(u) {
-		j, err := c.begin(v.Form, translated(p.Lang, z.title), u, func(ctx context.Context, api apipbconnect.ClusterServiceClient, tell func(string)) (outcome, error) {
-			return z.do(ctx, api, in, tell)
-		})
+	confirmed := r.Method == http.MethodPost && step == "do" && z.do != nil
+	if j := c.jobs.of(u, v.Form); confirmed && j != nil {
+		toJob(w, r, j)
+		return
+	}
+	// What was confirmed is checked again. If another node has done it before it failed, that is found here.
+	if err := c.ask(r, z, &p, v, in, r.Method == http.MethodPost && step != "change"); err != nil {
+		c.renderError(w, p, err)
+		return
+	}
+	if confirmed && v.Plan != nil {
+		again := url.Values{"do": {name}}
+		for _, g := range v.Given {
+			again.Add(g.Name, g.Value)
+		}
+		j, err := c.begin(&job{id: v.Form, title: z.title, command: v.Plan.Command, again: "/wizard?" + again.Encode()}, u,
+			func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
+				return z.do(ctx, api, in, tell)
+			})
 		if err == nil {
 			toJob(w, r, j)
 			return
 		}
-		v.Fault = err.Error()
+		v.Fault = sentence(plain(p.Lang, err))
 	}
-	err := c.ask(r, z, &p, v, in, r.Method == http.MethodPost && step != "change")
-	if err != nil {
-		p.Said = plain(err)
-		c.renderError(w, p)
+	if j := c.jobs.of(u, v.Form); confirmed && j != nil { // the other request of a double click has begun it meanwhile
+		toJob(w, r, j)
 		return
 	}
 	c.render(w, "wizard.html", p)
 }
 
 // errRole is for users who typed the address of a form that they are not shown.
-var errRole = errors.New("your role does not allow this: ask root on a node, who gives roles with `clusterctl user add`")
+var errRole = fault("your role does not allow this: ask root on a node, who gives roles with `clusterctl user add`")
 
 // ask makes the step of a wizard: what will be done if the answers can be used, and else the questions.
 func (c *Console) ask(r *http.Request, z wizard, p *page, v *wizardView, in input, answered bool) error {
@@ -135,7 +147,7 @@ func (z wizard) step(a asked, v *wizardView, in input, answered bool) (err error
 	for i := range v.Fields {
 		if f := &v.Fields[i]; in.all(f.Name) != nil {
 			f.Value = in.get(f.Name)
-		} else if answered && f.Kind == "tick" {
+		} else if (answered || in.get("step") == "change") && f.Kind == "tick" {
 			f.Value = ""
 		}
 	}
@@ -144,7 +156,7 @@ func (z wizard) step(a asked, v *wizardView, in input, answered bool) (err error
 			v.Given = append(v.Given, given{f.Name, value})
 		}
 	}
-	if !answered || v.Fault != "" {
+	if !answered {
 		return nil
 	}
 	for _, f := range v.Fields {
@@ -152,10 +164,15 @@ func (z wizard) step(a asked, v *wizardView, in input, answered bool) (err error
 			v.Fault = p.T("%s: this is needed.", p.T(f.Label))
 			return nil
 		}
+		// The cluster may have changed since it was chosen.
+		if f.Kind == "choice" && in.get(f.Name) != "" && !slices.ContainsFunc(f.Options, func(o option) bool { return o.Value == f.Value }) {
+			v.Fault = p.T("%s: %s cannot be chosen now.", p.T(f.Label), f.Value)
+			return nil
+		}
 	}
 	plan, err := z.check(a, in)
 	if err != nil {
-		v.Fault = sentence(plain(err))
+		v.Fault = sentence(plain(p.Lang, err))
 		return nil
 	}
 	v.Plan = &plan
@@ -182,6 +199,16 @@ func names(all []string) (out []option) {
 // Chosen tells whether one of several options was chosen.
 func (v *wizardView) Chosen(name, value string) bool {
 	return slices.ContainsFunc(v.Given, func(g given) bool { return g.Name == name && g.Value == value })
+}
+
+// flagged returns the flags whose values are not empty. It takes each flag with its value.
+func flagged(pairs ...string) (words []string) {
+	for pair := range slices.Chunk(pairs, 2) {
+		if pair[1] != "" {
+			words = append(words, pair[0], shell.Quote(pair[1]))
+		}
+	}
+	return words
 }
 
 // command writes what does the same in a terminal.

@@ -33,12 +33,12 @@ var deleteMachine = wizard{
 		}
 		return p, nil
 	},
-	do: func(ctx context.Context, api service, in input, _ func(string)) (outcome, error) {
+	do: func(ctx context.Context, api service, in input, _ func(phrase)) (outcome, error) {
 		name := in.get("name")
 		if err := typedName(in, name); err != nil {
 			return outcome{}, err
 		}
 		_, err := api.VmDelete(ctx, connect.NewRequest(&apipb.VmDeleteRequest{Name: name}))
-		return outcome{Text: name + " was deleted", Next: []link{{"/machines", "Machines"}}}, err
+		return outcome{Text: say("%s was deleted.", name), Next: []link{{"/machines", "Machines"}}}, err
 	},
 }

@@ -2,8 +2,8 @@ package console
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -14,14 +14,9 @@ import (
 var drainNode = wizard{
 	title: "Drain a node for maintenance", intro: "All that runs there moves to the other nodes, while it runs.", operators: true,
 	fields: func(a asked, in input) ([]field, error) {
-		var up []string
-		for _, n := range a.Status.Nodes {
-			if n.State == "up" {
-				up = append(up, n.Name)
-			}
-		}
+		up := upBut(a.Status, "")
 		if len(up) == 0 {
-			return nil, errors.New("no node is up that could be drained")
+			return nil, fault("no node is up that could be drained")
 		}
 		return []field{
 			choose(field{Name: "node", Label: "Node", Value: in.get("node")}, names(up)...),
@@ -36,10 +31,8 @@ var drainNode = wizard{
 		if err != nil {
 			return plan{}, err
 		}
-		p := plan{Title: a.T("Drain %s?", res.Msg.Node), Command: command("node drain", shell.Quote(res.Msg.Node))}
-		if r.Force != "" {
-			p.Command += " --force " + r.Force
-		}
+		words := append([]string{"node drain", shell.Quote(res.Msg.Node)}, flagged("--force", r.Force, "--why", r.Why)...)
+		p := plan{Title: a.T("Drain %s?", res.Msg.Node), Command: command(words...)}
 		for _, d := range res.Msg.Plan {
 			text := a.T(drainWords[d.How])
 			if d.To != "" {
@@ -50,18 +43,45 @@ var drainNode = wizard{
 			}
 			p.Facts = append(p.Facts, fact{d.Name, text})
 			if d.How == "cannot" && r.Force == "" {
-				return plan{}, fmt.Errorf("%s cannot move: %s. Choose what becomes of it", d.Name, d.Why)
+				return plan{}, fault("%s cannot move: %s. Choose what becomes of it", d.Name, d.Why)
 			}
 		}
 		return p, nil
 	},
-	do: func(ctx context.Context, api service, in input, _ func(string)) (outcome, error) {
+	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 		res, err := api.NodeDrain(ctx, connect.NewRequest(drainOf(in)))
 		if err != nil {
 			return outcome{}, err
 		}
-		return outcome{Text: res.Msg.Node + " is being drained", Next: []link{{"/node?name=" + escape(res.Msg.Node), res.Msg.Node}}}, nil
+		return awaitDrain(ctx, api, res.Msg.Node, tell)
 	},
+}
+
+// awaitDrain returns when a node is drained, or when the drain has ended otherwise.
+func awaitDrain(ctx context.Context, api service, name string, tell func(phrase)) (outcome, error) {
+	tick := time.NewTicker(liveInterval)
+	defer tick.Stop()
+	for {
+		res, err := api.Status(ctx, connect.NewRequest(&apipb.StatusRequest{}))
+		if err != nil {
+			return outcome{}, err
+		}
+		switch d := nodeNamed(res.Msg, name).GetDrain(); {
+		case res.Msg.Stale:
+			tell(say("There is no quorum."))
+		case d == nil:
+			return outcome{}, fault("the drain of %s was cancelled", name)
+		case d.State == "drained":
+			return outcome{Text: say("%s is drained.", name), Node: name}, nil
+		default:
+			tell(say("This is still there: %s", strings.TrimSuffix(strings.Join(d.Left, ", ")+"; "+d.Waits, "; ")))
+		}
+		select {
+		case <-ctx.Done():
+			return outcome{}, ctx.Err()
+		case <-tick.C:
+		}
+	}
 }
 
 // drainWords say what becomes of something on a node that is drained (DrainItem.how).

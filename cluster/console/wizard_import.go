@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -20,7 +19,7 @@ var importMachine = wizard{
 	fields: func(a asked, _ input) ([]field, error) {
 		files, err := mediaOf(a, "ova", "vmdk", "vhdx", "vpc", "vhd", "qcow2", "raw", "vdi", "ovf")
 		if err == nil && len(files) == 0 {
-			err = errors.New("there is nothing to import: copy the files to a volume with `clusterctl media add FILE`")
+			err = fault("there is nothing to import: copy the files to a volume with `clusterctl media add FILE`")
 		}
 		volumes := volumesOf(a)
 		if err == nil && len(volumes) == 0 {
@@ -59,20 +58,21 @@ var importMachine = wizard{
 		}
 		words = append(words, "--name", shell.Quote(m.Name), "--volume", shell.Quote(m.Volume))
 		if r.MemoryMib > 0 {
-			words = append(words, "--memory", fmt.Sprintf("%dMiB", r.MemoryMib))
+			words = append(words, "--memory", exactSize(r.MemoryMib<<20))
 		}
 		if r.Cpus > 0 {
 			words = append(words, "--cpus", strconv.Itoa(int(r.Cpus)))
 		}
-		p.Command = command(words...) + "\n" + command("vm add", shell.Quote(m.Name))
+		words = append(words, flagged("--network", in.get("network"), "--os", r.Os)...)
+		p.Command = command(words...) + "\n" + protectCommands(m.Name, m.Volume, false)
 		return p, nil
 	},
-	do: func(ctx context.Context, api service, in input, tell func(string)) (outcome, error) {
+	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 		r, err := importOf(in)
 		if err != nil {
 			return outcome{}, err
 		}
-		tell("copying the disks")
+		tell(say("The disks are being copied."))
 		res, err := api.VmImport(ctx, connect.NewRequest(r))
 		if err != nil {
 			return outcome{}, err

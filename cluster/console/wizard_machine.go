@@ -14,7 +14,7 @@ import (
 )
 
 var newMachine = wizard{
-	title: "New machine", intro: "It gets a disk on a shared volume, and is kept running by the cluster.",
+	title: "New machine", intro: "It gets a disk on a shared volume. If it is highly available, the cluster keeps it running.",
 	fields: func(a asked, _ input) ([]field, error) {
 		volumes := volumesOf(a)
 		if len(volumes) == 0 {
@@ -36,6 +36,7 @@ var newMachine = wizard{
 			choose(field{Name: "iso", Label: "Installation medium", Hint: "Add media with clusterctl media add."}, append([]option{none}, isos...)...),
 			choose(field{Name: "image", Label: "Image for the disk"}, append([]option{none}, images...)...),
 			choose(field{Name: "network", Label: "Network"}, networksOf(a)...),
+			{Name: "protect", Label: "Make it highly available", Kind: "tick", Value: "yes"},
 			{Name: "start", Label: "Start it", Kind: "tick", Value: "yes"},
 		}, err
 	},
@@ -46,10 +47,10 @@ var newMachine = wizard{
 		}
 		for _, g := range a.Status.Groups {
 			if strings.EqualFold(g.Name, r.Name) {
-				return plan{}, fmt.Errorf("there is a machine or group %s already: choose another name", g.Name)
+				return plan{}, fault("there is a machine or group %s already: choose another name", g.Name)
 			}
 		}
-		words := []string{"vm create", shell.Quote(r.Name), "--os", r.Hardware.Os, "--volume", shell.Quote(r.Volume), "--memory", fmt.Sprintf("%dMiB", r.MemoryMib), "--cpus", strconv.Itoa(int(r.Cpus)), "--disk", strconv.FormatInt(r.DiskSize, 10)}
+		words := []string{"vm create", shell.Quote(r.Name), "--os", r.Hardware.Os, "--volume", shell.Quote(r.Volume), "--memory", exactSize(r.MemoryMib << 20), "--cpus", strconv.Itoa(int(r.Cpus)), "--disk-size", exactSize(r.DiskSize)}
 		facts := []fact{{a.T("Memory"), quantity.Text(r.MemoryMib << 20)}, {a.T("Processors"), strconv.Itoa(int(r.Cpus))}, {a.T("Disk"), quantity.Text(r.DiskSize) + ", " + r.Volume}}
 		for _, x := range []struct{ label, flag, value string }{{"Installation medium", "--iso", r.Iso}, {"Image for the disk", "--image", r.Image}, {"Network", "--network", in.get("network")}} {
 			if x.value != "" {
@@ -57,23 +58,41 @@ var newMachine = wizard{
 				facts = append(facts, fact{a.T(x.label), x.value})
 			}
 		}
-		text := command(words...) + "\n" + command("vm add", shell.Quote(r.Name))
-		if in.get("start") != "" {
-			text += "\n" + command("vm start", shell.Quote(r.Name))
+		text := command(words...)
+		if in.get("protect") != "" {
+			text += "\n" + protectCommands(r.Name, r.Volume, in.get("start") != "")
+		} else if in.get("start") != "" {
+			return plan{}, fault("the cluster starts only machines that are highly available: choose both, or do not start it")
 		}
 		return plan{Title: a.T("Create %s?", r.Name), Facts: facts, Command: text}, nil
 	},
-	do: func(ctx context.Context, api service, in input, tell func(string)) (outcome, error) {
+	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 		r, err := machineOf(in)
 		if err != nil {
 			return outcome{}, err
 		}
-		tell("creating " + r.Name)
+		tell(say("%s is being created.", r.Name))
 		if _, err := api.VmCreate(ctx, connect.NewRequest(r)); err != nil {
 			return outcome{}, err
 		}
+		if in.get("protect") == "" {
+			return outcome{Text: say("%s was created on %s.", r.Name, r.Volume), Next: []link{{"/wizard?do=protect&name=" + escape(r.Name), "Make a machine highly available"}}}, nil
+		}
 		return protect(ctx, api, r.Name, r.Volume, in.get("start") != "", tell)
 	},
+}
+
+// exactSize writes a size for a command, in the largest unit that loses nothing.
+func exactSize(bytes int64) string {
+	for _, unit := range []struct {
+		name  string
+		bytes int64
+	}{{"GiB", 1 << 30}, {"MiB", 1 << 20}} {
+		if bytes%unit.bytes == 0 {
+			return fmt.Sprint(bytes/unit.bytes, unit.name)
+		}
+	}
+	return fmt.Sprint(bytes, "B")
 }
 
 // machineOf reads what somebody wants of a new machine.
@@ -100,14 +119,14 @@ func machineOf(in input) (*apipb.VmCreateRequest, error) {
 func sizeOf(memory, cpus string) (memoryMiB int64, count int32, err error) {
 	size, err := quantity.Size(memory, quantity.Memory)
 	if err == nil && size < 1<<20 {
-		err = fmt.Errorf("%q is less than 1 MiB of memory", memory)
+		err = fault("%q is less than 1 MiB of memory", memory)
 	}
 	if err != nil {
 		return 0, 0, err
 	}
 	n, err := strconv.ParseInt(cpus, 10, 32)
 	if err != nil || n < 1 {
-		return 0, 0, fmt.Errorf("%q is no number of processors: enter 1 or more", cpus)
+		return 0, 0, fault("%q is no number of processors: enter 1 or more", cpus)
 	}
 	return size >> 20, int32(n), nil
 }

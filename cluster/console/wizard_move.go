@@ -1,10 +1,7 @@
 package console
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 
 	"connectrpc.com/connect"
 
@@ -23,18 +20,18 @@ var moveStorage = wizard{
 			}
 		}
 		if len(volumes) == 0 {
-			return nil, errors.New("there is no other volume that is online: add one under Storage")
+			return nil, fault("there is no other volume that is online: add one under Storage")
 		}
 		return []field{{Name: "name", Label: "Machine", Kind: "text", Must: true, Value: in.get("name")}, choose(field{Name: "to", Label: "Volume"}, volumes...)}, nil
 	},
 	check: func(a asked, in input) (plan, error) {
 		g := groupNamed(a.Status, in.get("name"))
 		if g == nil {
-			return plan{}, none("machine", in.get("name"))
+			return plan{}, fault("there is no machine %q", in.get("name"))
 		}
 		return plan{Title: a.T("Move %s to %s?", g.Name, in.get("to")), Facts: []fact{{a.T("From"), g.Volume}, {a.T("To"), in.get("to")}}, Command: command("vm move-storage", shell.Quote(g.Name), "--to", shell.Quote(in.get("to")))}, nil
 	},
-	do: func(ctx context.Context, api service, in input, tell func(string)) (outcome, error) {
+	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 		name, to := in.get("name"), in.get("to")
 		stream, err := api.VmMoveStorage(ctx, connect.NewRequest(&apipb.VmMoveStorageRequest{Name: name, To: to}))
 		if err != nil {
@@ -43,11 +40,11 @@ var moveStorage = wizard{
 		defer stream.Close()
 		for stream.Receive() {
 			u := stream.Msg()
-			tell(fmt.Sprintf("%s: %s of %s", u.Phase, quantity.Text(u.Copied), quantity.Text(u.Total)))
+			tell(say("%s of %s are copied.", quantity.Text(u.Copied), quantity.Text(u.Total)))
 			if u.Done && !u.Moved {
-				return outcome{}, errors.New(cmp.Or(u.Reason, "it was not moved"))
+				return outcome{}, fault("%s was not moved: %s", name, u.Reason)
 			}
 		}
-		return outcome{Text: fmt.Sprintf("%s is on %s now", name, to), Next: []link{{"/machine?name=" + escape(name), name}}}, stream.Err()
+		return outcome{Text: say("%s is on %s now.", name, to), Made: name}, stream.Err()
 	},
 }

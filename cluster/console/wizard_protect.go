@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -12,23 +11,32 @@ import (
 )
 
 // protect makes a machine highly available.
-func protect(ctx context.Context, api service, name, volume string, start bool, tell func(string)) (outcome, error) {
-	tell("making " + name + " highly available")
+func protect(ctx context.Context, api service, name, volume string, start bool, tell func(phrase)) (outcome, error) {
+	tell(say("%s is being made highly available.", name))
 	res, err := api.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume}))
 	if err != nil {
-		return outcome{}, fmt.Errorf("%s is on its volume, but is not highly available: %w", name, err)
+		return outcome{}, fault("%s is on its volume, but is not highly available: %s", name, err)
 	}
-	out := outcome{Text: fmt.Sprintf("%s is highly available; its owner is %s", name, res.Msg.Group.GetOwner()), Next: []link{{"/machine?name=" + escape(name), name}}}
+	out := outcome{Text: say("%s is highly available. Its owner is %s.", name, res.Msg.Group.GetOwner()), Made: name}
 	if !start {
 		return out, nil
 	}
-	tell("starting " + name)
+	tell(say("%s starts.", name))
 	started, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true}))
 	if err != nil {
-		return outcome{}, fmt.Errorf("%s is highly available, but does not start: %w", name, err)
+		return outcome{}, fault("%s is highly available, but does not start: %s", name, err)
 	}
-	out.Text = fmt.Sprintf("%s runs on %s", name, started.Msg.Group.GetOwner())
+	out.Text = say("%s runs on %s.", name, started.Msg.Group.GetOwner())
 	return out, nil
+}
+
+// protectCommands do what protect does.
+func protectCommands(name, volume string, start bool) string {
+	text := command(append([]string{"vm add", shell.Quote(name)}, flagged("--volume", volume)...)...)
+	if start {
+		text += "\n" + command("vm start", shell.Quote(name))
+	}
+	return text
 }
 
 var protectMachine = wizard{
@@ -41,16 +49,16 @@ var protectMachine = wizard{
 		name := in.get("name")
 		for _, g := range a.Status.Groups {
 			if strings.EqualFold(g.Name, name) {
-				return plan{}, fmt.Errorf("%s is highly available already", g.Name)
+				return plan{}, fault("%s is highly available already", g.Name)
 			}
 		}
 		m, err := a.api.VmShow(a.ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name}))
 		if err != nil {
 			return plan{}, err
 		}
-		return plan{Title: a.T("Make %s highly available?", name), Facts: []fact{{a.T("Folder"), m.Msg.Folder}}, Command: command("vm add", shell.Quote(name))}, nil
+		return plan{Title: a.T("Make %s highly available?", name), Facts: []fact{{a.T("Folder"), m.Msg.Folder}}, Command: protectCommands(name, in.get("volume"), in.get("start") != "")}, nil
 	},
-	do: func(ctx context.Context, api service, in input, tell func(string)) (outcome, error) {
+	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 		return protect(ctx, api, in.get("name"), in.get("volume"), in.get("start") != "", tell)
 	},
 }

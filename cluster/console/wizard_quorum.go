@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 
@@ -55,7 +54,7 @@ var setQuorum = wizard{
 		p.Command = command(words...)
 		return p, nil
 	},
-	do: func(ctx context.Context, api service, in input, _ func(string)) (outcome, error) {
+	do: func(ctx context.Context, api service, in input, _ func(phrase)) (outcome, error) {
 		r, err := quorumOf(in)
 		if err != nil {
 			return outcome{}, err
@@ -65,7 +64,7 @@ var setQuorum = wizard{
 			return outcome{}, err
 		}
 		q := res.Msg.Quorum
-		return outcome{Text: fmt.Sprintf("the quorum mode is %s: %d of %d votes are there, and %d are needed", q.GetMode(), q.GetHave(), q.GetTotal(), q.GetNeeded()), Next: []link{{"/", "Summary"}}}, nil
+		return outcome{Text: say("The quorum mode is %s: %d of %d votes are there, and %d are needed.", q.GetMode(), q.GetHave(), q.GetTotal(), q.GetNeeded())}, nil
 	},
 }
 

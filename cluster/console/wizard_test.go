@@ -38,15 +38,15 @@ func TestWizards(t *testing.T) {
 	}{
 		{
 			"machine",
-			url.Values{"name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1,5 ГБ"}, "cpus": {"2"}, "disk": {"40 GiB"}, "iso": {"debian.iso"}, "start": {"yes"}},
-			"clusterctl vm create web1 --os linux --volume Volume1 --memory 1536MiB --cpus 2 --disk 42949672960 --iso debian.iso", "Web1 runs on WS08R2-S2.",
+			url.Values{"name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1,5 ГБ"}, "cpus": {"2"}, "disk": {"40 GiB"}, "iso": {"debian.iso"}, "protect": {"yes"}, "start": {"yes"}},
+			"clusterctl vm create web1 --os linux --volume Volume1 --memory 1536MiB --cpus 2 --disk-size 40GiB --iso debian.iso", "Web1 runs on WS08R2-S2.",
 			[]string{"anna creates web1 with 1536 MiB, 2 processors, 42949672960 bytes and debian.iso", "anna adds web1", "anna starts web1"},
 		},
 		{"import", url.Values{"files": {"shop.ova"}, "volume": {"Volume1"}}, "the sound card", "shop is highly available", []string{"anna imports [shop.ova]", "anna adds shop"}},
 		{"volume", url.Values{"disk": {"Cluster Disk 3"}}, "clusterctl csv add", "Volume2 is there", []string{"anna adds the volume Cluster Disk 3, force false"}},
 		{"volume", url.Values{"disk": {"Cluster Disk 3"}, "confirm": {"cluster disk 3"}}, "All that is on Cluster Disk 3 is lost.", "Volume2 is there", []string{"anna adds the volume Cluster Disk 3, force true"}},
 		{"quorum", url.Values{"mode": {"node-and-disk-majority"}, "witness": {"Cluster Disk 3"}}, "The nodes and a witness disk vote.", "3 of 3 votes are there", []string{"anna sets node-and-disk-majority Cluster Disk 3"}},
-		{"drain", url.Values{"node": {"WS08R2-S1"}, "force": {"save"}}, "moves while it runs → WS08R2-S2", "WS08R2-S1 is being drained", []string{"anna drains WS08R2-S1 save"}},
+		{"drain", url.Values{"node": {"WS08R2-S1"}, "force": {"save"}}, "moves while it runs → WS08R2-S2", "WS08R2-S1 is drained", []string{"anna drains WS08R2-S1 save"}},
 		{"validate", nil, "clusterctl validate", "Run a time service on every node.", nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -68,9 +68,9 @@ func TestWizards(t *testing.T) {
 			for _, m := range hidden.FindAllStringSubmatch(text, -1) {
 				again.Add(m[1], m[2])
 			}
-			for range 2 { // the second time, the browser sends the same once more
-				text = send(t, b, s.URL+"/wizard", again)
-			}
+			send(t, b, s.URL+"/wizard", again)
+			<-c.jobs.of(user{name: "anna"}, again.Get("form")).done
+			text = send(t, b, s.URL+"/wizard", again) // the browser sends the same once more
 			if !strings.Contains(strings.ToLower(text), strings.ToLower(test.ends)) || !slices.Equal(f.asked, test.asked) {
 				t.Errorf("%q is not in the end, or the cluster was asked %q\n%s", test.ends, f.asked, text)
 			}
@@ -84,7 +84,7 @@ func TestWizardsRefuse(t *testing.T) {
 	c, s := serve(t, f)
 	anna, oleg, rita := browser(t, c, s, "anna"), browser(t, c, s, "oleg"), browser(t, c, s, "rita")
 	machine := func(change string, value string) url.Values {
-		v := url.Values{"do": {"machine"}, "step": {"check"}, "name": {"web1"}, "volume": {"Volume1"}, "memory": {"1 GiB"}, "cpus": {"2"}, "disk": {"40 GiB"}}
+		v := url.Values{"do": {"machine"}, "step": {"check"}, "name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1 GiB"}, "cpus": {"2"}, "disk": {"40 GiB"}}
 		v.Set(change, value)
 		return v
 	}
@@ -96,6 +96,8 @@ func TestWizardsRefuse(t *testing.T) {
 		{anna, machine("name", "VWS08-sql01"), "there is a machine or group vWS08-SQL01 already"},
 		{anna, machine("name", ""), "Name: this is needed."},
 		{anna, machine("memory", "much"), "much"},
+		{anna, machine("volume", "Volume9"), "Volume9 cannot be chosen now"},
+		{anna, machine("start", "yes"), "only machines that are highly available"},
 		{anna, machine("cpus", "0"), "is no number of processors"},
 		{anna, url.Values{"do": {"delete"}, "step": {"do"}, "name": {"web1"}, "confirm": {"web2"}}, "type web1 to confirm"},
 		{anna, url.Values{"do": {"volume"}, "step": {"check"}, "disk": {"Cluster Disk 3"}, "confirm": {"Cluster Disk 2"}}, "type Cluster Disk 3 to confirm"},

@@ -2,8 +2,6 @@ package console
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strconv"
 
 	"connectrpc.com/connect"
@@ -17,7 +15,7 @@ var validateCluster = wizard{
 	check: func(a asked, _ input) (plan, error) {
 		return plan{Title: a.T("Validate %s?", a.Status.Cluster.Name), Facts: []fact{{a.T("Nodes"), strconv.Itoa(len(a.Status.Nodes))}}, Command: command("validate")}, nil
 	},
-	do: func(ctx context.Context, api service, _ input, tell func(string)) (outcome, error) {
+	do: func(ctx context.Context, api service, _ input, tell func(phrase)) (outcome, error) {
 		stream, err := api.Validate(ctx, connect.NewRequest(&apipb.ValidateRequest{}))
 		if err != nil {
 			return outcome{}, err
@@ -27,7 +25,7 @@ var validateCluster = wizard{
 		for stream.Receive() {
 			u := stream.Msg()
 			if u.Running != "" {
-				tell(u.Running)
+				tell(say("This test runs: %s", u.Running))
 			}
 			if u.Report != nil {
 				report = u.Report
@@ -37,8 +35,8 @@ var validateCluster = wizard{
 			return outcome{}, err
 		}
 		if report == nil {
-			return outcome{}, errors.New("the tests ended without a report")
+			return outcome{}, fault("the tests ended without a report")
 		}
-		return outcome{Text: fmt.Sprintf("%d tests: %d errors, %d warnings", len(report.Checks), report.Errors, report.Warnings), Report: report}, nil
+		return outcome{Text: say("%d tests were made. Errors: %d. Warnings: %d.", len(report.Checks), report.Errors, report.Warnings), Report: report}, nil
 	},
 }

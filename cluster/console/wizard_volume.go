@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -23,7 +22,7 @@ var newVolume = wizard{
 			}
 		}
 		if len(disks) == 0 {
-			return nil, errors.New("all disks of the cluster are in use: add one with `clusterctl disk add`")
+			return nil, fault("all disks of the cluster are in use: add one with `clusterctl disk add`")
 		}
 		return []field{
 			choose(field{Name: "disk", Label: "Disk"}, disks...),
@@ -55,18 +54,21 @@ var newVolume = wizard{
 			p.Facts = append(p.Facts, fact{a.T("Data on the disk"), a.T("if there is any, nothing is done")})
 		}
 		p.Command = command(words...)
+		if !a.Status.Cluster.CsvEnabled {
+			p.Command = command("csv enable") + "\n" + p.Command
+		}
 		return p, nil
 	},
-	do: func(ctx context.Context, api service, in input, tell func(string)) (outcome, error) {
+	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 		if _, err := api.CsvEnable(ctx, connect.NewRequest(&apipb.CsvEnableRequest{Enabled: true})); err != nil {
 			return outcome{}, err
 		}
-		tell("making the volume, and mounting it on every node")
+		tell(say("The volume is being made, and mounted on every node."))
 		res, err := api.CsvAdd(ctx, connect.NewRequest(volumeOf(in)))
 		if err != nil {
 			return outcome{}, err
 		}
-		return outcome{Text: res.Msg.Volume.GetName() + " is there: " + res.Msg.Volume.GetPath(), Next: []link{{"/storage", "Storage"}, {"/wizard?do=machine", "New machine"}}}, nil
+		return outcome{Text: say("%s is there: %s.", res.Msg.Volume.GetName(), res.Msg.Volume.GetPath()), Next: []link{{"/storage", "Storage"}, {"/wizard?do=machine", "New machine"}}}, nil
 	},
 }
 

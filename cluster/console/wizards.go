@@ -1,8 +1,6 @@
 package console
 
 import (
-	"errors"
-	"fmt"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -23,6 +21,8 @@ func wizards() map[string]wizard {
 		"volume":   newVolume,
 		"quorum":   setQuorum,
 		"drain":    drainNode,
+		"resume":   resumeNode,
+		"network":  setNetwork,
 		"node":     addNode,
 		"validate": validateCluster,
 	}
@@ -39,7 +39,7 @@ func volumesOf(a asked) (out []option) {
 	return out
 }
 
-var errNoVolume = errors.New("there is no shared volume that is online: add one under Storage")
+var errNoVolume = fault("there is no shared volume that is online: add one under Storage")
 
 // mediaOf returns the media of some kinds.
 func mediaOf(a asked, kinds ...string) ([]option, error) {
@@ -69,7 +69,7 @@ func networksOf(a asked) []option {
 // typedName refuses what cannot be undone unless the name of the thing was typed.
 func typedName(in input, name string) error {
 	if !strings.EqualFold(in.get("confirm"), name) {
-		return fmt.Errorf("type %s to confirm, not %q", name, in.get("confirm"))
+		return fault("type %s to confirm, not %q", name, in.get("confirm"))
 	}
 	return nil
 }

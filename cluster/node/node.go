@@ -119,7 +119,7 @@ func (n *Node) Start() (err error) {
 	})
 	n.server.Replace = n.replace
 	n.api = api.New(api.Config{Node: n, Server: n.server, Self: n.self, Enrolment: n.enroll, Leases: nodeLeases{n}})
-	if n.console, err = console.New(console.Config{Cluster: n.api, Node: n.opt.Name, Log: n.log.Named("console")}); err != nil {
+	if n.console, err = console.New(console.Config{Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console")}); err != nil {
 		return err
 	}
 	n.api.Console = n.console

@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +31,7 @@ const Patience = 2 * time.Minute
 type Browser struct {
 	t   testing.TB
 	ctx context.Context
+	own view
 }
 
 // Options are those of a browser.
@@ -79,7 +79,7 @@ func Start(t testing.TB, o Options) *Browser {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	return &Browser{t, ctx}
+	return &Browser{t, ctx, view{o.Width, o.Height, "light"}}
 }
 
 func allowed(hosts []string, host string) bool {
@@ -189,21 +189,6 @@ func (b *Browser) Run(script string) string {
 		b.t.Fatal(err)
 	}
 	return text
-}
-
-// Shot writes a picture of the page into the folder that the variable SHOTS names, if it is set.
-func (b *Browser) Shot(name string) {
-	dir := os.Getenv("SHOTS")
-	if dir == "" {
-		return
-	}
-	png, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, name+".png"), png, 0o600)
-	}
-	if err != nil {
-		b.t.Error(err)
-	}
 }
 
 func quoted(text string) string {

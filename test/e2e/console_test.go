@@ -3,6 +3,7 @@ package e2e
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 )
 
 // TestWebConsole does in a browser what an administrator does with a new cluster, on an administrator's machine.
+// With the variable SHOTS, it writes pictures of every page into that folder.
 func TestWebConsole(t *testing.T) {
 	s := stage.Raise(t, 2)
 	b := browser.Start(t, browser.Options{Hosts: []string{s1Address, stage.Address}, Dial: s.Lab.Dial})
@@ -23,40 +25,78 @@ func TestWebConsole(t *testing.T) {
 	signIn(s, b, "s1", nil, "")
 	b.Sees(stage.Cluster)
 
-	wizard := func(from, name string, fill map[string]string, ends string) {
-		t.Helper()
-		b.Press(from)
-		b.Press(name)
-		for label, value := range fill {
-			b.Fill(label, value)
-		}
-		b.Press("Next")
-		b.Press("Do it")
-		b.Sees(ends)
-		s.Tell("%s: %s", name, ends)
-	}
-	wizard("Summary", "Validate the cluster", nil, "What was found")
-	wizard("Storage", "Configure the quorum", map[string]string{"Mode": "node-and-disk-majority"}, "3 of 3 votes are there")
-	wizard("Storage", "Add a shared volume", map[string]string{"Name": "Volume1"}, "Volume1 is there")
+	c := webConsole{s, b}
+	c.wizard("Summary", "Validate the cluster", nil, "What was found")
+	c.wizard("Storage", "Configure the quorum", map[string]string{"Mode": "node-and-disk-majority"}, "3 of 3 votes are there")
+	c.wizard("Storage", "Add a shared volume", map[string]string{"Name": "Volume1"}, "Volume1 is there")
 
 	img, err := guest.Build(t.Context(), guest.Options{})
 	s.Check(err)
 	s.Must("s1", "media", "add", img.Path)
 	image := filepath.Base(img.Path)
-	wizard("Machines", "New machine", map[string]string{"Name": "web1", "Memory": "256 MiB", "Disk": "1 GiB", "Image for the disk": image}, "web1 runs on")
-	wizard("Machines", "Import a machine", map[string]string{image: "yes", "Name": "copy1", "Memory": "128 MiB", "Processors": "1"}, "copy1 is highly available")
-	wizard("copy1", "Delete a machine", map[string]string{"Type its name once more": "copy1"}, "copy1 was deleted")
-	s.Must("s1", "vm", "create", "shop", "--memory", "128MiB", "--disk-size", "1GiB")
-	wizard("Machines", "Make a machine highly available", map[string]string{"Name": "shop", "Start it": ""}, "shop is highly available")
+	c.wizard("Machines", "New machine", map[string]string{"Name": "web1", "Memory": "256 MiB", "Processors": "1", "Disk": "1 GiB", "Image for the disk": image, "Make it": "", "Start it": ""}, "web1 was created on Volume1")
+	c.wizard("", "Make a machine highly available", nil, "web1 runs on")
+	c.wizard("Machines", "Import a machine", map[string]string{image: "yes", "Name": "copy1", "Memory": "128 MiB", "Processors": "1"}, "copy1 is highly available")
+	c.wizard("copy1", "Delete a machine", map[string]string{"Type its name once more": "copy1"}, "copy1 was deleted")
+	c.wizard("Machines", "New machine", map[string]string{"Name": "shop", "Memory": "128 MiB", "Disk": "1 GiB", "Start it": ""}, "shop is highly available")
 
-	movedInTwoClicks(b, "web1")
-	wizard("Storage", "Add a shared volume", map[string]string{"Name": "Volume2"}, "Volume2 is there")
+	c.movedToS2("web1")
+	c.wizard("Storage", "Add a shared volume", map[string]string{"Name": "Volume2"}, "Volume2 is there")
 	b.Press("Machines")
-	wizard("web1", "Move a machine to another volume", map[string]string{"Volume": "Volume2"}, "web1 is on Volume2 now")
-	drainedAndBack(b, wizard)
-	powerCut(s, b)
+	c.wizard("web1", "Move a machine to another volume", map[string]string{"Volume": "Volume2"}, "web1 is on Volume2 now")
+	c.wizard("Networks", "Configure a network", map[string]string{"Network": "192.168.100.", "Name": "Clients"}, "was changed")
+	c.everyPage()
+	c.drainedAndBack()
+	c.powerCut()
 	readerFindsNothingToPress(t, s)
 	withoutQuorum(t, s)
+}
+
+// webConsole is the console of a lab in a browser.
+type webConsole struct {
+	s *stage.Stage
+	b *browser.Browser
+}
+
+// wizard goes through one, to which a page leads, or else the present page.
+func (c webConsole) wizard(from, name string, fill map[string]string, ends string) {
+	if from != "" {
+		c.b.Press(from)
+	}
+	c.b.Press(name)
+	for label, value := range fill {
+		c.b.Fill(label, value)
+	}
+	shot := "wizard-" + c.b.Run(`document.querySelector("[name=do]").value`)
+	c.b.Shots(shot + "-1")
+	c.b.Press("Next")
+	c.b.Press("The same as commands")
+	c.b.Shots(shot + "-2")
+	// With --help, clusterctl does nothing, and still refuses a flag or a value that it does not know.
+	for line := range strings.Lines(c.b.Run(`document.querySelector("pre").textContent`)) {
+		if out, code := c.s.Sh("s1", strings.TrimSpace(line)+" --help"); code != 0 {
+			c.s.Fatalf("%s shows a command that does not work: %s\n%s", name, line, out)
+		}
+	}
+	c.b.Press("Do it")
+	c.b.Sees(ends)
+	c.b.Shots(shot + "-3")
+	c.s.Tell("%s: %s", name, ends)
+}
+
+// everyPage opens those that the wizards do not lead to.
+func (c webConsole) everyPage() {
+	c.b.Press("Summary")
+	c.b.Until("see that the machine writes", `/written [1-9]/.test(document.body.innerText)`)
+	for _, page := range []struct{ press, shot, says string }{
+		{"Summary", "summary", "of them may still fail"}, {"Machines", "machines", "2 machines"}, {"web1", "machine", "Where it can run"},
+		{"Services", "services", "1 service"}, {"Cluster", "service", "Resources"}, {"Nodes", "nodes", "2 of 2 nodes are up"}, {"s2", "node", "The quorum would stand"},
+		{"Storage", "storage", "used directly by s1, s2"}, {"Networks", "networks", "Clients"}, {"Events", "events", "by root@s1"}, {"root@s1", "account", "Sign out everywhere"},
+	} {
+		c.b.Press(page.press)
+		c.b.Sees(page.says)
+		c.b.Shots(page.shot)
+	}
 }
 
 // createdByThePage follows what a server in no cluster says.
@@ -66,8 +106,10 @@ func createdByThePage(s *stage.Stage, b *browser.Browser) {
 	b.Fill("Address", stage.Address)
 	b.Fill("Other servers", "s2")
 	b.Fill("Portal of the SAN", lab.Portal)
+	b.Shots("wizard-create-1")
 	b.Press("Next")
 	b.Sees("clusterctl create")
+	b.Shots("wizard-create-2")
 	ran := 0
 	for line := range strings.Lines(b.Text()) {
 		if strings.HasPrefix(line, "clusterctl ") {
@@ -95,52 +137,93 @@ func signIn(s *stage.Stage, b *browser.Browser, host string, flags []string, at 
 	}
 	b.Open(cmp.Or(at, login.URL))
 	b.Fill("Code", strings.ToLower(login.Code))
+	b.Shots("signin")
 	b.Press("Sign in")
 }
 
-// movedInTwoClicks live-migrates a machine and follows it until the owner has changed.
-func movedInTwoClicks(b *browser.Browser, machine string) {
-	b.Press("Machines")
-	b.Press(machine)
-	b.Sees(machine + " runs on ")
-	to := "s2"
-	if strings.Contains(b.Text(), machine+" runs on s2") {
-		to = "s1"
+// movedToS2 live-migrates a machine, and follows it until the owner has changed.
+func (c webConsole) movedToS2(machine string) {
+	c.b.Press("Machines")
+	c.b.Press(machine)
+	c.b.Sees(machine + " runs on ")
+	if strings.Contains(c.b.Text(), machine+" runs on s2") {
+		c.b.Press("Live migrate to s1")
+		c.b.Sees(machine + " runs on s1.")
 	}
-	b.Press("Live migrate to " + to)
-	b.Sees(machine + " runs on " + to + ".")
+	c.s.Eventually(machine+" has memory to copy", func() error {
+		if out, code := c.s.Sh("s1", "grep -q '^tick' /run/quorate/machines/"+machine+"/console.log"); code != 0 {
+			return fmt.Errorf("it has not booted: %s", out)
+		}
+		return nil
+	})
+	c.s.Must("s1", "migration", "set", "--bandwidth", "8MiB", "--compress", "off") // so that there is something to follow
+	c.b.Press("Live migrate to s2")
+	c.b.Until("see the curve and the forecast", `document.querySelector("polyline.line-to-come") && document.querySelector("polyline.line").points.length > 2 && /in about \d+ s/.test(document.body.innerText)`)
+	c.b.Shots("move")
+	c.b.Sees(machine + " runs on s2.")
+	c.s.Must("s1", "migration", "set", "--bandwidth", "0")
+	c.b.Press("Machines")
+	c.b.Until("see the new current owner", `document.querySelector('tr[data-name="`+machine+`"] a[href^="/node"]').textContent === "s2"`)
+	c.s.Tell("%s was live-migrated, and its current owner is s2", machine)
 }
 
-func drainedAndBack(b *browser.Browser, wizard func(from, name string, fill map[string]string, ends string)) {
-	b.Press("Nodes")
-	b.Press("s2")
-	b.Sees("What if this node failed?")
-	wizard("Nodes", "Drain a node", map[string]string{"Node": "s2"}, "s2 is being drained")
-	b.Press("s2")
-	b.Sees("s2: drained")
-	b.Press("Resume")
-	b.Sees("s2 is up")
-	b.Press("Nodes")
-	b.Press("Add a node")
-	b.Fill("The line", "s3")
-	b.Press("Next")
-	b.Sees("clusterctl node add s3")
+func (c webConsole) drainedAndBack() {
+	c.wizard("Nodes", "Drain a node", map[string]string{"Node": "s2"}, "s2 is drained")
+	c.wizard("s2", "Resume a node", nil, "s2 takes machines again")
+	c.b.Press("Machines")
+	c.b.Press("web1")
+	c.b.Sees("web1 runs on s2.")
+	c.b.Press("Nodes")
+	c.b.Press("Add a node")
+	c.b.Fill("The line", "s3")
+	c.b.Shots("wizard-node-1")
+	c.b.Press("Next")
+	c.b.Sees("clusterctl node add s3")
+	c.b.Shots("wizard-node-2")
 }
 
-// powerCut takes the node that serves the page. The page goes on, without anybody doing anything.
-func powerCut(s *stage.Stage, b *browser.Browser) {
+// powerCut takes the node that serves the page and runs the machine. The page goes on from the other node,
+// without anybody doing anything.
+func (c webConsole) powerCut() {
+	s, b := c.s, c.b
+	var owner string
+	var status struct {
+		Groups []struct{ Type, Owner string }
+	}
+	s.Check(json.Unmarshal([]byte(s.Must("s1", "status", "-o", "json")), &status))
+	for _, g := range status.Groups {
+		if g.Type == "cluster" {
+			owner = g.Owner
+		}
+	}
+	if owner != "s2" {
+		b.Press("Machines")
+		b.Press("web1")
+		b.Press("Live migrate to " + owner)
+		b.Sees("web1 runs on " + owner + ".")
+	}
 	b.Press("Summary")
-	b.Sees("Quorum")
-	var c struct{ Owner string }
-	if err := json.Unmarshal([]byte(s.Must("s1", "cluster", "show", "-o", "json")), &c); err != nil {
-		s.Check(err)
-	}
-	s.Kill(c.Owner)
-	b.Sees(c.Owner + " is down")
+	b.Run(`window.samePage = true; ""`)
+	s.Kill(owner)
+	b.Sees(owner + " is down")
 	b.Sees("2 of 3 votes are there")
-	s.Tell("the page shows the loss of %s, which served it", c.Owner)
-	s.Start(c.Owner)
-	b.Until("wait until "+c.Owner+" is back", fmt.Sprintf("!document.body.innerText.includes(%q)", c.Owner+" is down"))
+	b.Until("see the machine run on the other node", `window.samePage && document.querySelector('.node[data-name="`+s.Other(owner)+`"] .vm[data-name="web1"]:not(.is-busy, .is-bad)')`)
+	s.Tell("the page shows the loss of %s, which served it, and web1 on %s", owner, s.Other(owner))
+	b.Shots("summary-node-down")
+
+	// The node that is away learns later that the session has ended.
+	b.Press("root@s1")
+	b.Press("Sign out everywhere")
+	b.Sees("clusterctl console login")
+	s.Start(owner)
+	s.Eventually(owner+" knows of the sessions that were ended", func() error {
+		if out, code := s.Sh(owner, "cat /var/lib/quorate/console-ended.json"); code != 0 {
+			return errors.New(out)
+		}
+		return nil
+	})
+	signIn(s, b, s.Other(owner), nil, "")
+	b.Sees("3 of 3 votes are there")
 }
 
 // readerFindsNothingToPress signs in as a user who may only look.
@@ -150,9 +233,9 @@ func readerFindsNothingToPress(t *testing.T, s *stage.Stage) {
 	s.Check(os.WriteFile(filepath.Join(s.Lab.AdminConfig(), stage.Cluster+".yaml"), []byte(out), 0o600))
 	b := browser.Start(t, browser.Options{Hosts: []string{stage.Address}, Dial: s.Lab.Dial})
 	signIn(s, b, lab.Admin, []string{"--cluster", stage.Cluster}, "")
-	for _, page := range []string{"Summary", "Machines", "Services", "Nodes", "Storage", "Networks", "Events"} {
+	for _, page := range []string{"Summary", "Machines", "web1", "Services", "Cluster", "Nodes", "s2", "Storage", "Networks", "Events"} {
 		b.Press(page)
-		b.Until("look for buttons", `document.readyState == "complete"`)
+		b.Until("see "+page, `!document.title.includes("cannot be shown") && document.querySelector(".who").textContent.includes("rita")`)
 		b.Until("find nothing to press on "+page, `!document.querySelector('main form[method=post], main a.button')`)
 	}
 	s.Tell("a reader finds nothing to press")
@@ -164,8 +247,11 @@ func withoutQuorum(t *testing.T, s *stage.Stage) {
 	s.TakeLUN("Q")
 	b := browser.Start(t, browser.Options{Hosts: []string{s1Address}, Dial: s.Lab.Dial})
 	signIn(s, b, "s1", nil, "https://"+s1Address+":7443/")
-	b.Sees("1 of 3 votes are there, and 2 are needed.")
+	b.Sees("1 of 3 votes is there, and 2 are needed.")
 	b.Sees("quorum force")
-	b.Shot("no-quorum")
+	b.Shots("summary-no-quorum")
+	b.Press("Machines")
+	b.Press("web1")
+	b.Sees("there is no quorum")
 	s.Tell("the page says what to do without quorum")
 }

@@ -15306,6 +15306,162 @@ func (x *GrowVolumeResponse) GetTo() int64 {
 	return 0
 }
 
+type CsvTrafficRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Local         bool                   `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CsvTrafficRequest) Reset() {
+	*x = CsvTrafficRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CsvTrafficRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CsvTrafficRequest) ProtoMessage() {}
+
+func (x *CsvTrafficRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CsvTrafficRequest.ProtoReflect.Descriptor instead.
+func (*CsvTrafficRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
+}
+
+func (x *CsvTrafficRequest) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
+type CsvTrafficResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Traffic       []*VolumeTraffic       `protobuf:"bytes,1,rep,name=traffic,proto3" json:"traffic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CsvTrafficResponse) Reset() {
+	*x = CsvTrafficResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CsvTrafficResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CsvTrafficResponse) ProtoMessage() {}
+
+func (x *CsvTrafficResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CsvTrafficResponse.ProtoReflect.Descriptor instead.
+func (*CsvTrafficResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
+}
+
+func (x *CsvTrafficResponse) GetTraffic() []*VolumeTraffic {
+	if x != nil {
+		return x.Traffic
+	}
+	return nil
+}
+
+type VolumeTraffic struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	ReadBytes     uint64                 `protobuf:"varint,3,opt,name=read_bytes,json=readBytes,proto3" json:"read_bytes,omitempty"` // since the node has mounted it
+	WrittenBytes  uint64                 `protobuf:"varint,4,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeTraffic) Reset() {
+	*x = VolumeTraffic{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeTraffic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeTraffic) ProtoMessage() {}
+
+func (x *VolumeTraffic) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeTraffic.ProtoReflect.Descriptor instead.
+func (*VolumeTraffic) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
+}
+
+func (x *VolumeTraffic) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *VolumeTraffic) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *VolumeTraffic) GetReadBytes() uint64 {
+	if x != nil {
+		return x.ReadBytes
+	}
+	return 0
+}
+
+func (x *VolumeTraffic) GetWrittenBytes() uint64 {
+	if x != nil {
+		return x.WrittenBytes
+	}
+	return 0
+}
+
 type CsvGrowRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -15315,7 +15471,7 @@ type CsvGrowRequest struct {
 
 func (x *CsvGrowRequest) Reset() {
 	*x = CsvGrowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15327,7 +15483,7 @@ func (x *CsvGrowRequest) String() string {
 func (*CsvGrowRequest) ProtoMessage() {}
 
 func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15340,7 +15496,7 @@ func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowRequest.ProtoReflect.Descriptor instead.
 func (*CsvGrowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *CsvGrowRequest) GetVolume() string {
@@ -15362,7 +15518,7 @@ type CsvGrowResponse struct {
 
 func (x *CsvGrowResponse) Reset() {
 	*x = CsvGrowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15374,7 +15530,7 @@ func (x *CsvGrowResponse) String() string {
 func (*CsvGrowResponse) ProtoMessage() {}
 
 func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15387,7 +15543,7 @@ func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowResponse.ProtoReflect.Descriptor instead.
 func (*CsvGrowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *CsvGrowResponse) GetVolume() *VolumeInfo {
@@ -15428,7 +15584,7 @@ type CsvMoveRequest struct {
 
 func (x *CsvMoveRequest) Reset() {
 	*x = CsvMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15440,7 +15596,7 @@ func (x *CsvMoveRequest) String() string {
 func (*CsvMoveRequest) ProtoMessage() {}
 
 func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15453,7 +15609,7 @@ func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *CsvMoveRequest) GetVolume() string {
@@ -15479,7 +15635,7 @@ type CsvMoveResponse struct {
 
 func (x *CsvMoveResponse) Reset() {
 	*x = CsvMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15491,7 +15647,7 @@ func (x *CsvMoveResponse) String() string {
 func (*CsvMoveResponse) ProtoMessage() {}
 
 func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15504,7 +15660,7 @@ func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *CsvMoveResponse) GetVolume() *VolumeInfo {
@@ -15533,7 +15689,7 @@ type VmCreateRequest struct {
 
 func (x *VmCreateRequest) Reset() {
 	*x = VmCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15545,7 +15701,7 @@ func (x *VmCreateRequest) String() string {
 func (*VmCreateRequest) ProtoMessage() {}
 
 func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15558,7 +15714,7 @@ func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *VmCreateRequest) GetName() string {
@@ -15653,7 +15809,7 @@ type CloudInit struct {
 
 func (x *CloudInit) Reset() {
 	*x = CloudInit{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15665,7 +15821,7 @@ func (x *CloudInit) String() string {
 func (*CloudInit) ProtoMessage() {}
 
 func (x *CloudInit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15678,7 +15834,7 @@ func (x *CloudInit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudInit.ProtoReflect.Descriptor instead.
 func (*CloudInit) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *CloudInit) GetUserData() []byte {
@@ -15746,7 +15902,7 @@ type VmHardware struct {
 
 func (x *VmHardware) Reset() {
 	*x = VmHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15758,7 +15914,7 @@ func (x *VmHardware) String() string {
 func (*VmHardware) ProtoMessage() {}
 
 func (x *VmHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15771,7 +15927,7 @@ func (x *VmHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmHardware.ProtoReflect.Descriptor instead.
 func (*VmHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *VmHardware) GetOs() string {
@@ -15876,7 +16032,7 @@ type VmCreateResponse struct {
 
 func (x *VmCreateResponse) Reset() {
 	*x = VmCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15888,7 +16044,7 @@ func (x *VmCreateResponse) String() string {
 func (*VmCreateResponse) ProtoMessage() {}
 
 func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15901,7 +16057,7 @@ func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *VmCreateResponse) GetFolder() string {
@@ -15943,7 +16099,7 @@ type VmImportRequest struct {
 
 func (x *VmImportRequest) Reset() {
 	*x = VmImportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15955,7 +16111,7 @@ func (x *VmImportRequest) String() string {
 func (*VmImportRequest) ProtoMessage() {}
 
 func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15968,7 +16124,7 @@ func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportRequest.ProtoReflect.Descriptor instead.
 func (*VmImportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *VmImportRequest) GetName() string {
@@ -16045,7 +16201,7 @@ type ImportNetwork struct {
 
 func (x *ImportNetwork) Reset() {
 	*x = ImportNetwork{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16057,7 +16213,7 @@ func (x *ImportNetwork) String() string {
 func (*ImportNetwork) ProtoMessage() {}
 
 func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16070,7 +16226,7 @@ func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportNetwork.ProtoReflect.Descriptor instead.
 func (*ImportNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *ImportNetwork) GetFrom() string {
@@ -16109,7 +16265,7 @@ type VmImportResponse struct {
 
 func (x *VmImportResponse) Reset() {
 	*x = VmImportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16121,7 +16277,7 @@ func (x *VmImportResponse) String() string {
 func (*VmImportResponse) ProtoMessage() {}
 
 func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16134,7 +16290,7 @@ func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportResponse.ProtoReflect.Descriptor instead.
 func (*VmImportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *VmImportResponse) GetName() string {
@@ -16246,7 +16402,7 @@ type ImportedDisk struct {
 
 func (x *ImportedDisk) Reset() {
 	*x = ImportedDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16258,7 +16414,7 @@ func (x *ImportedDisk) String() string {
 func (*ImportedDisk) ProtoMessage() {}
 
 func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16271,7 +16427,7 @@ func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedDisk.ProtoReflect.Descriptor instead.
 func (*ImportedDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *ImportedDisk) GetFile() string {
@@ -16307,7 +16463,7 @@ type ImportedCard struct {
 
 func (x *ImportedCard) Reset() {
 	*x = ImportedCard{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16319,7 +16475,7 @@ func (x *ImportedCard) String() string {
 func (*ImportedCard) ProtoMessage() {}
 
 func (x *ImportedCard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16332,7 +16488,7 @@ func (x *ImportedCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedCard.ProtoReflect.Descriptor instead.
 func (*ImportedCard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *ImportedCard) GetFrom() string {
@@ -16372,7 +16528,7 @@ type VmCreateProgressRequest struct {
 
 func (x *VmCreateProgressRequest) Reset() {
 	*x = VmCreateProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16384,7 +16540,7 @@ func (x *VmCreateProgressRequest) String() string {
 func (*VmCreateProgressRequest) ProtoMessage() {}
 
 func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16397,7 +16553,7 @@ func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *VmCreateProgressRequest) GetName() string {
@@ -16417,7 +16573,7 @@ type VmCreateProgressResponse struct {
 
 func (x *VmCreateProgressResponse) Reset() {
 	*x = VmCreateProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16429,7 +16585,7 @@ func (x *VmCreateProgressResponse) String() string {
 func (*VmCreateProgressResponse) ProtoMessage() {}
 
 func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16442,7 +16598,7 @@ func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *VmCreateProgressResponse) GetCopied() int64 {
@@ -16470,7 +16626,7 @@ type VmAddRequest struct {
 
 func (x *VmAddRequest) Reset() {
 	*x = VmAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16482,7 +16638,7 @@ func (x *VmAddRequest) String() string {
 func (*VmAddRequest) ProtoMessage() {}
 
 func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16495,7 +16651,7 @@ func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddRequest.ProtoReflect.Descriptor instead.
 func (*VmAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *VmAddRequest) GetName() string {
@@ -16528,7 +16684,7 @@ type VmAddResponse struct {
 
 func (x *VmAddResponse) Reset() {
 	*x = VmAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16540,7 +16696,7 @@ func (x *VmAddResponse) String() string {
 func (*VmAddResponse) ProtoMessage() {}
 
 func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16553,7 +16709,7 @@ func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddResponse.ProtoReflect.Descriptor instead.
 func (*VmAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *VmAddResponse) GetGroup() *GroupInfo {
@@ -16573,7 +16729,7 @@ type VmRemoveRequest struct {
 
 func (x *VmRemoveRequest) Reset() {
 	*x = VmRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16585,7 +16741,7 @@ func (x *VmRemoveRequest) String() string {
 func (*VmRemoveRequest) ProtoMessage() {}
 
 func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16598,7 +16754,7 @@ func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VmRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *VmRemoveRequest) GetName() string {
@@ -16623,7 +16779,7 @@ type VmRemoveResponse struct {
 
 func (x *VmRemoveResponse) Reset() {
 	*x = VmRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16635,7 +16791,7 @@ func (x *VmRemoveResponse) String() string {
 func (*VmRemoveResponse) ProtoMessage() {}
 
 func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16648,7 +16804,7 @@ func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VmRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
 }
 
 type VmDeleteRequest struct {
@@ -16662,7 +16818,7 @@ type VmDeleteRequest struct {
 
 func (x *VmDeleteRequest) Reset() {
 	*x = VmDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16674,7 +16830,7 @@ func (x *VmDeleteRequest) String() string {
 func (*VmDeleteRequest) ProtoMessage() {}
 
 func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16687,7 +16843,7 @@ func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteRequest.ProtoReflect.Descriptor instead.
 func (*VmDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *VmDeleteRequest) GetName() string {
@@ -16724,7 +16880,7 @@ type VmDeleteResponse struct {
 
 func (x *VmDeleteResponse) Reset() {
 	*x = VmDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16736,7 +16892,7 @@ func (x *VmDeleteResponse) String() string {
 func (*VmDeleteResponse) ProtoMessage() {}
 
 func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16749,7 +16905,7 @@ func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteResponse.ProtoReflect.Descriptor instead.
 func (*VmDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *VmDeleteResponse) GetFolder() string {
@@ -16799,7 +16955,7 @@ type VmCloneRequest struct {
 
 func (x *VmCloneRequest) Reset() {
 	*x = VmCloneRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16811,7 +16967,7 @@ func (x *VmCloneRequest) String() string {
 func (*VmCloneRequest) ProtoMessage() {}
 
 func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16824,7 +16980,7 @@ func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneRequest.ProtoReflect.Descriptor instead.
 func (*VmCloneRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *VmCloneRequest) GetName() string {
@@ -16865,7 +17021,7 @@ type VmCloneResponse struct {
 
 func (x *VmCloneResponse) Reset() {
 	*x = VmCloneResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16877,7 +17033,7 @@ func (x *VmCloneResponse) String() string {
 func (*VmCloneResponse) ProtoMessage() {}
 
 func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16890,7 +17046,7 @@ func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneResponse.ProtoReflect.Descriptor instead.
 func (*VmCloneResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *VmCloneResponse) GetFolder() string {
@@ -16917,7 +17073,7 @@ type VmTemplateRequest struct {
 
 func (x *VmTemplateRequest) Reset() {
 	*x = VmTemplateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16929,7 +17085,7 @@ func (x *VmTemplateRequest) String() string {
 func (*VmTemplateRequest) ProtoMessage() {}
 
 func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16942,7 +17098,7 @@ func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateRequest.ProtoReflect.Descriptor instead.
 func (*VmTemplateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *VmTemplateRequest) GetName() string {
@@ -16968,7 +17124,7 @@ type VmTemplateResponse struct {
 
 func (x *VmTemplateResponse) Reset() {
 	*x = VmTemplateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16980,7 +17136,7 @@ func (x *VmTemplateResponse) String() string {
 func (*VmTemplateResponse) ProtoMessage() {}
 
 func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16993,7 +17149,7 @@ func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateResponse.ProtoReflect.Descriptor instead.
 func (*VmTemplateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *VmTemplateResponse) GetFolder() string {
@@ -17013,7 +17169,7 @@ type VmRenameRequest struct {
 
 func (x *VmRenameRequest) Reset() {
 	*x = VmRenameRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17025,7 +17181,7 @@ func (x *VmRenameRequest) String() string {
 func (*VmRenameRequest) ProtoMessage() {}
 
 func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17038,7 +17194,7 @@ func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameRequest.ProtoReflect.Descriptor instead.
 func (*VmRenameRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *VmRenameRequest) GetName() string {
@@ -17064,7 +17220,7 @@ type VmRenameResponse struct {
 
 func (x *VmRenameResponse) Reset() {
 	*x = VmRenameResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17076,7 +17232,7 @@ func (x *VmRenameResponse) String() string {
 func (*VmRenameResponse) ProtoMessage() {}
 
 func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17089,7 +17245,7 @@ func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameResponse.ProtoReflect.Descriptor instead.
 func (*VmRenameResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *VmRenameResponse) GetFolder() string {
@@ -17109,7 +17265,7 @@ type VmStartRequest struct {
 
 func (x *VmStartRequest) Reset() {
 	*x = VmStartRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17121,7 +17277,7 @@ func (x *VmStartRequest) String() string {
 func (*VmStartRequest) ProtoMessage() {}
 
 func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17134,7 +17290,7 @@ func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartRequest.ProtoReflect.Descriptor instead.
 func (*VmStartRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *VmStartRequest) GetName() string {
@@ -17160,7 +17316,7 @@ type VmStartResponse struct {
 
 func (x *VmStartResponse) Reset() {
 	*x = VmStartResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17172,7 +17328,7 @@ func (x *VmStartResponse) String() string {
 func (*VmStartResponse) ProtoMessage() {}
 
 func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17185,7 +17341,7 @@ func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartResponse.ProtoReflect.Descriptor instead.
 func (*VmStartResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *VmStartResponse) GetGroup() *GroupInfo {
@@ -17209,7 +17365,7 @@ type VmStopRequest struct {
 
 func (x *VmStopRequest) Reset() {
 	*x = VmStopRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17221,7 +17377,7 @@ func (x *VmStopRequest) String() string {
 func (*VmStopRequest) ProtoMessage() {}
 
 func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17234,7 +17390,7 @@ func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopRequest.ProtoReflect.Descriptor instead.
 func (*VmStopRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *VmStopRequest) GetName() string {
@@ -17289,7 +17445,7 @@ type VmStopResponse struct {
 
 func (x *VmStopResponse) Reset() {
 	*x = VmStopResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17301,7 +17457,7 @@ func (x *VmStopResponse) String() string {
 func (*VmStopResponse) ProtoMessage() {}
 
 func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17314,7 +17470,7 @@ func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopResponse.ProtoReflect.Descriptor instead.
 func (*VmStopResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *VmStopResponse) GetGroup() *GroupInfo {
@@ -17341,7 +17497,7 @@ type VmSaveRequest struct {
 
 func (x *VmSaveRequest) Reset() {
 	*x = VmSaveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17353,7 +17509,7 @@ func (x *VmSaveRequest) String() string {
 func (*VmSaveRequest) ProtoMessage() {}
 
 func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17366,7 +17522,7 @@ func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveRequest.ProtoReflect.Descriptor instead.
 func (*VmSaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *VmSaveRequest) GetName() string {
@@ -17392,7 +17548,7 @@ type VmSaveResponse struct {
 
 func (x *VmSaveResponse) Reset() {
 	*x = VmSaveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17404,7 +17560,7 @@ func (x *VmSaveResponse) String() string {
 func (*VmSaveResponse) ProtoMessage() {}
 
 func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17417,7 +17573,7 @@ func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveResponse.ProtoReflect.Descriptor instead.
 func (*VmSaveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *VmSaveResponse) GetGroup() *GroupInfo {
@@ -17436,7 +17592,7 @@ type VmDiscardStateRequest struct {
 
 func (x *VmDiscardStateRequest) Reset() {
 	*x = VmDiscardStateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17448,7 +17604,7 @@ func (x *VmDiscardStateRequest) String() string {
 func (*VmDiscardStateRequest) ProtoMessage() {}
 
 func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17461,7 +17617,7 @@ func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateRequest.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *VmDiscardStateRequest) GetName() string {
@@ -17480,7 +17636,7 @@ type VmDiscardStateResponse struct {
 
 func (x *VmDiscardStateResponse) Reset() {
 	*x = VmDiscardStateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17492,7 +17648,7 @@ func (x *VmDiscardStateResponse) String() string {
 func (*VmDiscardStateResponse) ProtoMessage() {}
 
 func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17505,7 +17661,7 @@ func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateResponse.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *VmDiscardStateResponse) GetGroup() *GroupInfo {
@@ -17525,7 +17681,7 @@ type VmMoveRequest struct {
 
 func (x *VmMoveRequest) Reset() {
 	*x = VmMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17537,7 +17693,7 @@ func (x *VmMoveRequest) String() string {
 func (*VmMoveRequest) ProtoMessage() {}
 
 func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17550,7 +17706,7 @@ func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *VmMoveRequest) GetName() string {
@@ -17576,7 +17732,7 @@ type VmMoveResponse struct {
 
 func (x *VmMoveResponse) Reset() {
 	*x = VmMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17588,7 +17744,7 @@ func (x *VmMoveResponse) String() string {
 func (*VmMoveResponse) ProtoMessage() {}
 
 func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17601,7 +17757,7 @@ func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveResponse.ProtoReflect.Descriptor instead.
 func (*VmMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *VmMoveResponse) GetGroup() *GroupInfo {
@@ -17623,7 +17779,7 @@ type VmMediumRequest struct {
 
 func (x *VmMediumRequest) Reset() {
 	*x = VmMediumRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17635,7 +17791,7 @@ func (x *VmMediumRequest) String() string {
 func (*VmMediumRequest) ProtoMessage() {}
 
 func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17648,7 +17804,7 @@ func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumRequest.ProtoReflect.Descriptor instead.
 func (*VmMediumRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *VmMediumRequest) GetName() string {
@@ -17689,7 +17845,7 @@ type VmMediumResponse struct {
 
 func (x *VmMediumResponse) Reset() {
 	*x = VmMediumResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17701,7 +17857,7 @@ func (x *VmMediumResponse) String() string {
 func (*VmMediumResponse) ProtoMessage() {}
 
 func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17714,7 +17870,7 @@ func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumResponse.ProtoReflect.Descriptor instead.
 func (*VmMediumResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *VmMediumResponse) GetRunning() bool {
@@ -17751,7 +17907,7 @@ type VmChangeRequest struct {
 
 func (x *VmChangeRequest) Reset() {
 	*x = VmChangeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17763,7 +17919,7 @@ func (x *VmChangeRequest) String() string {
 func (*VmChangeRequest) ProtoMessage() {}
 
 func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17776,7 +17932,7 @@ func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeRequest.ProtoReflect.Descriptor instead.
 func (*VmChangeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *VmChangeRequest) GetName() string {
@@ -17935,7 +18091,7 @@ type VmSet struct {
 
 func (x *VmSet) Reset() {
 	*x = VmSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17947,7 +18103,7 @@ func (x *VmSet) String() string {
 func (*VmSet) ProtoMessage() {}
 
 func (x *VmSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17960,7 +18116,7 @@ func (x *VmSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSet.ProtoReflect.Descriptor instead.
 func (*VmSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *VmSet) GetMemoryMib() int64 {
@@ -18035,7 +18191,7 @@ type VmTags struct {
 
 func (x *VmTags) Reset() {
 	*x = VmTags{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18047,7 +18203,7 @@ func (x *VmTags) String() string {
 func (*VmTags) ProtoMessage() {}
 
 func (x *VmTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18060,7 +18216,7 @@ func (x *VmTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTags.ProtoReflect.Descriptor instead.
 func (*VmTags) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *VmTags) GetAll() []string {
@@ -18082,7 +18238,7 @@ type VmDiskAdd struct {
 
 func (x *VmDiskAdd) Reset() {
 	*x = VmDiskAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18094,7 +18250,7 @@ func (x *VmDiskAdd) String() string {
 func (*VmDiskAdd) ProtoMessage() {}
 
 func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18107,7 +18263,7 @@ func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskAdd.ProtoReflect.Descriptor instead.
 func (*VmDiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *VmDiskAdd) GetPath() string {
@@ -18148,7 +18304,7 @@ type VmDiskSet struct {
 
 func (x *VmDiskSet) Reset() {
 	*x = VmDiskSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18160,7 +18316,7 @@ func (x *VmDiskSet) String() string {
 func (*VmDiskSet) ProtoMessage() {}
 
 func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18173,7 +18329,7 @@ func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskSet.ProtoReflect.Descriptor instead.
 func (*VmDiskSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *VmDiskSet) GetDisk() string {
@@ -18200,7 +18356,7 @@ type VmDiskGrow struct {
 
 func (x *VmDiskGrow) Reset() {
 	*x = VmDiskGrow{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18212,7 +18368,7 @@ func (x *VmDiskGrow) String() string {
 func (*VmDiskGrow) ProtoMessage() {}
 
 func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18225,7 +18381,7 @@ func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskGrow.ProtoReflect.Descriptor instead.
 func (*VmDiskGrow) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *VmDiskGrow) GetDisk() string {
@@ -18252,7 +18408,7 @@ type VmDiskRemove struct {
 
 func (x *VmDiskRemove) Reset() {
 	*x = VmDiskRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18264,7 +18420,7 @@ func (x *VmDiskRemove) String() string {
 func (*VmDiskRemove) ProtoMessage() {}
 
 func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18277,7 +18433,7 @@ func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskRemove.ProtoReflect.Descriptor instead.
 func (*VmDiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *VmDiskRemove) GetDisk() string {
@@ -18306,7 +18462,7 @@ type VmCardAdd struct {
 
 func (x *VmCardAdd) Reset() {
 	*x = VmCardAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18318,7 +18474,7 @@ func (x *VmCardAdd) String() string {
 func (*VmCardAdd) ProtoMessage() {}
 
 func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18331,7 +18487,7 @@ func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardAdd.ProtoReflect.Descriptor instead.
 func (*VmCardAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *VmCardAdd) GetNetwork() string {
@@ -18374,7 +18530,7 @@ type VmCardSet struct {
 
 func (x *VmCardSet) Reset() {
 	*x = VmCardSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18386,7 +18542,7 @@ func (x *VmCardSet) String() string {
 func (*VmCardSet) ProtoMessage() {}
 
 func (x *VmCardSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18399,7 +18555,7 @@ func (x *VmCardSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardSet.ProtoReflect.Descriptor instead.
 func (*VmCardSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *VmCardSet) GetCard() string {
@@ -18439,7 +18595,7 @@ type VmCardRemove struct {
 
 func (x *VmCardRemove) Reset() {
 	*x = VmCardRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18451,7 +18607,7 @@ func (x *VmCardRemove) String() string {
 func (*VmCardRemove) ProtoMessage() {}
 
 func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18464,7 +18620,7 @@ func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardRemove.ProtoReflect.Descriptor instead.
 func (*VmCardRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *VmCardRemove) GetCard() string {
@@ -18487,7 +18643,7 @@ type VmChangeResponse struct {
 
 func (x *VmChangeResponse) Reset() {
 	*x = VmChangeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18499,7 +18655,7 @@ func (x *VmChangeResponse) String() string {
 func (*VmChangeResponse) ProtoMessage() {}
 
 func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18512,7 +18668,7 @@ func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeResponse.ProtoReflect.Descriptor instead.
 func (*VmChangeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *VmChangeResponse) GetRunning() bool {
@@ -18562,7 +18718,7 @@ type VmDifference struct {
 
 func (x *VmDifference) Reset() {
 	*x = VmDifference{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18574,7 +18730,7 @@ func (x *VmDifference) String() string {
 func (*VmDifference) ProtoMessage() {}
 
 func (x *VmDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18587,7 +18743,7 @@ func (x *VmDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDifference.ProtoReflect.Descriptor instead.
 func (*VmDifference) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *VmDifference) GetSetting() string {
@@ -18623,7 +18779,7 @@ type VmDiskInfo struct {
 
 func (x *VmDiskInfo) Reset() {
 	*x = VmDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18635,7 +18791,7 @@ func (x *VmDiskInfo) String() string {
 func (*VmDiskInfo) ProtoMessage() {}
 
 func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18648,7 +18804,7 @@ func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskInfo.ProtoReflect.Descriptor instead.
 func (*VmDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *VmDiskInfo) GetPath() string {
@@ -18691,7 +18847,7 @@ type VmCardInfo struct {
 
 func (x *VmCardInfo) Reset() {
 	*x = VmCardInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18703,7 +18859,7 @@ func (x *VmCardInfo) String() string {
 func (*VmCardInfo) ProtoMessage() {}
 
 func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18716,7 +18872,7 @@ func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardInfo.ProtoReflect.Descriptor instead.
 func (*VmCardInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *VmCardInfo) GetMac() string {
@@ -18763,7 +18919,7 @@ type MediumInfo struct {
 
 func (x *MediumInfo) Reset() {
 	*x = MediumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18775,7 +18931,7 @@ func (x *MediumInfo) String() string {
 func (*MediumInfo) ProtoMessage() {}
 
 func (x *MediumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18788,7 +18944,7 @@ func (x *MediumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumInfo.ProtoReflect.Descriptor instead.
 func (*MediumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *MediumInfo) GetName() string {
@@ -18851,7 +19007,7 @@ type MediaAddRequest struct {
 
 func (x *MediaAddRequest) Reset() {
 	*x = MediaAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18863,7 +19019,7 @@ func (x *MediaAddRequest) String() string {
 func (*MediaAddRequest) ProtoMessage() {}
 
 func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18876,7 +19032,7 @@ func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddRequest.ProtoReflect.Descriptor instead.
 func (*MediaAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *MediaAddRequest) GetStart() *MediumStart {
@@ -18912,7 +19068,7 @@ type MediumStart struct {
 
 func (x *MediumStart) Reset() {
 	*x = MediumStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18924,7 +19080,7 @@ func (x *MediumStart) String() string {
 func (*MediumStart) ProtoMessage() {}
 
 func (x *MediumStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18937,7 +19093,7 @@ func (x *MediumStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumStart.ProtoReflect.Descriptor instead.
 func (*MediumStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *MediumStart) GetName() string {
@@ -18978,7 +19134,7 @@ type MediumEnd struct {
 
 func (x *MediumEnd) Reset() {
 	*x = MediumEnd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18990,7 +19146,7 @@ func (x *MediumEnd) String() string {
 func (*MediumEnd) ProtoMessage() {}
 
 func (x *MediumEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19003,7 +19159,7 @@ func (x *MediumEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumEnd.ProtoReflect.Descriptor instead.
 func (*MediumEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *MediumEnd) GetSize() int64 {
@@ -19029,7 +19185,7 @@ type MediaAddResponse struct {
 
 func (x *MediaAddResponse) Reset() {
 	*x = MediaAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19041,7 +19197,7 @@ func (x *MediaAddResponse) String() string {
 func (*MediaAddResponse) ProtoMessage() {}
 
 func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19054,7 +19210,7 @@ func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddResponse.ProtoReflect.Descriptor instead.
 func (*MediaAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *MediaAddResponse) GetMedium() *MediumInfo {
@@ -19072,7 +19228,7 @@ type MediaListRequest struct {
 
 func (x *MediaListRequest) Reset() {
 	*x = MediaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19084,7 +19240,7 @@ func (x *MediaListRequest) String() string {
 func (*MediaListRequest) ProtoMessage() {}
 
 func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19097,7 +19253,7 @@ func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListRequest.ProtoReflect.Descriptor instead.
 func (*MediaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
 }
 
 type MediaListResponse struct {
@@ -19110,7 +19266,7 @@ type MediaListResponse struct {
 
 func (x *MediaListResponse) Reset() {
 	*x = MediaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19122,7 +19278,7 @@ func (x *MediaListResponse) String() string {
 func (*MediaListResponse) ProtoMessage() {}
 
 func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19135,7 +19291,7 @@ func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListResponse.ProtoReflect.Descriptor instead.
 func (*MediaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *MediaListResponse) GetMedia() []*MediumInfo {
@@ -19162,7 +19318,7 @@ type MediaRemoveRequest struct {
 
 func (x *MediaRemoveRequest) Reset() {
 	*x = MediaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19174,7 +19330,7 @@ func (x *MediaRemoveRequest) String() string {
 func (*MediaRemoveRequest) ProtoMessage() {}
 
 func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19187,7 +19343,7 @@ func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MediaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *MediaRemoveRequest) GetName() string {
@@ -19213,7 +19369,7 @@ type MediaRemoveResponse struct {
 
 func (x *MediaRemoveResponse) Reset() {
 	*x = MediaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19225,7 +19381,7 @@ func (x *MediaRemoveResponse) String() string {
 func (*MediaRemoveResponse) ProtoMessage() {}
 
 func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19238,7 +19394,7 @@ func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*MediaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *MediaRemoveResponse) GetMedium() *MediumInfo {
@@ -19257,7 +19413,7 @@ type VmScreenshotRequest struct {
 
 func (x *VmScreenshotRequest) Reset() {
 	*x = VmScreenshotRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19269,7 +19425,7 @@ func (x *VmScreenshotRequest) String() string {
 func (*VmScreenshotRequest) ProtoMessage() {}
 
 func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19282,7 +19438,7 @@ func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotRequest.ProtoReflect.Descriptor instead.
 func (*VmScreenshotRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *VmScreenshotRequest) GetName() string {
@@ -19301,7 +19457,7 @@ type VmScreenshotResponse struct {
 
 func (x *VmScreenshotResponse) Reset() {
 	*x = VmScreenshotResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19313,7 +19469,7 @@ func (x *VmScreenshotResponse) String() string {
 func (*VmScreenshotResponse) ProtoMessage() {}
 
 func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19326,7 +19482,7 @@ func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotResponse.ProtoReflect.Descriptor instead.
 func (*VmScreenshotResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *VmScreenshotResponse) GetPng() []byte {
@@ -19346,7 +19502,7 @@ type VmSendKeysRequest struct {
 
 func (x *VmSendKeysRequest) Reset() {
 	*x = VmSendKeysRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19358,7 +19514,7 @@ func (x *VmSendKeysRequest) String() string {
 func (*VmSendKeysRequest) ProtoMessage() {}
 
 func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19371,7 +19527,7 @@ func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysRequest.ProtoReflect.Descriptor instead.
 func (*VmSendKeysRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *VmSendKeysRequest) GetName() string {
@@ -19396,7 +19552,7 @@ type VmSendKeysResponse struct {
 
 func (x *VmSendKeysResponse) Reset() {
 	*x = VmSendKeysResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19408,7 +19564,7 @@ func (x *VmSendKeysResponse) String() string {
 func (*VmSendKeysResponse) ProtoMessage() {}
 
 func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19421,7 +19577,7 @@ func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysResponse.ProtoReflect.Descriptor instead.
 func (*VmSendKeysResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
 }
 
 type VmShowRequest struct {
@@ -19435,7 +19591,7 @@ type VmShowRequest struct {
 
 func (x *VmShowRequest) Reset() {
 	*x = VmShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19447,7 +19603,7 @@ func (x *VmShowRequest) String() string {
 func (*VmShowRequest) ProtoMessage() {}
 
 func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19460,7 +19616,7 @@ func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowRequest.ProtoReflect.Descriptor instead.
 func (*VmShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *VmShowRequest) GetName() string {
@@ -19503,7 +19659,7 @@ type VmShowResponse struct {
 
 func (x *VmShowResponse) Reset() {
 	*x = VmShowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19515,7 +19671,7 @@ func (x *VmShowResponse) String() string {
 func (*VmShowResponse) ProtoMessage() {}
 
 func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19528,7 +19684,7 @@ func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowResponse.ProtoReflect.Descriptor instead.
 func (*VmShowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *VmShowResponse) GetGroup() *GroupInfo {
@@ -19619,7 +19775,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19631,7 +19787,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19644,7 +19800,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *Chunk) GetName() string {
@@ -19678,7 +19834,7 @@ type QuickMigrateRequest struct {
 
 func (x *QuickMigrateRequest) Reset() {
 	*x = QuickMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19690,7 +19846,7 @@ func (x *QuickMigrateRequest) String() string {
 func (*QuickMigrateRequest) ProtoMessage() {}
 
 func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19703,7 +19859,7 @@ func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuickMigrateRequest.ProtoReflect.Descriptor instead.
 func (*QuickMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *QuickMigrateRequest) GetVm() string {
@@ -19732,7 +19888,7 @@ type LiveMigrateRequest struct {
 
 func (x *LiveMigrateRequest) Reset() {
 	*x = LiveMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19744,7 +19900,7 @@ func (x *LiveMigrateRequest) String() string {
 func (*LiveMigrateRequest) ProtoMessage() {}
 
 func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19757,7 +19913,7 @@ func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveMigrateRequest.ProtoReflect.Descriptor instead.
 func (*LiveMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *LiveMigrateRequest) GetVm() string {
@@ -19804,7 +19960,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19816,7 +19972,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19829,7 +19985,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -19885,7 +20041,7 @@ type MigrationFactsRequest struct {
 
 func (x *MigrationFactsRequest) Reset() {
 	*x = MigrationFactsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19897,7 +20053,7 @@ func (x *MigrationFactsRequest) String() string {
 func (*MigrationFactsRequest) ProtoMessage() {}
 
 func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19910,7 +20066,7 @@ func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationFactsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *MigrationFactsRequest) GetNetworks() []string {
@@ -19955,7 +20111,7 @@ type MigrationFactsResponse struct {
 
 func (x *MigrationFactsResponse) Reset() {
 	*x = MigrationFactsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19967,7 +20123,7 @@ func (x *MigrationFactsResponse) String() string {
 func (*MigrationFactsResponse) ProtoMessage() {}
 
 func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19980,7 +20136,7 @@ func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationFactsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *MigrationFactsResponse) GetName() string {
@@ -20086,7 +20242,7 @@ type CpuVerdict struct {
 
 func (x *CpuVerdict) Reset() {
 	*x = CpuVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20098,7 +20254,7 @@ func (x *CpuVerdict) String() string {
 func (*CpuVerdict) ProtoMessage() {}
 
 func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20111,7 +20267,7 @@ func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuVerdict.ProtoReflect.Descriptor instead.
 func (*CpuVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *CpuVerdict) GetKnown() bool {
@@ -20146,7 +20302,7 @@ type MigrationCheckRequest struct {
 
 func (x *MigrationCheckRequest) Reset() {
 	*x = MigrationCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20158,7 +20314,7 @@ func (x *MigrationCheckRequest) String() string {
 func (*MigrationCheckRequest) ProtoMessage() {}
 
 func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20171,7 +20327,7 @@ func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *MigrationCheckRequest) GetVm() string {
@@ -20214,7 +20370,7 @@ type MigrationCheckResponse struct {
 
 func (x *MigrationCheckResponse) Reset() {
 	*x = MigrationCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20226,7 +20382,7 @@ func (x *MigrationCheckResponse) String() string {
 func (*MigrationCheckResponse) ProtoMessage() {}
 
 func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20239,7 +20395,7 @@ func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *MigrationCheckResponse) GetVm() string {
@@ -20330,7 +20486,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20342,7 +20498,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20355,7 +20511,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *MigrationFinding) GetSeverity() string {
@@ -20387,7 +20543,7 @@ type MigrationListRequest struct {
 
 func (x *MigrationListRequest) Reset() {
 	*x = MigrationListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20399,7 +20555,7 @@ func (x *MigrationListRequest) String() string {
 func (*MigrationListRequest) ProtoMessage() {}
 
 func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20412,7 +20568,7 @@ func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListRequest.ProtoReflect.Descriptor instead.
 func (*MigrationListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
 }
 
 type MigrationListResponse struct {
@@ -20424,7 +20580,7 @@ type MigrationListResponse struct {
 
 func (x *MigrationListResponse) Reset() {
 	*x = MigrationListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20436,7 +20592,7 @@ func (x *MigrationListResponse) String() string {
 func (*MigrationListResponse) ProtoMessage() {}
 
 func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20449,7 +20605,7 @@ func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListResponse.ProtoReflect.Descriptor instead.
 func (*MigrationListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *MigrationListResponse) GetMoves() []*MigrationUpdate {
@@ -20468,7 +20624,7 @@ type MigrationCancelRequest struct {
 
 func (x *MigrationCancelRequest) Reset() {
 	*x = MigrationCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20480,7 +20636,7 @@ func (x *MigrationCancelRequest) String() string {
 func (*MigrationCancelRequest) ProtoMessage() {}
 
 func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20493,7 +20649,7 @@ func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *MigrationCancelRequest) GetVm() string {
@@ -20511,7 +20667,7 @@ type MigrationCancelResponse struct {
 
 func (x *MigrationCancelResponse) Reset() {
 	*x = MigrationCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20523,7 +20679,7 @@ func (x *MigrationCancelResponse) String() string {
 func (*MigrationCancelResponse) ProtoMessage() {}
 
 func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20536,7 +20692,7 @@ func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
 }
 
 type MigrationSettings struct {
@@ -20551,7 +20707,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20563,7 +20719,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20576,7 +20732,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -20619,7 +20775,7 @@ type MigrationSetRequest struct {
 
 func (x *MigrationSetRequest) Reset() {
 	*x = MigrationSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20631,7 +20787,7 @@ func (x *MigrationSetRequest) String() string {
 func (*MigrationSetRequest) ProtoMessage() {}
 
 func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20644,7 +20800,7 @@ func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetRequest.ProtoReflect.Descriptor instead.
 func (*MigrationSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *MigrationSetRequest) GetOut() uint32 {
@@ -20684,7 +20840,7 @@ type MigrationSetResponse struct {
 
 func (x *MigrationSetResponse) Reset() {
 	*x = MigrationSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20696,7 +20852,7 @@ func (x *MigrationSetResponse) String() string {
 func (*MigrationSetResponse) ProtoMessage() {}
 
 func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20709,7 +20865,7 @@ func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetResponse.ProtoReflect.Descriptor instead.
 func (*MigrationSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *MigrationSetResponse) GetSettings() *MigrationSettings {
@@ -20751,7 +20907,7 @@ type MigrationUpdate struct {
 
 func (x *MigrationUpdate) Reset() {
 	*x = MigrationUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20763,7 +20919,7 @@ func (x *MigrationUpdate) String() string {
 func (*MigrationUpdate) ProtoMessage() {}
 
 func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20776,7 +20932,7 @@ func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationUpdate.ProtoReflect.Descriptor instead.
 func (*MigrationUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *MigrationUpdate) GetId() uint64 {
@@ -20957,7 +21113,7 @@ type EventAddRequest struct {
 
 func (x *EventAddRequest) Reset() {
 	*x = EventAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20969,7 +21125,7 @@ func (x *EventAddRequest) String() string {
 func (*EventAddRequest) ProtoMessage() {}
 
 func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20982,7 +21138,7 @@ func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddRequest.ProtoReflect.Descriptor instead.
 func (*EventAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *EventAddRequest) GetText() string {
@@ -21007,7 +21163,7 @@ type EventAddResponse struct {
 
 func (x *EventAddResponse) Reset() {
 	*x = EventAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21019,7 +21175,7 @@ func (x *EventAddResponse) String() string {
 func (*EventAddResponse) ProtoMessage() {}
 
 func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21032,7 +21188,7 @@ func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddResponse.ProtoReflect.Descriptor instead.
 func (*EventAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
 }
 
 type LogCollectRequest struct {
@@ -21046,7 +21202,7 @@ type LogCollectRequest struct {
 
 func (x *LogCollectRequest) Reset() {
 	*x = LogCollectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21058,7 +21214,7 @@ func (x *LogCollectRequest) String() string {
 func (*LogCollectRequest) ProtoMessage() {}
 
 func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21071,7 +21227,7 @@ func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCollectRequest.ProtoReflect.Descriptor instead.
 func (*LogCollectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *LogCollectRequest) GetNode() string {
@@ -21106,7 +21262,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21118,7 +21274,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21131,7 +21287,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *LogPiece) GetFile() string {
@@ -21171,7 +21327,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21183,7 +21339,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21196,7 +21352,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *EventsRequest) GetFollow() bool {
@@ -21263,7 +21419,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21275,7 +21431,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21288,7 +21444,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *Event) GetId() uint64 {
@@ -22594,7 +22750,17 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x12GrowVolumeResponse\x12\x19\n" +
 	"\blun_size\x18\x01 \x01(\x03R\alunSize\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\x03R\x02to\".\n" +
+	"\x02to\x18\x03 \x01(\x03R\x02to\")\n" +
+	"\x11CsvTrafficRequest\x12\x14\n" +
+	"\x05local\x18\x01 \x01(\bR\x05local\"M\n" +
+	"\x12CsvTrafficResponse\x127\n" +
+	"\atraffic\x18\x01 \x03(\v2\x1d.quorate.api.v1.VolumeTrafficR\atraffic\"\x7f\n" +
+	"\rVolumeTraffic\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1d\n" +
+	"\n" +
+	"read_bytes\x18\x03 \x01(\x04R\treadBytes\x12#\n" +
+	"\rwritten_bytes\x18\x04 \x01(\x04R\fwrittenBytes\".\n" +
 	"\x0eCsvGrowRequest\x12\x1c\n" +
 	"\x06volume\x18\x01 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\"\x98\x01\n" +
 	"\x0fCsvGrowResponse\x122\n" +
@@ -23122,7 +23288,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tTestPower\x12 .quorate.api.v1.TestPowerRequest\x1a!.quorate.api.v1.TestPowerResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12W\n" +
 	"\bSendTest\x12\x1f.quorate.api.v1.SendTestRequest\x1a .quorate.api.v1.SendTestResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12R\n" +
 	"\aCertify\x12\x1e.quorate.api.v1.CertifyRequest\x1a\x1f.quorate.api.v1.CertifyResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12O\n" +
-	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xefU\n" +
+	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xd0V\n" +
 	"\x0eClusterService\x12T\n" +
 	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12W\n" +
 	"\bValidate\x12\x1f.quorate.api.v1.ValidateRequest\x1a\x1e.quorate.api.v1.ValidateUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12\xa2\x01\n" +
@@ -23174,7 +23340,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\aCsvMove\x12\x1e.quorate.api.v1.CsvMoveRequest\x1a\x1f.quorate.api.v1.CsvMoveResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12i\n" +
 	"\x0eCsvMaintenance\x12%.quorate.api.v1.CsvMaintenanceRequest\x1a&.quorate.api.v1.CsvMaintenanceResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Z\n" +
 	"\tCsvRemove\x12 .quorate.api.v1.CsvRemoveRequest\x1a!.quorate.api.v1.CsvRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Q\n" +
-	"\x06CsvSet\x12\x1d.quorate.api.v1.CsvSetRequest\x1a\x1e.quorate.api.v1.CsvSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
+	"\x06CsvSet\x12\x1d.quorate.api.v1.CsvSetRequest\x1a\x1e.quorate.api.v1.CsvSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12_\n" +
+	"\n" +
+	"CsvTraffic\x12!.quorate.api.v1.CsvTrafficRequest\x1a\".quorate.api.v1.CsvTrafficResponse\"\n" +
+	"\x82\xb5\x18\x06\x18\x01(\x01@\x01\x12T\n" +
 	"\aCsvGrow\x12\x1e.quorate.api.v1.CsvGrowRequest\x1a\x1f.quorate.api.v1.CsvGrowResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
 	"\bVmCreate\x12\x1f.quorate.api.v1.VmCreateRequest\x1a .quorate.api.v1.VmCreateResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
 	"\bVmImport\x12\x1f.quorate.api.v1.VmImportRequest\x1a .quorate.api.v1.VmImportResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12o\n" +
@@ -23267,7 +23436,7 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 	return file_cluster_api_apipb_api_proto_rawDescData
 }
 
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 340)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 343)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*QuorumLost)(nil),                   // 0: quorate.api.v1.QuorumLost
 	(*ChallengeRequest)(nil),             // 1: quorate.api.v1.ChallengeRequest
@@ -23508,108 +23677,111 @@ var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*AnswerDirectoryResponse)(nil),      // 236: quorate.api.v1.AnswerDirectoryResponse
 	(*GrowVolumeRequest)(nil),            // 237: quorate.api.v1.GrowVolumeRequest
 	(*GrowVolumeResponse)(nil),           // 238: quorate.api.v1.GrowVolumeResponse
-	(*CsvGrowRequest)(nil),               // 239: quorate.api.v1.CsvGrowRequest
-	(*CsvGrowResponse)(nil),              // 240: quorate.api.v1.CsvGrowResponse
-	(*CsvMoveRequest)(nil),               // 241: quorate.api.v1.CsvMoveRequest
-	(*CsvMoveResponse)(nil),              // 242: quorate.api.v1.CsvMoveResponse
-	(*VmCreateRequest)(nil),              // 243: quorate.api.v1.VmCreateRequest
-	(*CloudInit)(nil),                    // 244: quorate.api.v1.CloudInit
-	(*VmHardware)(nil),                   // 245: quorate.api.v1.VmHardware
-	(*VmCreateResponse)(nil),             // 246: quorate.api.v1.VmCreateResponse
-	(*VmImportRequest)(nil),              // 247: quorate.api.v1.VmImportRequest
-	(*ImportNetwork)(nil),                // 248: quorate.api.v1.ImportNetwork
-	(*VmImportResponse)(nil),             // 249: quorate.api.v1.VmImportResponse
-	(*ImportedDisk)(nil),                 // 250: quorate.api.v1.ImportedDisk
-	(*ImportedCard)(nil),                 // 251: quorate.api.v1.ImportedCard
-	(*VmCreateProgressRequest)(nil),      // 252: quorate.api.v1.VmCreateProgressRequest
-	(*VmCreateProgressResponse)(nil),     // 253: quorate.api.v1.VmCreateProgressResponse
-	(*VmAddRequest)(nil),                 // 254: quorate.api.v1.VmAddRequest
-	(*VmAddResponse)(nil),                // 255: quorate.api.v1.VmAddResponse
-	(*VmRemoveRequest)(nil),              // 256: quorate.api.v1.VmRemoveRequest
-	(*VmRemoveResponse)(nil),             // 257: quorate.api.v1.VmRemoveResponse
-	(*VmDeleteRequest)(nil),              // 258: quorate.api.v1.VmDeleteRequest
-	(*VmDeleteResponse)(nil),             // 259: quorate.api.v1.VmDeleteResponse
-	(*VmCloneRequest)(nil),               // 260: quorate.api.v1.VmCloneRequest
-	(*VmCloneResponse)(nil),              // 261: quorate.api.v1.VmCloneResponse
-	(*VmTemplateRequest)(nil),            // 262: quorate.api.v1.VmTemplateRequest
-	(*VmTemplateResponse)(nil),           // 263: quorate.api.v1.VmTemplateResponse
-	(*VmRenameRequest)(nil),              // 264: quorate.api.v1.VmRenameRequest
-	(*VmRenameResponse)(nil),             // 265: quorate.api.v1.VmRenameResponse
-	(*VmStartRequest)(nil),               // 266: quorate.api.v1.VmStartRequest
-	(*VmStartResponse)(nil),              // 267: quorate.api.v1.VmStartResponse
-	(*VmStopRequest)(nil),                // 268: quorate.api.v1.VmStopRequest
-	(*VmStopResponse)(nil),               // 269: quorate.api.v1.VmStopResponse
-	(*VmSaveRequest)(nil),                // 270: quorate.api.v1.VmSaveRequest
-	(*VmSaveResponse)(nil),               // 271: quorate.api.v1.VmSaveResponse
-	(*VmDiscardStateRequest)(nil),        // 272: quorate.api.v1.VmDiscardStateRequest
-	(*VmDiscardStateResponse)(nil),       // 273: quorate.api.v1.VmDiscardStateResponse
-	(*VmMoveRequest)(nil),                // 274: quorate.api.v1.VmMoveRequest
-	(*VmMoveResponse)(nil),               // 275: quorate.api.v1.VmMoveResponse
-	(*VmMediumRequest)(nil),              // 276: quorate.api.v1.VmMediumRequest
-	(*VmMediumResponse)(nil),             // 277: quorate.api.v1.VmMediumResponse
-	(*VmChangeRequest)(nil),              // 278: quorate.api.v1.VmChangeRequest
-	(*VmSet)(nil),                        // 279: quorate.api.v1.VmSet
-	(*VmTags)(nil),                       // 280: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                    // 281: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                    // 282: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                   // 283: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                 // 284: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                    // 285: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                    // 286: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                 // 287: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),             // 288: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                 // 289: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                   // 290: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                   // 291: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                   // 292: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),              // 293: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                  // 294: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                    // 295: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),             // 296: quorate.api.v1.MediaAddResponse
-	(*MediaListRequest)(nil),             // 297: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),            // 298: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),           // 299: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),          // 300: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),          // 301: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),         // 302: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),            // 303: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),           // 304: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                // 305: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),               // 306: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                        // 307: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),          // 308: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),           // 309: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),             // 310: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),        // 311: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),       // 312: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                   // 313: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),        // 314: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),       // 315: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),             // 316: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),         // 317: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),        // 318: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),       // 319: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),      // 320: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),            // 321: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),          // 322: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),         // 323: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),              // 324: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),              // 325: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),             // 326: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),            // 327: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                     // 328: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                // 329: quorate.api.v1.EventsRequest
-	(*Event)(nil),                        // 330: quorate.api.v1.Event
-	nil,                                  // 331: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                  // 332: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                  // 333: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                  // 334: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                  // 335: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                  // 336: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                  // 337: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                  // 338: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                  // 339: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*descriptorpb.MessageOptions)(nil),  // 340: google.protobuf.MessageOptions
+	(*CsvTrafficRequest)(nil),            // 239: quorate.api.v1.CsvTrafficRequest
+	(*CsvTrafficResponse)(nil),           // 240: quorate.api.v1.CsvTrafficResponse
+	(*VolumeTraffic)(nil),                // 241: quorate.api.v1.VolumeTraffic
+	(*CsvGrowRequest)(nil),               // 242: quorate.api.v1.CsvGrowRequest
+	(*CsvGrowResponse)(nil),              // 243: quorate.api.v1.CsvGrowResponse
+	(*CsvMoveRequest)(nil),               // 244: quorate.api.v1.CsvMoveRequest
+	(*CsvMoveResponse)(nil),              // 245: quorate.api.v1.CsvMoveResponse
+	(*VmCreateRequest)(nil),              // 246: quorate.api.v1.VmCreateRequest
+	(*CloudInit)(nil),                    // 247: quorate.api.v1.CloudInit
+	(*VmHardware)(nil),                   // 248: quorate.api.v1.VmHardware
+	(*VmCreateResponse)(nil),             // 249: quorate.api.v1.VmCreateResponse
+	(*VmImportRequest)(nil),              // 250: quorate.api.v1.VmImportRequest
+	(*ImportNetwork)(nil),                // 251: quorate.api.v1.ImportNetwork
+	(*VmImportResponse)(nil),             // 252: quorate.api.v1.VmImportResponse
+	(*ImportedDisk)(nil),                 // 253: quorate.api.v1.ImportedDisk
+	(*ImportedCard)(nil),                 // 254: quorate.api.v1.ImportedCard
+	(*VmCreateProgressRequest)(nil),      // 255: quorate.api.v1.VmCreateProgressRequest
+	(*VmCreateProgressResponse)(nil),     // 256: quorate.api.v1.VmCreateProgressResponse
+	(*VmAddRequest)(nil),                 // 257: quorate.api.v1.VmAddRequest
+	(*VmAddResponse)(nil),                // 258: quorate.api.v1.VmAddResponse
+	(*VmRemoveRequest)(nil),              // 259: quorate.api.v1.VmRemoveRequest
+	(*VmRemoveResponse)(nil),             // 260: quorate.api.v1.VmRemoveResponse
+	(*VmDeleteRequest)(nil),              // 261: quorate.api.v1.VmDeleteRequest
+	(*VmDeleteResponse)(nil),             // 262: quorate.api.v1.VmDeleteResponse
+	(*VmCloneRequest)(nil),               // 263: quorate.api.v1.VmCloneRequest
+	(*VmCloneResponse)(nil),              // 264: quorate.api.v1.VmCloneResponse
+	(*VmTemplateRequest)(nil),            // 265: quorate.api.v1.VmTemplateRequest
+	(*VmTemplateResponse)(nil),           // 266: quorate.api.v1.VmTemplateResponse
+	(*VmRenameRequest)(nil),              // 267: quorate.api.v1.VmRenameRequest
+	(*VmRenameResponse)(nil),             // 268: quorate.api.v1.VmRenameResponse
+	(*VmStartRequest)(nil),               // 269: quorate.api.v1.VmStartRequest
+	(*VmStartResponse)(nil),              // 270: quorate.api.v1.VmStartResponse
+	(*VmStopRequest)(nil),                // 271: quorate.api.v1.VmStopRequest
+	(*VmStopResponse)(nil),               // 272: quorate.api.v1.VmStopResponse
+	(*VmSaveRequest)(nil),                // 273: quorate.api.v1.VmSaveRequest
+	(*VmSaveResponse)(nil),               // 274: quorate.api.v1.VmSaveResponse
+	(*VmDiscardStateRequest)(nil),        // 275: quorate.api.v1.VmDiscardStateRequest
+	(*VmDiscardStateResponse)(nil),       // 276: quorate.api.v1.VmDiscardStateResponse
+	(*VmMoveRequest)(nil),                // 277: quorate.api.v1.VmMoveRequest
+	(*VmMoveResponse)(nil),               // 278: quorate.api.v1.VmMoveResponse
+	(*VmMediumRequest)(nil),              // 279: quorate.api.v1.VmMediumRequest
+	(*VmMediumResponse)(nil),             // 280: quorate.api.v1.VmMediumResponse
+	(*VmChangeRequest)(nil),              // 281: quorate.api.v1.VmChangeRequest
+	(*VmSet)(nil),                        // 282: quorate.api.v1.VmSet
+	(*VmTags)(nil),                       // 283: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                    // 284: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                    // 285: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                   // 286: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                 // 287: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                    // 288: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                    // 289: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                 // 290: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),             // 291: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                 // 292: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                   // 293: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                   // 294: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                   // 295: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),              // 296: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                  // 297: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                    // 298: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),             // 299: quorate.api.v1.MediaAddResponse
+	(*MediaListRequest)(nil),             // 300: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),            // 301: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),           // 302: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),          // 303: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),          // 304: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),         // 305: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),            // 306: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),           // 307: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                // 308: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),               // 309: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                        // 310: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),          // 311: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),           // 312: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),             // 313: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),        // 314: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),       // 315: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                   // 316: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),        // 317: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),       // 318: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),             // 319: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),         // 320: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),        // 321: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),       // 322: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),      // 323: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),            // 324: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),          // 325: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),         // 326: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),              // 327: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),              // 328: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),             // 329: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),            // 330: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                     // 331: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                // 332: quorate.api.v1.EventsRequest
+	(*Event)(nil),                        // 333: quorate.api.v1.Event
+	nil,                                  // 334: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                  // 335: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                  // 336: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                  // 337: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                  // 338: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                  // 339: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                  // 340: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                  // 341: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                  // 342: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	(*descriptorpb.MessageOptions)(nil),  // 343: google.protobuf.MessageOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	5,   // 0: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
@@ -23617,7 +23789,7 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	9,   // 2: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
 	131, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
 	8,   // 4: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	331, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	334, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
 	10,  // 6: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
 	15,  // 7: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
 	17,  // 8: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
@@ -23630,13 +23802,13 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	39,  // 15: quorate.api.v1.SurveyResponse.time:type_name -> quorate.api.v1.TimeSource
 	40,  // 16: quorate.api.v1.SurveyResponse.hosts:type_name -> quorate.api.v1.ResolvedHost
 	41,  // 17: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
-	324, // 18: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	327, // 18: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
 	53,  // 19: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
 	54,  // 20: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
 	53,  // 21: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
 	58,  // 22: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
 	61,  // 23: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	332, // 24: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	335, // 24: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
 	66,  // 25: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
 	70,  // 26: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
 	60,  // 27: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
@@ -23644,9 +23816,9 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	68,  // 29: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
 	73,  // 30: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
 	81,  // 31: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	333, // 32: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	336, // 32: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
 	85,  // 33: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	334, // 34: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	337, // 34: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
 	91,  // 35: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
 	92,  // 36: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
 	100, // 37: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
@@ -23677,7 +23849,7 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	127, // 62: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
 	130, // 63: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
 	132, // 64: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	335, // 65: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	338, // 65: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
 	131, // 66: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
 	138, // 67: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
 	179, // 68: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
@@ -23698,10 +23870,10 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	192, // 83: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
 	190, // 84: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
 	191, // 85: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	336, // 86: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	339, // 86: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
 	189, // 87: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
 	189, // 88: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	337, // 89: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	340, // 89: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
 	198, // 90: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
 	189, // 91: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
 	206, // 92: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
@@ -23716,317 +23888,320 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	228, // 101: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
 	186, // 102: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
 	186, // 103: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	186, // 104: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	186, // 105: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	245, // 106: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	244, // 107: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	248, // 108: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	250, // 109: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	251, // 110: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	189, // 111: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	244, // 112: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	189, // 113: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	189, // 114: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	189, // 115: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	189, // 116: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	189, // 117: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	279, // 118: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	281, // 119: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	282, // 120: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	283, // 121: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	284, // 122: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	285, // 123: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	286, // 124: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	287, // 125: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	280, // 126: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	289, // 127: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	294, // 128: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	295, // 129: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	292, // 130: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	292, // 131: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	292, // 132: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	189, // 133: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	290, // 134: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	291, // 135: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	289, // 136: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	310, // 137: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	313, // 138: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	338, // 139: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	339, // 140: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	316, // 141: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	324, // 142: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	310, // 143: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	310, // 144: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	321, // 145: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	61,  // 146: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	340, // 147: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	340, // 148: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	340, // 149: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	1,   // 150: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	3,   // 151: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	6,   // 152: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	12,  // 153: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	14,  // 154: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	18,  // 155: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	22,  // 156: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	24,  // 157: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	26,  // 158: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	28,  // 159: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	30,  // 160: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	34,  // 161: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	37,  // 162: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	32,  // 163: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	42,  // 164: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	59,  // 165: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	44,  // 166: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	311, // 167: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	314, // 168: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	226, // 169: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	235, // 170: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	237, // 171: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	105, // 172: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	101, // 173: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	168, // 174: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	170, // 175: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	49,  // 176: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	51,  // 177: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	55,  // 178: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	56,  // 179: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	57,  // 180: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	77,  // 181: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	79,  // 182: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	83,  // 183: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	107, // 184: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	86,  // 185: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	88,  // 186: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	89,  // 187: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	103, // 188: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	109, // 189: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	112, // 190: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	117, // 191: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	193, // 192: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	195, // 193: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	197, // 194: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	200, // 195: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	121, // 196: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	123, // 197: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	125, // 198: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	128, // 199: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	203, // 200: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	204, // 201: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	67,  // 202: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	68,  // 203: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	71,  // 204: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	74,  // 205: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	62,  // 206: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	63,  // 207: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	64,  // 208: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	208, // 209: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	114, // 210: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	216, // 211: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	217, // 212: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	220, // 213: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	222, // 214: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	224, // 215: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	226, // 216: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	241, // 217: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	229, // 218: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	233, // 219: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	231, // 220: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	239, // 221: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	243, // 222: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	247, // 223: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	252, // 224: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	254, // 225: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	256, // 226: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	258, // 227: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	260, // 228: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	262, // 229: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	264, // 230: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	266, // 231: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	268, // 232: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	270, // 233: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	272, // 234: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	274, // 235: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	305, // 236: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	276, // 237: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	278, // 238: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	293, // 239: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	297, // 240: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	299, // 241: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	301, // 242: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	303, // 243: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	46,  // 244: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	307, // 245: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	307, // 246: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	309, // 247: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	308, // 248: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	314, // 249: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	317, // 250: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	319, // 251: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	322, // 252: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	93,  // 253: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	95,  // 254: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	96,  // 255: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	98,  // 256: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	329, // 257: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	325, // 258: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	327, // 259: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	177, // 260: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	133, // 261: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	135, // 262: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	139, // 263: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	141, // 264: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	142, // 265: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	146, // 266: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	148, // 267: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	150, // 268: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	151, // 269: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	152, // 270: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	154, // 271: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	155, // 272: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	157, // 273: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	159, // 274: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	161, // 275: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	163, // 276: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	166, // 277: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	172, // 278: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	176, // 279: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	2,   // 280: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	4,   // 281: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	7,   // 282: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	13,  // 283: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	16,  // 284: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	19,  // 285: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	23,  // 286: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	25,  // 287: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	27,  // 288: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	29,  // 289: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	31,  // 290: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	35,  // 291: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	38,  // 292: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	33,  // 293: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	43,  // 294: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	60,  // 295: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	45,  // 296: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	312, // 297: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	315, // 298: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	227, // 299: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	236, // 300: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	238, // 301: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	106, // 302: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	102, // 303: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	169, // 304: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	171, // 305: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	50,  // 306: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	52,  // 307: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	48,  // 308: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	48,  // 309: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	76,  // 310: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	78,  // 311: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	80,  // 312: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	84,  // 313: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	108, // 314: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	87,  // 315: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	85,  // 316: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	90,  // 317: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	104, // 318: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	110, // 319: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	113, // 320: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	120, // 321: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	194, // 322: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	196, // 323: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	199, // 324: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	201, // 325: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	122, // 326: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	124, // 327: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	126, // 328: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	129, // 329: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	205, // 330: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	205, // 331: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	69,  // 332: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	69,  // 333: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	72,  // 334: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	75,  // 335: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	65,  // 336: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	65,  // 337: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	65,  // 338: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	209, // 339: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	115, // 340: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	219, // 341: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	218, // 342: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	221, // 343: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	223, // 344: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	225, // 345: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	227, // 346: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	242, // 347: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	230, // 348: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	234, // 349: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	232, // 350: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	240, // 351: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	246, // 352: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	249, // 353: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	253, // 354: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	255, // 355: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	257, // 356: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	259, // 357: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	261, // 358: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	263, // 359: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	265, // 360: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	267, // 361: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	269, // 362: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	271, // 363: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	273, // 364: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	275, // 365: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	306, // 366: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	277, // 367: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	288, // 368: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	296, // 369: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	298, // 370: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	300, // 371: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	302, // 372: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	304, // 373: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	47,  // 374: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	307, // 375: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	307, // 376: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	324, // 377: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	324, // 378: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	315, // 379: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	318, // 380: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	320, // 381: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	323, // 382: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	94,  // 383: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	92,  // 384: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	97,  // 385: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	99,  // 386: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	330, // 387: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	326, // 388: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	328, // 389: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	178, // 390: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	134, // 391: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	136, // 392: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	140, // 393: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	143, // 394: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	143, // 395: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	147, // 396: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	149, // 397: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	48,  // 398: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	48,  // 399: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	153, // 400: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	153, // 401: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	156, // 402: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	158, // 403: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	160, // 404: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	162, // 405: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	164, // 406: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	167, // 407: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	173, // 408: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	48,  // 409: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	280, // [280:410] is the sub-list for method output_type
-	150, // [150:280] is the sub-list for method input_type
-	150, // [150:150] is the sub-list for extension type_name
-	147, // [147:150] is the sub-list for extension extendee
-	0,   // [0:147] is the sub-list for field type_name
+	241, // 104: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
+	186, // 105: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	186, // 106: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	248, // 107: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	247, // 108: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	251, // 109: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	253, // 110: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	254, // 111: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	189, // 112: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	247, // 113: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	189, // 114: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	189, // 115: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	189, // 116: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	189, // 117: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	189, // 118: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	282, // 119: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	284, // 120: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	285, // 121: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	286, // 122: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	287, // 123: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	288, // 124: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	289, // 125: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	290, // 126: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	283, // 127: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	292, // 128: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	297, // 129: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	298, // 130: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	295, // 131: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	295, // 132: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	295, // 133: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	189, // 134: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	293, // 135: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	294, // 136: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	292, // 137: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	313, // 138: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	316, // 139: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	341, // 140: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	342, // 141: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	319, // 142: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	327, // 143: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	313, // 144: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	313, // 145: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	324, // 146: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	61,  // 147: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	343, // 148: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	343, // 149: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	343, // 150: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	1,   // 151: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	3,   // 152: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	6,   // 153: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	12,  // 154: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	14,  // 155: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	18,  // 156: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	22,  // 157: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	24,  // 158: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	26,  // 159: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	28,  // 160: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	30,  // 161: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	34,  // 162: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	37,  // 163: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	32,  // 164: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	42,  // 165: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	59,  // 166: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	44,  // 167: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	314, // 168: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	317, // 169: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	226, // 170: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	235, // 171: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	237, // 172: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	105, // 173: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	101, // 174: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	168, // 175: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	170, // 176: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	49,  // 177: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	51,  // 178: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	55,  // 179: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	56,  // 180: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	57,  // 181: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	77,  // 182: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	79,  // 183: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	83,  // 184: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	107, // 185: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	86,  // 186: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	88,  // 187: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	89,  // 188: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	103, // 189: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	109, // 190: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	112, // 191: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	117, // 192: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	193, // 193: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	195, // 194: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	197, // 195: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	200, // 196: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	121, // 197: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	123, // 198: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	125, // 199: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	128, // 200: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	203, // 201: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	204, // 202: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	67,  // 203: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	68,  // 204: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	71,  // 205: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	74,  // 206: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	62,  // 207: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	63,  // 208: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	64,  // 209: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	208, // 210: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	114, // 211: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	216, // 212: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	217, // 213: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	220, // 214: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	222, // 215: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	224, // 216: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	226, // 217: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	244, // 218: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	229, // 219: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	233, // 220: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	231, // 221: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	239, // 222: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	242, // 223: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	246, // 224: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	250, // 225: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	255, // 226: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	257, // 227: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	259, // 228: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	261, // 229: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	263, // 230: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	265, // 231: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	267, // 232: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	269, // 233: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	271, // 234: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	273, // 235: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	275, // 236: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	277, // 237: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	308, // 238: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	279, // 239: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	281, // 240: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	296, // 241: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	300, // 242: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	302, // 243: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	304, // 244: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	306, // 245: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	46,  // 246: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	310, // 247: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	310, // 248: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	312, // 249: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	311, // 250: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	317, // 251: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	320, // 252: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	322, // 253: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	325, // 254: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	93,  // 255: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	95,  // 256: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	96,  // 257: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	98,  // 258: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	332, // 259: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	328, // 260: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	330, // 261: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	177, // 262: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	133, // 263: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	135, // 264: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	139, // 265: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	141, // 266: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	142, // 267: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	146, // 268: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	148, // 269: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	150, // 270: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	151, // 271: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	152, // 272: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	154, // 273: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	155, // 274: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	157, // 275: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	159, // 276: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	161, // 277: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	163, // 278: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	166, // 279: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	172, // 280: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	176, // 281: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	2,   // 282: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	4,   // 283: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	7,   // 284: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	13,  // 285: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	16,  // 286: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	19,  // 287: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	23,  // 288: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	25,  // 289: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	27,  // 290: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	29,  // 291: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	31,  // 292: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	35,  // 293: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	38,  // 294: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	33,  // 295: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	43,  // 296: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	60,  // 297: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	45,  // 298: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	315, // 299: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	318, // 300: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	227, // 301: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	236, // 302: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	238, // 303: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	106, // 304: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	102, // 305: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	169, // 306: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	171, // 307: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	50,  // 308: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	52,  // 309: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	48,  // 310: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	48,  // 311: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	76,  // 312: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	78,  // 313: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	80,  // 314: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	84,  // 315: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	108, // 316: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	87,  // 317: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	85,  // 318: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	90,  // 319: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	104, // 320: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	110, // 321: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	113, // 322: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	120, // 323: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	194, // 324: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	196, // 325: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	199, // 326: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	201, // 327: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	122, // 328: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	124, // 329: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	126, // 330: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	129, // 331: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	205, // 332: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	205, // 333: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	69,  // 334: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	69,  // 335: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	72,  // 336: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	75,  // 337: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	65,  // 338: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	65,  // 339: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	65,  // 340: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	209, // 341: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	115, // 342: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	219, // 343: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	218, // 344: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	221, // 345: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	223, // 346: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	225, // 347: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	227, // 348: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	245, // 349: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	230, // 350: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	234, // 351: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	232, // 352: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	240, // 353: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	243, // 354: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	249, // 355: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	252, // 356: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	256, // 357: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	258, // 358: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	260, // 359: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	262, // 360: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	264, // 361: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	266, // 362: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	268, // 363: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	270, // 364: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	272, // 365: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	274, // 366: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	276, // 367: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	278, // 368: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	309, // 369: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	280, // 370: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	291, // 371: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	299, // 372: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	301, // 373: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	303, // 374: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	305, // 375: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	307, // 376: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	47,  // 377: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	310, // 378: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	310, // 379: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	327, // 380: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	327, // 381: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	318, // 382: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	321, // 383: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	323, // 384: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	326, // 385: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	94,  // 386: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	92,  // 387: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	97,  // 388: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	99,  // 389: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	333, // 390: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	329, // 391: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	331, // 392: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	178, // 393: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	134, // 394: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	136, // 395: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	140, // 396: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	143, // 397: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	143, // 398: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	147, // 399: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	149, // 400: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	48,  // 401: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	48,  // 402: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	153, // 403: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	153, // 404: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	156, // 405: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	158, // 406: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	160, // 407: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	162, // 408: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	164, // 409: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	167, // 410: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	173, // 411: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	48,  // 412: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	282, // [282:413] is the sub-list for method output_type
+	151, // [151:282] is the sub-list for method input_type
+	151, // [151:151] is the sub-list for extension type_name
+	148, // [148:151] is the sub-list for extension extendee
+	0,   // [0:148] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -24044,8 +24219,8 @@ func file_cluster_api_apipb_api_proto_init() {
 	file_cluster_api_apipb_api_proto_msgTypes[177].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[197].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[203].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[245].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[278].OneofWrappers = []any{
+	file_cluster_api_apipb_api_proto_msgTypes[248].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[281].OneofWrappers = []any{
 		(*VmChangeRequest_Set)(nil),
 		(*VmChangeRequest_AddDisk)(nil),
 		(*VmChangeRequest_SetDisk)(nil),
@@ -24055,17 +24230,17 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_SetCard)(nil),
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[279].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[286].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[310].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[322].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[282].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[289].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[313].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[325].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   340,
+			NumMessages:   343,
 			NumExtensions: 3,
 			NumServices:   3,
 		},

@@ -5,12 +5,20 @@
 const calm = matchMedia("(prefers-reduced-motion: reduce)").matches
 
 /**
- * nameOf tells elements apart that are the same things before and after a change.
- * @param {Node} node
- * @returns {string}
+ * childrenOf returns the children of an element by keys that stay the same through a change: by their names, or
+ * else by their order among those of their kind.
+ * @param {Element} parent
+ * @returns {Map<string, ChildNode>}
  */
-function nameOf(node) {
-  return node instanceof Element ? node.tagName + " " + (node.getAttribute("data-name") ?? node.id) : node.nodeName
+function childrenOf(parent) {
+  /** @type {Map<string, number>} */
+  const counts = new Map()
+  return new Map([...parent.childNodes].map(node => {
+    const kind = node.nodeName + " " + (node instanceof Element ? node.getAttribute("data-name") ?? node.id : "")
+    const count = (counts.get(kind) ?? 0) + 1
+    counts.set(kind, count)
+    return [count + " " + kind, node]
+  }))
 }
 
 /**
@@ -23,19 +31,23 @@ function patch(is, next) {
   if (is.isEqualNode(next) || is.hasAttribute("data-own")) return // a script of its own changes that one
   for (const { name } of [...is.attributes]) if (!next.hasAttribute(name) && name !== "open") is.removeAttribute(name)
   for (const { name, value } of [...next.attributes]) if (is.getAttribute(name) !== value) is.setAttribute(name, value)
-  const had = new Map([...is.childNodes].map((node, i) => [nameOf(node) + (node instanceof Element && node.hasAttribute("data-name") ? "" : i), node]))
+  const had = childrenOf(is), wanted = childrenOf(next)
+  // These go first, so that no element that stays has to be moved, by which it would lose the focus.
+  for (const [key, node] of had) if (!wanted.has(key)) node.remove()
   let at = is.firstChild
-  for (const [i, want] of [...next.childNodes].entries()) {
-    const key = nameOf(want) + (want instanceof Element && want.hasAttribute("data-name") ? "" : i)
+  for (const [key, want] of wanted) {
     const same = had.get(key)
-    had.delete(key)
     if (same instanceof Element && want instanceof Element) patch(same, want)
     else if (same && same.nodeValue !== want.nodeValue) same.nodeValue = want.nodeValue
     const node = same ?? want
+    while (same instanceof Element && at instanceof Text) { // the text is put back when it is its turn
+      const text = at
+      at = at.nextSibling
+      text.remove()
+    }
     if (node === at) at = at.nextSibling
     else is.insertBefore(node, at)
   }
-  for (const node of had.values()) node.parentNode?.removeChild(node)
 }
 
 /**
@@ -60,43 +72,104 @@ function move(change) {
   }
 }
 
-const main = document.querySelector("main[data-page]"), said = document.querySelector(".said")
-if (main && said) {
-  const page = main.getAttribute("data-page") ?? "/"
-  let lost = false, seen = new Date()
-  /** @type {EventSource} */
-  let updates
+const language = document.documentElement.lang === "en" ? "en-GB" : document.documentElement.lang
+const timeOnly = new Intl.DateTimeFormat(language, { timeStyle: "medium" })
+const withDay = new Intl.DateTimeFormat(language, { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit" })
 
-  /** connect asks for updates. What is sent once a second shows that the server is there. */
+/**
+ * localize writes times as the clock of the user has them, with the day unless it is today.
+ * @param {Element} within
+ */
+function localize(within) {
+  const today = new Date().toDateString()
+  for (const e of within.querySelectorAll("time")) {
+    const at = new Date(e.dateTime)
+    e.textContent = (at.toDateString() === today ? timeOnly : withDay).format(at)
+  }
+}
+
+/**
+ * update shows the new content of a page. A new first sentence goes to the title, and to screen readers.
+ * @param {Element} main
+ * @param {string} html
+ */
+function update(main, html) {
+  const next = document.createElement("main"), headline = () => main.querySelector("h1")?.textContent?.trim() ?? ""
+  next.innerHTML = html
+  localize(next)
+  for (const { name, value } of [...main.attributes]) next.setAttribute(name, value)
+  const before = headline(), news = document.getElementById("news")
+  move(() => patch(main, next))
+  if (headline() === before || !news) return
+  news.textContent = headline()
+  document.title = document.title.replace(before, headline)
+}
+
+/**
+ * follow keeps a page up to date, also through the loss of the node that serves it.
+ * @param {Element} main
+ * @param {Element} said
+ */
+function follow(main, said) {
+  let page = main.getAttribute("data-page") ?? "/", lost = false, seen = Date.now(), asked = seen
+  /** @type {EventSource | undefined} */
+  let updates
+  const here = () => {
+    if (lost) said.textContent = ""
+    lost = false
+    seen = Date.now()
+  }
+  // What is sent once a second shows that the server is there.
   const connect = () => {
+    updates?.close()
+    asked = Date.now()
     updates = new EventSource("/live?page=" + encodeURIComponent(page))
-    const here = () => {
-      if (lost) said.textContent = ""
-      lost = false
-      seen = new Date()
-    }
     updates.addEventListener("same", here)
-    updates.onmessage = message => {
-      const next = document.createElement("main")
-      next.innerHTML = JSON.parse(message.data)
-      for (const { name, value } of [...main.attributes]) next.setAttribute(name, value)
-      move(() => patch(main, next))
-      here()
+    updates.onmessage = message => { update(main, JSON.parse(message.data)); here() }
+    // An EventSource does not tell why it was refused. If the session is over, any page leads to the sign-in.
+    updates.onerror = () => {
+      if (updates?.readyState !== EventSource.CLOSED) return
+      fetch("/account", { method: "HEAD" }).then(r => { if (r.url.endsWith("/signin")) location.assign(r.url) }, () => {})
     }
   }
+  connect()
 
   // A server that lost its power closes no connection. Another one may have its address by now.
   const patience = 4000
-  let asked = Date.now()
-  connect()
   setInterval(() => {
-    const silent = Date.now() - Math.max(seen.getTime(), asked) > patience
-    if (updates.readyState !== EventSource.CLOSED && !silent) return
-    if (!lost) said.textContent = (main.getAttribute("data-lost") ?? "%s").replace("%s", seen.toLocaleTimeString())
+    if (updates?.readyState !== EventSource.CLOSED && Date.now() - Math.max(seen, asked) <= patience) return
+    if (!lost) said.textContent = (main.getAttribute("data-lost") ?? "%s").replace("%s", timeOnly.format(seen))
     lost = true
-    if (Date.now() - asked < patience) return
-    updates.close()
-    asked = Date.now()
-    connect()
+    if (Date.now() - asked >= patience) connect()
   }, 1000)
+  // A request to a node that is away would end on the browser's error page.
+  main.addEventListener("submit", event => { if (lost) event.preventDefault() })
+
+  // A list follows what is typed into its filter.
+  let typing = 0
+  main.addEventListener("input", ({ target }) => {
+    const form = target instanceof Element && target.closest("form.filters")
+    if (!(form instanceof HTMLFormElement)) return
+    clearTimeout(typing)
+    typing = setTimeout(() => {
+      page = location.pathname + "?" + new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]))
+      history.replaceState(null, "", page)
+      connect()
+    }, 150)
+  })
 }
+
+localize(document.body)
+const main = document.querySelector("main[data-page]"), said = document.querySelector(".said")
+if (main && said) follow(main, said)
+
+// The key "/" leads to the search: that of the list, if the page has one.
+addEventListener("keydown", event => {
+  if (event.key !== "/" || event.ctrlKey || event.altKey || event.metaKey) return
+  if (event.target instanceof Element && event.target.closest("input, textarea, select, [data-own]")) return
+  const search = document.querySelector("main input[type=search]") ?? document.querySelector("input[type=search]")
+  if (!(search instanceof HTMLInputElement)) return
+  event.preventDefault()
+  search.select()
+  search.focus()
+})

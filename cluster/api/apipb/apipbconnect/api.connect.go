@@ -213,6 +213,9 @@ const (
 	ClusterServiceCsvRemoveProcedure = "/quorate.api.v1.ClusterService/CsvRemove"
 	// ClusterServiceCsvSetProcedure is the fully-qualified name of the ClusterService's CsvSet RPC.
 	ClusterServiceCsvSetProcedure = "/quorate.api.v1.ClusterService/CsvSet"
+	// ClusterServiceCsvTrafficProcedure is the fully-qualified name of the ClusterService's CsvTraffic
+	// RPC.
+	ClusterServiceCsvTrafficProcedure = "/quorate.api.v1.ClusterService/CsvTraffic"
 	// ClusterServiceCsvGrowProcedure is the fully-qualified name of the ClusterService's CsvGrow RPC.
 	ClusterServiceCsvGrowProcedure = "/quorate.api.v1.ClusterService/CsvGrow"
 	// ClusterServiceVmCreateProcedure is the fully-qualified name of the ClusterService's VmCreate RPC.
@@ -1269,6 +1272,8 @@ type ClusterServiceClient interface {
 	// CsvRemove answers when the volume is none of the cluster's any more.
 	CsvRemove(context.Context, *connect.Request[apipb.CsvRemoveRequest]) (*connect.Response[apipb.CsvRemoveResponse], error)
 	CsvSet(context.Context, *connect.Request[apipb.CsvSetRequest]) (*connect.Response[apipb.CsvSetResponse], error)
+	// CsvTraffic tells how much data the nodes have read from the volumes, and written to them.
+	CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error)
 	// CsvGrow takes what a volume's LUN has grown by into the volume.
 	CsvGrow(context.Context, *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error)
 	VmCreate(context.Context, *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error)
@@ -1662,6 +1667,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceCsvSetProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("CsvSet")),
+			connect.WithClientOptions(opts...),
+		),
+		csvTraffic: connect.NewClient[apipb.CsvTrafficRequest, apipb.CsvTrafficResponse](
+			httpClient,
+			baseURL+ClusterServiceCsvTrafficProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CsvTraffic")),
 			connect.WithClientOptions(opts...),
 		),
 		csvGrow: connect.NewClient[apipb.CsvGrowRequest, apipb.CsvGrowResponse](
@@ -2068,6 +2079,7 @@ type clusterServiceClient struct {
 	csvMaintenance       *connect.Client[apipb.CsvMaintenanceRequest, apipb.CsvMaintenanceResponse]
 	csvRemove            *connect.Client[apipb.CsvRemoveRequest, apipb.CsvRemoveResponse]
 	csvSet               *connect.Client[apipb.CsvSetRequest, apipb.CsvSetResponse]
+	csvTraffic           *connect.Client[apipb.CsvTrafficRequest, apipb.CsvTrafficResponse]
 	csvGrow              *connect.Client[apipb.CsvGrowRequest, apipb.CsvGrowResponse]
 	vmCreate             *connect.Client[apipb.VmCreateRequest, apipb.VmCreateResponse]
 	vmImport             *connect.Client[apipb.VmImportRequest, apipb.VmImportResponse]
@@ -2352,6 +2364,11 @@ func (c *clusterServiceClient) CsvRemove(ctx context.Context, req *connect.Reque
 // CsvSet calls quorate.api.v1.ClusterService.CsvSet.
 func (c *clusterServiceClient) CsvSet(ctx context.Context, req *connect.Request[apipb.CsvSetRequest]) (*connect.Response[apipb.CsvSetResponse], error) {
 	return c.csvSet.CallUnary(ctx, req)
+}
+
+// CsvTraffic calls quorate.api.v1.ClusterService.CsvTraffic.
+func (c *clusterServiceClient) CsvTraffic(ctx context.Context, req *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error) {
+	return c.csvTraffic.CallUnary(ctx, req)
 }
 
 // CsvGrow calls quorate.api.v1.ClusterService.CsvGrow.
@@ -2730,6 +2747,8 @@ type ClusterServiceHandler interface {
 	// CsvRemove answers when the volume is none of the cluster's any more.
 	CsvRemove(context.Context, *connect.Request[apipb.CsvRemoveRequest]) (*connect.Response[apipb.CsvRemoveResponse], error)
 	CsvSet(context.Context, *connect.Request[apipb.CsvSetRequest]) (*connect.Response[apipb.CsvSetResponse], error)
+	// CsvTraffic tells how much data the nodes have read from the volumes, and written to them.
+	CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error)
 	// CsvGrow takes what a volume's LUN has grown by into the volume.
 	CsvGrow(context.Context, *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error)
 	VmCreate(context.Context, *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error)
@@ -3119,6 +3138,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceCsvSetProcedure,
 		svc.CsvSet,
 		connect.WithSchema(clusterServiceMethods.ByName("CsvSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceCsvTrafficHandler := connect.NewUnaryHandler(
+		ClusterServiceCsvTrafficProcedure,
+		svc.CsvTraffic,
+		connect.WithSchema(clusterServiceMethods.ByName("CsvTraffic")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceCsvGrowHandler := connect.NewUnaryHandler(
@@ -3567,6 +3592,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceCsvRemoveHandler.ServeHTTP(w, r)
 		case ClusterServiceCsvSetProcedure:
 			clusterServiceCsvSetHandler.ServeHTTP(w, r)
+		case ClusterServiceCsvTrafficProcedure:
+			clusterServiceCsvTrafficHandler.ServeHTTP(w, r)
 		case ClusterServiceCsvGrowProcedure:
 			clusterServiceCsvGrowHandler.ServeHTTP(w, r)
 		case ClusterServiceVmCreateProcedure:
@@ -3872,6 +3899,10 @@ func (UnimplementedClusterServiceHandler) CsvRemove(context.Context, *connect.Re
 
 func (UnimplementedClusterServiceHandler) CsvSet(context.Context, *connect.Request[apipb.CsvSetRequest]) (*connect.Response[apipb.CsvSetResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CsvSet is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CsvTraffic is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) CsvGrow(context.Context, *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error) {

@@ -1,0 +1,77 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+	"go.uber.org/zap"
+
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
+)
+
+type accountView struct {
+	Role   string
+	EndsMs int64    // of the session; 0: a certificate has signed the user in
+	Users  []string // whose sessions an administrator can end
+}
+
+// account shows who is signed in, and lets sessions be ended.
+func account(a asked) error {
+	a.Still = true
+	v := &accountView{Role: map[access.Role]string{access.Reader: "reader", access.Operator: "operator", access.Administrator: "admin"}[a.User.role]}
+	if !a.User.certified {
+		v.EndsMs = a.User.ends.UnixMilli()
+	}
+	a.Health = health{Sign: "well", Title: a.T("You are signed in as %s.", a.User.name)}
+	a.View = v
+	if !a.Administers() {
+		return nil
+	}
+	if !a.Status.Stale {
+		res, err := a.api.ConfigList(a.ctx, connect.NewRequest(&apipb.ConfigListRequest{}))
+		if err != nil {
+			return err
+		}
+		for _, u := range res.Msg.Administrators {
+			v.Users = append(v.Users, u.User)
+		}
+	}
+	slices.Sort(v.Users)
+	v.Users = slices.Compact(v.Users)
+	for _, n := range a.Status.Nodes {
+		v.Users = append(v.Users, "root@"+n.Name)
+	}
+	return nil
+}
+
+// endSessions ends all sessions of a user on all nodes. Administrators may do so for others.
+func (c *Console) endSessions(w http.ResponseWriter, r *http.Request, u user) {
+	whose := cmp.Or(r.PostFormValue("user"), u.name)
+	if whose != u.name && u.role != access.Administrator {
+		c.renderError(w, page{Lang: langOf(r), Node: c.Node, User: u, Still: true}, errRole)
+		return
+	}
+	latest := c.ended.firstFree(nil, session{User: whose, Ends: time.Now().Add(sessionTime).Unix()})
+	until := time.Unix(latest.Ends+1, 0) // one more second, for a session that follows a sign-out at once
+	c.End(allOf(whose), until)
+	c.Cluster.EndElsewhere(allOf(whose), until)
+	c.Log.Info("the sessions of a user were ended", zap.String("user", whose), zap.String("by", u.name))
+	if whose != u.name {
+		said(w, translated(langOf(r), "All sessions of %s were ended.", whose))
+	}
+	http.Redirect(w, r, "/account", http.StatusSeeOther)
+}
+
+// languageTime is for how long a browser keeps the choice of a language, in seconds.
+const languageTime = 365 * 24 * 60 * 60
+
+// chooseLanguage has a browser keep a language. Any other value than those of langOf stands for the browser's own.
+func chooseLanguage(w http.ResponseWriter, r *http.Request) {
+	http.SetCookie(w, &http.Cookie{Name: langCookie, Value: url.QueryEscape(r.PostFormValue("language")), Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode, MaxAge: languageTime})
+	http.Redirect(w, r, "/account", http.StatusSeeOther)
+}

@@ -1,0 +1,77 @@
+package console
+
+import (
+	"html"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// formOf returns what the first form of a page sends that has a text.
+func formOf(t *testing.T, page, text string) url.Values {
+	t.Helper()
+	for form := range strings.SplitSeq(page, "<form") {
+		if form, _, _ = strings.Cut(form, "</form>"); strings.Contains(form, text) {
+			values := url.Values{}
+			for _, m := range hidden.FindAllStringSubmatch(form, -1) {
+				values.Add(m[1], html.UnescapeString(m[2]))
+			}
+			return values
+		}
+	}
+	t.Fatalf("no form has %q:\n%s", text, page)
+	return nil
+}
+
+// TestNoClickIsDoneTwice: not by a double click, and not when the browser sends it again to another node.
+func TestNoClickIsDoneTwice(t *testing.T) {
+	f := &fake{large: 2}
+	c, s := serve(t, f)
+	_, other := serve(t, f)
+	b := browser(t, c, s, "anna")
+	_, page := read(t, b, s.URL+"/machine?name=vWS08-SQL01")
+	click := formOf(t, page, "Live migrate to the best node")
+	var all sync.WaitGroup
+	for range 5 {
+		all.Go(func() {
+			if res, err := b.PostForm(s.URL+"/do", click); err == nil {
+				res.Body.Close()
+			}
+		})
+	}
+	all.Wait()
+	if text := send(t, b, other.URL+"/do", click); !strings.Contains(text, "so nothing more was done") {
+		t.Errorf("the other node says:\n%s", text)
+	}
+
+	confirmed := formOf(t, send(t, b, s.URL+"/wizard", url.Values{"do": {"machine"}, "step": {"check"}, "name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1 GiB"}, "cpus": {"1"}, "disk": {"1 GiB"}}), "Do it")
+	confirmed.Set("step", "do")
+	send(t, b, s.URL+"/wizard", confirmed)
+	<-c.jobs.of(user{name: "anna"}, confirmed.Get("form")).done
+	if text := send(t, b, other.URL+"/wizard", confirmed); !strings.Contains(text, "There is a machine or group web1 already") {
+		t.Errorf("the other node says:\n%s", text)
+	}
+	if want := []string{`anna moves vWS08-SQL01 to ""`, "anna creates web1 with 1024 MiB, 1 processors, 1073741824 bytes and "}; !slices.Equal(f.done(), want) {
+		t.Errorf("the cluster was asked: %q", f.done())
+	}
+}
+
+// TestButtonLeadsBackToTheConsole, whatever its form says.
+func TestButtonLeadsBackToTheConsole(t *testing.T) {
+	c, s := serve(t, &fake{})
+	b := browser(t, c, s, "anna")
+	b.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	for back, want := range map[string]string{"/machine?name=web": "/machine?name=web", `/\example.com`: "/", "//example.com/nodes": "/nodes", "": "/"} {
+		res, err := b.PostForm(s.URL+"/do", url.Values{"act": {"start"}, "on": {"web"}, "back": {back}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		res.Body.Close()
+		if got := res.Header.Get("Location"); got != want {
+			t.Errorf("%q leads to %q", back, got)
+		}
+	}
+}

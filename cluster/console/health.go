@@ -1,0 +1,69 @@
+package console
+
+import (
+	"slices"
+	"strings"
+
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+)
+
+// health is the sentence with which a page begins: how it is, and what to do.
+type health struct {
+	Sign  string // well, busy, risk or bad
+	Title string
+	Texts []string
+	Acts  []act
+	Forms []form
+	More  []*apipb.ProblemInfo
+	// Unlisted is for how many more problems there is no room.
+	Unlisted int
+}
+
+// form is a link to a wizard.
+type form struct{ Path, Says string }
+
+// maxProblems is how many problems are listed below the worst one. The loss of a rack has hundreds.
+const maxProblems = 6
+
+// troubles are headlines for problems, by their kinds. The cluster describes problems in English only.
+var troubles = map[string]string{
+	"quorum": "The quorum needs attention.", "witness": "The witness %s needs attention.", "node": "The node %s needs attention.",
+	"version": "The node %s needs attention.", "watchdog": "The node %s needs attention.", "volume": "The volume %s needs attention.",
+	"path": "The volume %s needs attention.", "space": "The volume %s is nearly full.", "machine": "The machine %s needs attention.",
+	"group": "The service %s needs attention.", "network": "The network %s needs attention.", "reserve": "There is too little room for the loss of a node.",
+	"disarmed": "The cluster is disarmed.", "update": "The update has stopped.",
+}
+
+// worst returns the health that the problems of some kinds make, or all problems. If there is none, it says well.
+func (p page) worst(well string, kinds ...string) health {
+	all := slices.DeleteFunc(slices.Clone(p.Status.Problems), func(x *apipb.ProblemInfo) bool {
+		return len(kinds) > 0 && !slices.Contains(kinds, x.Kind) && !p.concernsAll(x)
+	})
+	if len(all) == 0 {
+		return health{Sign: "well", Title: well}
+	}
+	first, more := all[0], all[1:]
+	h := health{Sign: "risk", Title: sentence(first.Text), Texts: []string{first.Means, first.Remedy}}
+	h.More, h.Unlisted = more[:min(maxProblems, len(more))], max(0, len(more)-maxProblems)
+	if first.Severity == answer.Critical {
+		h.Sign = "bad"
+	}
+	if headline := troubles[first.Kind]; p.Lang != "en" && headline != "" {
+		h.Texts = slices.Insert(h.Texts, 0, h.Title)
+		h.Title = strings.Replace(p.T(headline), "%s", first.Subject, 1)
+	}
+	return h
+}
+
+// concernsAll tells whether every page has to name a problem.
+func (p page) concernsAll(x *apipb.ProblemInfo) bool { return x.Kind == "quorum" && p.Status.Stale }
+
+// explain adds to the health of a page what the problems of its subject mean, and what to do about them.
+func (p *page) explain(subject string, kinds ...string) {
+	for _, x := range p.Status.Problems {
+		if x.Subject == subject && slices.Contains(kinds, x.Kind) || p.concernsAll(x) {
+			p.Health.More = append(p.Health.More, x)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package console
+
+import (
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// pageRows is how many rows a list shows at once.
+const pageRows = 100
+
+// list is a part of what a search has found.
+type list[T any] struct {
+	Find         string
+	Rows         []T
+	All, Found   int
+	First, Last  int    // the numbers of the rows, from 1
+	Before, Next string // the addresses of the other parts; empty: there is none
+}
+
+// listed returns the part of a list that the query asks for. A row is found if it has every word of the search,
+// in any case.
+func listed[T any](a asked, all []T, words func(T) []string) list[T] {
+	l := list[T]{Find: strings.TrimSpace(a.q.Get("find")), All: len(all), Rows: all}
+	if wanted := strings.Fields(strings.ToLower(l.Find)); len(wanted) > 0 {
+		l.Rows = slices.DeleteFunc(slices.Clone(all), func(row T) bool {
+			text := strings.ToLower(strings.Join(words(row), "\n"))
+			return slices.ContainsFunc(wanted, func(word string) bool { return !strings.Contains(text, word) })
+		})
+	}
+	l.Found = len(l.Rows)
+	from, _ := strconv.Atoi(a.q.Get("from")) // what is no number is the beginning
+	from = max(0, min(from, l.Found-1)) / pageRows * pageRows
+	l.First, l.Last = from+1, min(from+pageRows, l.Found)
+	l.Rows = l.Rows[from:l.Last]
+	at := func(from int) string {
+		q := url.Values{}
+		maps.Copy(q, a.q)
+		q.Set("from", strconv.Itoa(from))
+		path, _, _ := strings.Cut(a.Path, "?")
+		return path + "?" + q.Encode()
+	}
+	if from > 0 {
+		l.Before = at(from - pageRows)
+	}
+	if l.Last < l.Found {
+		l.Next = at(l.Last)
+	}
+	return l
+}
