@@ -43,10 +43,10 @@ func TestPagesAreAccessible(t *testing.T) {
 	c, s := serve(t, f)
 	recordADay(t, c)
 	b := signedIn(t, c, s)
-	paths := []string{"/signin", "/machine?name=vWS08-EX01", "/node?name=nobody"}
+	paths := []string{"/signin", "/machine?name=vWS08-EX01", "/node?name=nobody", "/event?id=3"}
 	for path := range views {
 		name := map[string]string{"/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01"}[path]
-		if path != "/job" {
+		if path != "/job" && path != "/event" {
 			paths = append(paths, strings.TrimSuffix(path, "{$}")+"?name="+name)
 		}
 	}

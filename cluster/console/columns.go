@@ -15,6 +15,8 @@ const maxRows = 24
 type column struct {
 	*apipb.NodeInfo
 	Sign       string // empty: it is up
+	Away       bool   // it takes no machines
+	Unheard    bool   // it was up when there last was a quorum, and is not heard now
 	Used, Free uint64 // MiB
 	Rows       int    // of what is free
 	Tiles      []tile
@@ -38,6 +40,10 @@ func columns(s *apipb.StatusResponse) (out []column) {
 	unit := max(1024, (most+maxRows-1)/maxRows) // MiB of a row
 	for _, n := range s.Nodes {
 		c := column{NodeInfo: n, Sign: signOf(n.State)}
+		if n.State == "up" && unheard(s, n.Name) {
+			c.Unheard, c.Sign = true, "bad"
+		}
+		c.Away = c.Sign == "bad" || n.Drain != nil
 		left := max(1, int((n.MemoryMib+unit-1)/unit))
 		for _, g := range s.Groups {
 			if !isMachine(g) || g.Owner != n.Name || isOff(g) {
@@ -68,4 +74,9 @@ func columns(s *apipb.StatusResponse) (out []column) {
 		out = append(out, c)
 	}
 	return out
+}
+
+// unheard tells whether a node is missing while there is no quorum that could declare it down.
+func unheard(s *apipb.StatusResponse, node string) bool {
+	return s.Stale && slices.ContainsFunc(s.Quorum.GetVotes(), func(v *apipb.Vote) bool { return v.Name == node && !v.Here })
 }

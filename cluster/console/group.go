@@ -55,14 +55,13 @@ func group(a asked) (err error) {
 		a.Health.Texts = []string{sentence(g.Detail)}
 	}
 	a.explain(g.Name, "group")
-	a.Health.Acts = moves(a.page, g, "give", a.T("Move to the best node"), a.T("Move to %s"))
 	switch {
-	case g.Type == cluster.TypeCluster:
+	case g.Type == cluster.TypeCluster: // it cannot be stopped or moved
 	case g.State == "offline":
 		a.Health.Acts = []act{groupAct(g, "group-start", a.T("Start"))}
 		a.Health.Acts[0].First = true
 	default:
-		a.Health.Acts = append(a.Health.Acts, groupAct(g, "group-stop", a.T("Stop")))
+		a.Health.Acts = append(moves(a.page, g, "give", a.T("Move to the best node"), a.T("Move to %s")), groupAct(g, "group-stop", a.T("Stop")))
 	}
 	v.Events, err = a.history(g.Name)
 	a.View = v

@@ -16,6 +16,8 @@ type health struct {
 	Acts  []act
 	Forms []form
 	More  []*apipb.ProblemInfo
+	// About leads to the page of what has the worst problem.
+	About link
 	// Unlisted is for how many more problems there is no room.
 	Unlisted int
 }
@@ -46,6 +48,9 @@ func (p page) worst(well string, kinds ...string) health {
 	first, more := all[0], all[1:]
 	h := health{Sign: "risk", Title: sentence(first.Text), Texts: []string{first.Means, first.Remedy}}
 	h.More, h.Unlisted = more[:min(maxProblems, len(more))], max(0, len(more)-maxProblems)
+	if path := pageOf(p.Status, first.Subject); path != "" && path != p.Path {
+		h.About = link{path, first.Subject}
+	}
 	if first.Severity == answer.Critical {
 		h.Sign = "bad"
 	}

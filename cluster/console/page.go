@@ -16,7 +16,6 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
-	"quorate/cluster/notify"
 	"quorate/internal/quantity"
 )
 
@@ -57,6 +56,7 @@ var views = map[string]struct {
 	"/node":     {"node.html", node},
 	"/storage":  {"storage.html", storage},
 	"/events":   {"events.html", events},
+	"/event":    {"event.html", event},
 	"/job":      {"job.html", jobPage},
 	"/groups":   {"groups.html", groups},
 	"/group":    {"group.html", group},
@@ -189,7 +189,7 @@ var functions = template.FuncMap{
 	},
 	"size":    func(bytes int64) string { return unbroken(quantity.Text(bytes)) },
 	"mib":     func(mib uint64) string { return unbroken(quantity.Text(int64(mib) << 20)) },
-	"meaning": func(kind string) notify.Meaning { return notify.Meanings[kind] },
+	"meaning": meaningOf,
 	// The script of the page turns this into the time of the browser's zone.
 	"clock": func(ms int64) string { return time.UnixMilli(ms).Format("2006-01-02 15:04:05 MST") },
 	"iso":   func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) },
@@ -199,7 +199,8 @@ var functions = template.FuncMap{
 		}
 		return min(100, part*100/whole)
 	},
-	"join": strings.Join,
+	"join":     strings.Join,
+	"sentence": sentence,
 	"dict": func(pairs ...any) map[string]any {
 		out := map[string]any{}
 		for i := 0; i+1 < len(pairs); i += 2 {

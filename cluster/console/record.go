@@ -143,8 +143,9 @@ func (r *records) charts(p *page, name string, cpus, memoryMiB uint64) (out []ch
 			fmt.Fprintf(&memory, "%.1f,%.1f ", at, 100-min(100, 100*float64(p.memory)/float64(memoryMiB)))
 		}
 		c.CPU, c.Memory = strings.TrimSpace(cpu.String()), strings.TrimSpace(memory.String())
-		c.CPUNow, c.CPUMost = percent(float64(last.cpu)/10/float64(cpus)), percent(most)
-		c.MemoryNow = percent(100 * float64(last.memory) / float64(memoryMiB))
+		now := s.hour[len(s.hour)-1]
+		c.CPUNow, c.CPUMost = percent(float64(now.cpu)/10/float64(cpus)), percent(most)
+		c.MemoryNow = percent(100 * float64(now.memory) / float64(memoryMiB))
 		out = append(out, c)
 	}
 	return out

@@ -27,9 +27,9 @@ func volumeRows(a asked) (out []volumeRow) {
 			}
 		}
 		if to := upBut(a.Status, v.Coordinator); v.State == "online" && v.Directory == "" && len(to) > 0 {
-			move := act{Name: "coordinate", On: v.Name, Was: volumeStanding(v), Says: strings.TrimSpace(a.T("Move to %s", "")), Choices: to}
+			move := act{Name: "coordinate", On: v.Name, Was: volumeStanding(v), Says: strings.TrimSpace(a.T("Move the coordinator to %s", "")), Choices: to}
 			if len(to) == 1 {
-				move.To, move.Says, move.Choices = to[0], a.T("Move to %s", to[0]), nil
+				move.To, move.Says, move.Choices = to[0], a.T("Move the coordinator to %s", to[0]), nil
 			}
 			row.Acts = []act{move}
 		}

@@ -32,9 +32,11 @@ const movesTime = 2 * time.Second
 
 func summary(a asked) error {
 	a.Health = a.worst(a.T("All is well. Nothing to do."))
-	if len(a.Status.Volumes) == 0 {
+	switch {
+	case a.Health.Sign == "bad": // what to do about it is all that counts now
+	case len(a.Status.Volumes) == 0:
 		a.offer("volume", "validate")
-	} else {
+	default:
 		a.offer("machine", "import", "validate")
 	}
 	v := &summaryView{Margin: a.margin(), Volumes: volumeRows(a)}

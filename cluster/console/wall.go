@@ -32,6 +32,9 @@ func wall(s *apipb.StatusResponse) (out []card) {
 	for i, n := range s.Nodes {
 		at[n.Name] = i
 		c := card{NodeInfo: n, Sign: signOf(n.State)}
+		if unheard(s, n.Name) {
+			c.Sign = "bad"
+		}
 		if c.Sign != "" {
 			c.Class = "is-" + c.Sign
 		}

@@ -201,6 +201,14 @@ func (v *wizardView) Chosen(name, value string) bool {
 	return slices.ContainsFunc(v.Given, func(g given) bool { return g.Name == name && g.Value == value })
 }
 
+// yesOrNo says whether a box was ticked.
+func (p page) yesOrNo(value string) string {
+	if value == "" {
+		return p.T("no")
+	}
+	return p.T("yes")
+}
+
 // flagged returns the flags whose values are not empty. It takes each flag with its value.
 func flagged(pairs ...string) (words []string) {
 	for pair := range slices.Chunk(pairs, 2) {

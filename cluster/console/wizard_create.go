@@ -43,7 +43,7 @@ var createCluster = wizard{
 		}
 		here := " --node " + shell.Quote(a.Node)
 		return plan{
-			Title: a.T("Run this as root on %s", a.Node), Facts: []fact{{a.T("First"), a.T("the servers are tested, and nothing is changed")}, {a.T("Then"), a.T("the cluster is created, and the witness disk is written to")}},
+			Title: a.T("Run this as root on %s", a.Node), Facts: []fact{{a.T("First"), a.T("the servers are tested, and nothing is changed")}, {a.T("Then"), a.T("the cluster is created, and the witness disk is written to")}, {a.T("At last"), a.T("you reload this page, and sign in")}},
 			Command: fmt.Sprintf("clusterctl validate%s%s\nclusterctl create --name %s%s%s%s", here, servers, shell.Quote(name), address, here, servers),
 		}, nil
 	},

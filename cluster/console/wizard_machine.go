@@ -64,6 +64,7 @@ var newMachine = wizard{
 		} else if in.get("start") != "" {
 			return plan{}, fault("the cluster starts only machines that are highly available: choose both, or do not start it")
 		}
+		facts = append(facts, fact{a.T("Make it highly available"), a.yesOrNo(in.get("protect"))}, fact{a.T("Start it"), a.yesOrNo(in.get("start"))})
 		return plan{Title: a.T("Create %s?", r.Name), Facts: facts, Command: text}, nil
 	},
 	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {

@@ -15,7 +15,7 @@ var setNetwork = wizard{
 	fields: func(a asked, _ input) ([]field, error) {
 		var all []option
 		for _, n := range a.Status.Networks {
-			all = append(all, option{Value: n.Subnet, Text: n.Name, Hint: a.Word(n.Role)})
+			all = append(all, option{Value: n.Subnet, Text: n.Subnet, Hint: n.Name + ", " + a.Word(n.Role)})
 		}
 		roles := []option{{Text: a.T("as it is")}}
 		for _, role := range []string{"cluster", "cluster-and-client", "none"} {

@@ -56,7 +56,7 @@ var protectMachine = wizard{
 		if err != nil {
 			return plan{}, err
 		}
-		return plan{Title: a.T("Make %s highly available?", name), Facts: []fact{{a.T("Folder"), m.Msg.Folder}}, Command: protectCommands(name, in.get("volume"), in.get("start") != "")}, nil
+		return plan{Title: a.T("Make %s highly available?", name), Facts: []fact{{a.T("Folder"), m.Msg.Folder}, {a.T("Start it"), a.yesOrNo(in.get("start"))}}, Command: protectCommands(name, in.get("volume"), in.get("start") != "")}, nil
 	},
 	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 		return protect(ctx, api, in.get("name"), in.get("volume"), in.get("start") != "", tell)

@@ -137,7 +137,7 @@ func (b *Browser) Press(text string) {
 	b.Until("press "+text, `document.readyState == "complete" && (() => {
   const e = [...document.querySelectorAll("button, a, summary")].find(e => e.checkVisibility() && e.textContent.trim().startsWith(`+quoted(text)+`))
   if (!e) return false
-  window.left = !(e.href || e.form)
+  window.left = !(e.href || e.form && e.type === "submit")
   e.click()
   return true
 })()`)

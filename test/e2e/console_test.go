@@ -45,6 +45,7 @@ func TestWebConsole(t *testing.T) {
 	b.Press("Machines")
 	c.wizard("web1", "Move a machine to another volume", map[string]string{"Volume": "Volume2"}, "web1 is on Volume2 now")
 	c.wizard("Networks", "Configure a network", map[string]string{"Network": "192.168.100.", "Name": "Clients"}, "was changed")
+	c.buttons()
 	c.everyPage()
 	c.drainedAndBack()
 	c.powerCut()
@@ -82,6 +83,22 @@ func (c webConsole) wizard(from, name string, fill map[string]string, ends strin
 	c.b.Sees(ends)
 	c.b.Shots(shot + "-3")
 	c.s.Tell("%s: %s", name, ends)
+}
+
+// buttons presses those that no wizard has to do with.
+func (c webConsole) buttons() {
+	c.b.Press("Machines")
+	c.b.Press("shop")
+	for _, step := range []struct{ press, says string }{
+		{"Start", "shop runs on"}, {"Save", "its memory is saved"}, {"Start", "shop runs on"}, {"Switch off", "This cuts the power"}, {"Do it", "shop is off."},
+	} {
+		c.b.Press(step.press)
+		c.b.Sees(step.says)
+	}
+	c.b.Press("Storage")
+	c.b.Press("Move the coordinator to")
+	c.b.Sees("Volume1 got another coordinator.")
+	c.s.Tell("a machine was started, saved and switched off, and a volume got another coordinator")
 }
 
 // everyPage opens those that the wizards do not lead to.
@@ -210,6 +227,16 @@ func (c webConsole) powerCut() {
 	b.Until("see the machine run on the other node", `window.samePage && document.querySelector('.node[data-name="`+s.Other(owner)+`"] .vm[data-name="web1"]:not(.is-busy, .is-bad)')`)
 	s.Tell("the page shows the loss of %s, which served it, and web1 on %s", owner, s.Other(owner))
 	b.Shots("summary-node-down")
+	b.Open("https://" + stage.Address + ":7443/events?level=error&subject=" + owner)
+	b.Open(b.Run(`document.querySelector(".events a").href`))
+	b.Sees("The cluster heard nothing of the node")
+	b.Shots("event")
+	if os.Getenv("SHOTS") != "" { // which takes up to two minutes
+		b.Press("Nodes")
+		b.Press(s.Other(owner))
+		b.Sees("Last hour")
+		b.Shots("node-load")
+	}
 
 	// The node that is away learns later that the session has ended.
 	b.Press("root@s1")
@@ -249,6 +276,7 @@ func withoutQuorum(t *testing.T, s *stage.Stage) {
 	signIn(s, b, "s1", nil, "https://"+s1Address+":7443/")
 	b.Sees("1 of 3 votes is there, and 2 are needed.")
 	b.Sees("quorum force")
+	b.Sees("is not heard")
 	b.Shots("summary-no-quorum")
 	b.Press("Machines")
 	b.Press("web1")
