@@ -135,6 +135,10 @@ test-package: deps ## the package from a clone, in a new Debian: a cluster, a vo
 test-ansible: deps ## the Ansible role on the lab: a cluster from an inventory, another server, an upgrade: 3 minutes
 	QUORATE_ANSIBLE=1 $(GO) test -count=1 -v -timeout 30m ./test/ansible
 
+.PHONY: test-dashboard
+test-dashboard: deps ## the dashboard's queries on a lab with a move and a failover; PROMETHEUS=its program: 2 minutes
+	QUORATE_PROMETHEUS=$(or $(PROMETHEUS),prometheus) $(GO) test -count=1 -v -timeout 20m ./test/e2e -run TestDashboardOnALab
+
 .PHONY: test-systemd
 test-systemd: deps ## units as resources of groups on a real systemd, in a machine of QEMU's: 5 minutes
 	QUORATE_SYSTEMD=1 $(GO) test -count=1 -v -timeout 20m ./test/systemd
