@@ -15,8 +15,8 @@ import (
 )
 
 // BenchmarkPages opens pages of 64 nodes and 4,000 machines in Chromium. It reports when something is seen first,
-// and for how long the browser works on an update: script, style and layout. In the summary, a node has failed
-// or come back; in the list, all rows are others.
+// and for how long the browser works on an update: script, style and layout, and the processor time of these and
+// of painting. In the summary, a node has failed; in the list, all rows are others.
 func BenchmarkPages(b *testing.B) {
 	for _, test := range []struct{ name, path, other string }{{"summary", "/", "/"}, {"machines", "/machines", "/machines?from=2000"}} {
 		b.Run(test.name, func(b *testing.B) {
@@ -29,22 +29,24 @@ func BenchmarkPages(b *testing.B) {
 			})
 			after := contentAfterALoss(b, test.other)
 			w := chromium.Start(b, chromium.Options{Hosts: []string{"127.0.0.1"}, Width: 1920, Height: 1080})
-			var paints, updates []float64
+			var paints, updates, work []float64
 			for b.Loop() {
 				w.Open(s.URL + test.path)
 				w.Until("see something", `performance.getEntriesByName("first-contentful-paint").length`)
 				paints = append(paints, w.Number(`performance.getEntriesByName("first-contentful-paint")[0].startTime`))
-				updates = append(updates, w.Number(`(() => {
-  const main = document.querySelector("main"), html = `+after+`, before = main.textContent
+				script := `(() => {
+  const main = document.querySelector("main"), html = ` + after + `, before = main.textContent
   const began = performance.now()
   update(main, html)
   document.body.getBoundingClientRect()
   const took = performance.now() - began
   if (main.textContent === before) throw new Error("the page has not changed")
-  return took
-})()`))
+  return new Promise(painted => requestAnimationFrame(() => setTimeout(painted, 0, took)))
+})()`
+				took := w.ProcessorTime(func() { updates = append(updates, w.Number(script)) })
+				work = append(work, took.Seconds()*1000)
 			}
-			for unit, all := range map[string][]float64{"paint": paints, "update": updates} {
+			for unit, all := range map[string][]float64{"paint": paints, "update": updates, "update-cpu": work} {
 				slices.Sort(all)
 				b.ReportMetric(all[len(all)/2], "ms/"+unit+"-p50")
 				b.ReportMetric(all[len(all)-1], "ms/"+unit+"-max")

@@ -269,7 +269,10 @@ func (f *fake) Explain(context.Context, *connect.Request[apipb.ExplainRequest]) 
 	return connect.NewResponse(&apipb.ExplainResponse{Best: "WS08R2-S2", Why: "it has the most free memory", Nodes: []*apipb.NodeVerdict{{Node: "WS08R2-S1", Why: "it runs there"}}}), nil
 }
 
-func (f *fake) Plan(context.Context, *connect.Request[apipb.PlanRequest]) (*connect.Response[apipb.PlanResponse], error) {
+func (f *fake) Plan(_ context.Context, r *connect.Request[apipb.PlanRequest]) (*connect.Response[apipb.PlanResponse], error) {
+	if slices.Contains(r.Msg.Lost, "WS08R2-S2") {
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("no node would be left"))
+	}
 	return connect.NewResponse(&apipb.PlanResponse{Items: []*apipb.PlanItem{{Name: "vWS08-SQL01", Kind: "machine", To: "WS08R2-S2", Why: "it is the only other node"}}}), nil
 }
 

@@ -85,10 +85,11 @@ func node(a asked) (err error) {
 	}
 	if n.State != "down" && n.State != "fencing" && !a.Status.Stale {
 		plan, err := a.api.Plan(a.ctx, connect.NewRequest(&apipb.PlanRequest{Lost: []string{n.Name}}))
-		if err != nil {
-			return err
+		if err == nil {
+			v.Plan = plan.Msg
+		} else { // such as for the last node that is up
+			v.Plan = &apipb.PlanResponse{Quorum: sentence(plain(a.Lang, err))}
 		}
-		v.Plan = plan.Msg
 	}
 	v.Charts = a.console.records.charts(a.page, "node/"+n.Name, n.Cpus, n.MemoryMib)
 	v.Events, err = a.history(n.Name)

@@ -16,9 +16,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/input"
 	cdplog "github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -207,4 +209,29 @@ func (b *Browser) Number(expression string) float64 {
 		b.t.Fatalf("%s: %v", expression, err)
 	}
 	return n
+}
+
+// ProcessorTime returns for how long the main thread of the page has a processor while a function runs. Unlike the
+// time on a clock, that hardly depends on what else the machine does.
+func (b *Browser) ProcessorTime(while func()) time.Duration {
+	b.t.Helper()
+	if _, err := chromedp.Call(b.ctx, performance.Enable, performance.EnableParams{}); err != nil {
+		b.t.Fatal(err)
+	}
+	seconds := func() float64 {
+		res, err := chromedp.Call(b.ctx, performance.GetMetrics, cdp.Empty{})
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		for _, m := range res.Metrics {
+			if m.Name == "ThreadTime" {
+				return m.Value
+			}
+		}
+		b.t.Fatal("Chromium does not tell its ThreadTime")
+		return 0
+	}
+	before := seconds()
+	while()
+	return time.Duration((seconds() - before) * float64(time.Second))
 }

@@ -95,10 +95,18 @@ func (c webConsole) buttons() {
 		c.b.Press(step.press)
 		c.b.Sees(step.says)
 	}
+	c.s.Must("s1", "group", "create", "Files", "--node", "s1")
+	c.s.Must("s1", "resource", "add", "Files", "ip", "--type", "address", "ip=192.168.100.60")
+	c.b.Press("Services")
+	c.b.Press("Files")
+	for _, step := range []struct{ press, says string }{{"Start", "Files runs on s1."}, {"Move to s2", "Files runs on s2."}, {"Stop", "Files: offline"}} {
+		c.b.Press(step.press)
+		c.b.Sees(step.says)
+	}
 	c.b.Press("Storage")
 	c.b.Press("Move the coordinator to")
 	c.b.Sees("Volume1 got another coordinator.")
-	c.s.Tell("a machine was started, saved and switched off, and a volume got another coordinator")
+	c.s.Tell("a machine was started, saved and switched off, a service moved, and a volume got another coordinator")
 }
 
 // everyPage opens those that the wizards do not lead to.
@@ -107,7 +115,7 @@ func (c webConsole) everyPage() {
 	c.b.Until("see that the machine writes", `/written [1-9]/.test(document.body.innerText)`)
 	for _, page := range []struct{ press, shot, says string }{
 		{"Summary", "summary", "of them may still fail"}, {"Machines", "machines", "2 machines"}, {"web1", "machine", "Where it can run"},
-		{"Services", "services", "1 service"}, {"Cluster", "service", "Resources"}, {"Nodes", "nodes", "2 of 2 nodes are up"}, {"s2", "node", "The quorum would stand"},
+		{"Services", "services", "2 services"}, {"Files", "service", "192.168.100.60"}, {"Nodes", "nodes", "2 of 2 nodes are up"}, {"s2", "node", "The quorum would stand"},
 		{"Storage", "storage", "used directly by s1, s2"}, {"Networks", "networks", "Clients"}, {"Events", "events", "by root@s1"}, {"root@s1", "account", "Sign out everywhere"},
 	} {
 		c.b.Press(page.press)
@@ -231,9 +239,10 @@ func (c webConsole) powerCut() {
 	b.Open(b.Run(`document.querySelector(".events a").href`))
 	b.Sees("The cluster heard nothing of the node")
 	b.Shots("event")
+	b.Press("Nodes")
+	b.Press(s.Other(owner))
+	b.Sees(s.Other(owner) + " is up.")
 	if os.Getenv("SHOTS") != "" { // which takes up to two minutes
-		b.Press("Nodes")
-		b.Press(s.Other(owner))
 		b.Sees("Last hour")
 		b.Shots("node-load")
 	}
@@ -260,7 +269,7 @@ func readerFindsNothingToPress(t *testing.T, s *stage.Stage) {
 	s.Check(os.WriteFile(filepath.Join(s.Lab.AdminConfig(), stage.Cluster+".yaml"), []byte(out), 0o600))
 	b := browser.Start(t, browser.Options{Hosts: []string{stage.Address}, Dial: s.Lab.Dial})
 	signIn(s, b, lab.Admin, []string{"--cluster", stage.Cluster}, "")
-	for _, page := range []string{"Summary", "Machines", "web1", "Services", "Cluster", "Nodes", "s2", "Storage", "Networks", "Events"} {
+	for _, page := range []string{"Summary", "Machines", "web1", "Services", "Files", "Nodes", "s2", "Storage", "Networks", "Events"} {
 		b.Press(page)
 		b.Until("see "+page, `!document.title.includes("cannot be shown") && document.querySelector(".who").textContent.includes("rita")`)
 		b.Until("find nothing to press on "+page, `!document.querySelector('main form[method=post], main a.button')`)
