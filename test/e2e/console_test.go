@@ -114,9 +114,17 @@ func (c webConsole) everyPage() {
 	c.b.Press("Summary")
 	c.b.Until("see that the machine writes", `/written [1-9]/.test(document.body.innerText)`)
 	for _, page := range []struct{ press, shot, says string }{
-		{"Summary", "summary", "of them may still fail"}, {"Machines", "machines", "2 machines"}, {"web1", "machine", "Where it can run"},
-		{"Services", "services", "2 services"}, {"Files", "service", "192.168.100.60"}, {"Nodes", "nodes", "2 of 2 nodes are up"}, {"s2", "node", "The quorum would stand"},
-		{"Storage", "storage", "used directly by s1, s2"}, {"Networks", "networks", "Clients"}, {"Events", "events", "by root@s1"}, {"root@s1", "account", "Sign out everywhere"},
+		{"Summary", "summary", "of them may still fail"},
+		{"Machines", "machines", "2 machines"},
+		{"web1", "machine", "Where it can run"},
+		{"Services", "services", "2 services"},
+		{"Files", "service", "192.168.100.60"},
+		{"Nodes", "nodes", "2 of 2 nodes are up"},
+		{"s2", "node", "The quorum would stand"},
+		{"Storage", "storage", "used directly by s1, s2"},
+		{"Networks", "networks", "Clients"},
+		{"Events", "events", "by root@s1"},
+		{"root@s1", "account", "Sign out everywhere"},
 	} {
 		c.b.Press(page.press)
 		c.b.Sees(page.says)
