@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/durable"
+	"quorate/resources/vm/process"
 )
 
 // A machine's TPM is a process of its own, swtpm, which serves the machine's QEMU and ends with it.
@@ -51,6 +52,12 @@ func currentTPM(folder string) (int, error) {
 		return 0, fmt.Errorf("%s contains %q instead of the number of the folder with the TPM's state", filepath.Join(folder, tpmFolder, tpmCurrent), text)
 	}
 	return n, nil
+}
+
+// TPMFolder is the folder with the state of the TPM of the machine in folder. It may not exist.
+func TPMFolder(folder string) (string, error) {
+	n, err := currentTPM(folder)
+	return filepath.Join(folder, tpmFolder, strconv.Itoa(n)), err
 }
 
 // openTPM returns the folder for the state of the TPM of a machine that is about to start, and its
@@ -137,7 +144,7 @@ func endTPM(machine uint32) error {
 	if machine == 0 {
 		return nil
 	}
-	running, err := processesOf(isTPMUser)
+	running, err := process.ByUser(isTPMUser)
 	if err != nil {
 		return fmt.Errorf("vm: find the TPM: %w", err)
 	}
@@ -145,17 +152,17 @@ func endTPM(machine uint32) error {
 	if pid == 0 {
 		return nil
 	}
-	p, err := openProcess(pid)
+	p, err := process.Open(pid)
 	if errors.Is(err, unix.ESRCH) {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("vm: process %d of a TPM: %w", pid, err)
 	}
 	// With the descriptor open, /proc describes this process or a later one.
-	if s, ok := standingOf(pid); ok && s.user == tpmUser(machine) {
-		err = p.signal(unix.SIGKILL)
+	if s, ok := process.StandingOf(pid); ok && s.User == tpmUser(machine) {
+		err = p.Signal(unix.SIGKILL)
 	}
-	return errors.Join(err, p.close())
+	return errors.Join(err, p.Close())
 }
 
 // TakeTPM makes the state of this machine's TPM the one with which the machine starts next. It must
