@@ -256,8 +256,11 @@ func TestLongLists(t *testing.T) {
 }
 
 func TestMoveHasCurveAndForecast(t *testing.T) {
-	c, s := serve(t, &fake{plain: true})
+	f := &fake{plain: true}
+	f.change(func(s *apipb.StatusResponse) { groupNamed(s, "Files").MigratingTo = "WS08R2-S2" })
+	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
+	has(t, b, s.URL+"/group?name=Files", "Files moves to WS08R2-S2.", `!action="/do"`)
 	has(t, b, s.URL+"/machine?name=vWS08-EX01", `aria-current="step">Copy`, `<polyline class="line" points="0.0,0.0 40.0,0.0"`, `<polyline class="line-to-come" points="40.0,0.0 100,0.0"`, "in about 6 s")
 	has(t, b, s.URL+"/", "in about 6 s", `aria-label="85 %"`, "Any 1 of them may still fail.")
 }

@@ -22,7 +22,7 @@ func groups(a asked) error {
 		switch {
 		case g.State == "offline" && g.Type != cluster.TypeCluster:
 			row.Acts = []act{groupAct(g, "group-start", a.T("Start"))}
-		case g.State == "online" && g.Type != cluster.TypeCluster && len(a.Status.Nodes) > 1:
+		case g.State == "online" && g.MigratingTo == "" && g.Type != cluster.TypeCluster && len(a.Status.Nodes) > 1:
 			row.Acts = []act{groupAct(g, "give", a.T("Move"))}
 		}
 		v.Groups = append(v.Groups, row)
@@ -57,6 +57,8 @@ func group(a asked) (err error) {
 	a.explain(g.Name, "group")
 	switch {
 	case g.Type == cluster.TypeCluster: // it cannot be stopped or moved
+	case g.MigratingTo != "":
+		a.Health.Sign, a.Health.Title = "busy", a.T("%s moves to %s.", g.Name, g.MigratingTo)
 	case g.State == "offline":
 		a.Health.Acts = []act{groupAct(g, "group-start", a.T("Start"))}
 		a.Health.Acts[0].First = true
