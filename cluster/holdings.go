@@ -257,12 +257,18 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return []string{k.StorageMoveFail.Group}, false
 	case *pb.Command_StorageMoveEnd:
 		return []string{k.StorageMoveEnd.Group}, false
+	case *pb.Command_CheckpointCreate: // which interrupts a backup, as the next two do
+		return []string{k.CheckpointCreate.Group}, false
+	case *pb.Command_CheckpointDelete:
+		return []string{k.CheckpointDelete.Group}, false
+	case *pb.Command_CheckpointsAdopt:
+		return []string{k.CheckpointsAdopt.Group}, false
 	case *pb.Command_CheckpointRevert: // which stops the machine
 		return []string{k.CheckpointRevert.Group}, false
 	case *pb.Command_CheckpointsStep: // which may start it
 		return []string{k.CheckpointsStep.Group}, false
-	case *pb.Command_CheckpointCreate, *pb.Command_CheckpointDelete, *pb.Command_CheckpointsBegin, *pb.Command_CheckpointsEnd,
-		*pb.Command_CheckpointsAdopt, *pb.Command_CheckpointsWarn:
+	case *pb.Command_CheckpointsBegin, *pb.Command_CheckpointsEnd, *pb.Command_CheckpointsWarn,
+		*pb.Command_BackupBegin, *pb.Command_BackupEnd, *pb.Command_BackupRun, *pb.Command_BackupSlot:
 		return nil, false
 	case *pb.Command_DrainHold:
 		return []string{k.DrainHold.Group}, false

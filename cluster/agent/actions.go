@@ -87,6 +87,10 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 		return a.Storage.move(ctx, act)
 	case cluster.CleanStorage:
 		return a.Storage.clean(ctx, act)
+	case cluster.RunBackup:
+		return a.Backups.Run(ctx, act)
+	case cluster.CleanBackup:
+		return a.Backups.Clean(ctx, act)
 	case cluster.TendCheckpoints:
 		return a.Checkpoints.Tend(ctx, act)
 	case cluster.WatchCheckpoints:

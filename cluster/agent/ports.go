@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"quorate/cluster"
+	"quorate/cluster/backupjob"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/qmp"
@@ -200,6 +201,7 @@ type World struct {
 	Machines  Machines
 	Transfers Transfers
 	Services  Services
+	Backups   backupjob.Data
 	// Checkpoints are those of a server where it is left out.
 	Checkpoints checkpoint.Folders
 	// Guest is what is known of a machine's inside, nil where nobody watches it; lm is how its process
