@@ -54,7 +54,6 @@ func group(a asked) (err error) {
 	if g.Detail != "" {
 		a.Health.Texts = []string{sentence(g.Detail)}
 	}
-	a.explain(g.Name, "group")
 	switch {
 	case g.Type == cluster.TypeCluster: // it cannot be stopped or moved
 	case g.MigratingTo != "":
@@ -65,6 +64,7 @@ func group(a asked) (err error) {
 	default:
 		a.Health.Acts = append(moves(a.page, g, "give", a.T("Move to the best node"), a.T("Move to %s")), groupAct(g, "group-stop", a.T("Stop")))
 	}
+	a.explain(g.Name, "group")
 	v.Events, err = a.history(g.Name)
 	a.View = v
 	return err

@@ -66,6 +66,9 @@ func (p page) concernsAll(x *apipb.ProblemInfo) bool { return x.Kind == "quorum"
 
 // explain adds to the health of a page what the problems of its subject mean, and what to do about them.
 func (p *page) explain(subject string, kinds ...string) {
+	if p.Status.Stale {
+		p.Health = health{Sign: "bad", Title: p.T("The state of %s is not known.", subject), Texts: []string{p.T("Last known: %s", p.Health.Title)}}
+	}
 	for _, x := range p.Status.Problems {
 		if x.Subject == subject && slices.Contains(kinds, x.Kind) || p.concernsAll(x) {
 			p.Health.More = append(p.Health.More, x)

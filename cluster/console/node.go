@@ -73,7 +73,6 @@ func node(a asked) (err error) {
 	if n.Reason != "" {
 		a.Health.Texts = []string{sentence(n.Reason)}
 	}
-	a.explain(n.Name, "node", "version", "watchdog")
 	switch n.State {
 	case "up":
 		a.Health.Title = a.T("%s is up.", n.Name)
@@ -83,6 +82,7 @@ func node(a asked) (err error) {
 	case "quarantined":
 		a.Health.Acts = []act{{Name: "clear", On: n.Name, Was: nodeStanding(n), Says: a.T("End the quarantine")}}
 	}
+	a.explain(n.Name, "node", "version", "watchdog")
 	if n.State != "down" && n.State != "fencing" && !a.Status.Stale {
 		plan, err := a.api.Plan(a.ctx, connect.NewRequest(&apipb.PlanRequest{Lost: []string{n.Name}}))
 		if err == nil {

@@ -297,6 +297,6 @@ func withoutQuorum(t *testing.T, s *stage.Stage) {
 	b.Shots("summary-no-quorum")
 	b.Press("Machines")
 	b.Press("web1")
-	b.Sees("there is no quorum")
+	b.Sees("The state of web1 is not known.")
 	s.Tell("the page says what to do without quorum")
 }
