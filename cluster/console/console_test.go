@@ -2,10 +2,6 @@ package console
 
 import (
 	"bufio"
-	"bytes"
-	"context"
-	"crypto/x509"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -13,251 +9,16 @@ import (
 	"net/http/cookiejar"
 	"net/http/httptest"
 	"net/url"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"quorate/cluster/access"
-	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/api/apipb/apipbconnect"
 )
-
-// secret is what the nodes of the tests share.
-var secret = []byte("a secret of the nodes")
-
-// fake is a cluster with users' texts that would do harm if they were taken for HTML.
-type fake struct {
-	apipbconnect.UnimplementedClusterServiceHandler
-	mu    sync.Mutex
-	asked []string // by whom, and what; guarded by mu
-	// sockets is the folder with those of a real machine; empty: there is none.
-	sockets string
-	// other is the console of another node, which may have made a code.
-	other    *Console
-	statuses atomic.Int64 // how often the status was asked for
-	plain    bool         // without texts that would do harm, and without a fault
-	alone    bool         // it is in no cluster
-	large    int          // how many more nodes there are, with 4,000 machines
-	// withCertificate is who shows a certificate.
-	withCertificate access.Caller
-}
-
-func (f *fake) Services() http.Handler {
-	m := http.NewServeMux()
-	m.Handle(apipbconnect.NewClusterServiceHandler(f))
-	return m
-}
-
-func (f *fake) Certified(*http.Request) (access.Caller, error) { return f.withCertificate, nil }
-
-func (f *fake) ConsoleSecret() []byte {
-	if f.alone {
-		return nil
-	}
-	return secret
-}
-
-func (f *fake) UserAuthorities() *x509.CertPool { return x509.NewCertPool() }
-
-func (f *fake) RedeemElsewhere(_ context.Context, code string) (string, []byte, error) {
-	if f.other == nil {
-		return "", nil, errors.New("no node has made this code")
-	}
-	return f.other.Redeem(code)
-}
-
-func (f *fake) EndElsewhere(session string, until time.Time) {
-	if f.other != nil {
-		f.other.End(session, until)
-	}
-}
-
-const harmful = `<img src=x onerror=alert(1)>"'`
-
-func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*connect.Response[apipb.StatusResponse], error) {
-	f.statuses.Add(1)
-	s := &apipb.StatusResponse{
-		Cluster: &apipb.ClusterInfo{Name: "WS08R2-CL01", Address: "192.168.100.200"},
-		Quorum: &apipb.QuorumInfo{Mode: "node-and-disk-majority", State: "ok", Have: 3, Total: 3, Needed: 2, Survives: 1, Votes: []*apipb.Vote{
-			{Name: "WS08R2-S1", Vote: true, Here: true}, {Name: "WS08R2-S2", Vote: true, Here: true}, {Name: "Cluster Disk 1", Witness: true, Vote: true, Here: true},
-		}},
-		Nodes: []*apipb.NodeInfo{
-			{Name: "WS08R2-S1", State: "up", MemoryMib: 24 << 10, Cpus: 16, CpuModel: "AMD EPYC", Accelerator: "kvm", Version: "0.9.0", Addresses: []*apipb.Address{{Network: "192.168.100.0/24", Host: "192.168.100.11"}}},
-			{Name: "WS08R2-S2", State: "up", MemoryMib: 24 << 10},
-		},
-		Volumes: []*apipb.VolumeInfo{{Name: "Volume1", State: "online", Size: 1 << 40, Used: 612 << 30, Coordinator: "WS08R2-S1", On: []*apipb.VolumeOnNode{{Node: "WS08R2-S1", State: "direct"}, {Node: "WS08R2-S2", State: "redirected", Reason: "no path to the LUN"}}}},
-		Disks:   []*apipb.DiskInfo{{Name: "Cluster Disk 1", Id: "naa.6001", Size: 500 << 20, Role: "witness", State: "online"}},
-	}
-	for _, g := range []struct {
-		name, owner, state string
-		gib                uint64
-	}{
-		{"vWS08-SQL01", "WS08R2-S1", "online", 4},
-		{"Бухгалтерия-1С", "WS08R2-S1", "online", 4},
-		{"vWS08-DC01", "WS08R2-S1", "online", 2},
-		{harmful, "WS08R2-S1", "online", 1},
-		{"vWS08-EX01", "WS08R2-S2", "online", 4},
-		{"vWS08-FS01", "WS08R2-S2", "starting", 2},
-		{"vWS08-WEB01", "WS08R2-S2", "offline", 2},
-	} {
-		s.Groups = append(s.Groups, &apipb.GroupInfo{Name: g.name, Type: "vm", Owner: g.owner, State: g.state, MemoryMib: g.gib << 10, Volume: "Volume1", Cpus: 2, Desired: "stopped"})
-	}
-	s.VirtualNetworks = []*apipb.VirtualNetworkInfo{{Name: "Clients", Bridge: "br0", Machines: []string{"vWS08-SQL01"}}}
-	s.Networks = []*apipb.NetworkInfo{{Name: "Clients", Subnet: "192.168.100.0/24", Role: "cluster-and-client", State: "up", Addresses: []*apipb.NetworkAddress{{Node: "WS08R2-S1", Host: "192.168.100.11"}}}}
-	s.Disks = append(s.Disks, &apipb.DiskInfo{Name: "Cluster Disk 3", Id: "naa.6003", Size: 2 << 40, Role: "available", State: "online"})
-	s.Groups = append(s.Groups, &apipb.GroupInfo{Name: "Files", Type: "group", Owner: "WS08R2-S1", State: "online", Resources: []*apipb.ResourceInfo{{Name: "address", Type: "ip", State: "online", Settings: map[string]string{"address": "192.168.100.60"}}}})
-	s.AnsweredBy = "WS08R2-S1"
-	for i := range f.large {
-		node := fmt.Sprintf("a%02d", i+1)
-		s.Nodes = append(s.Nodes, &apipb.NodeInfo{Name: node, State: "up", MemoryMib: 512 << 10, Cpus: 64})
-		for j := range 4000 / f.large {
-			s.Groups = append(s.Groups, &apipb.GroupInfo{Name: fmt.Sprintf("vm-%02d%02d", i, j), Type: "vm", Owner: node, State: "online", MemoryMib: 4 << 10, Volume: "Volume1", Cpus: 2})
-		}
-	}
-	if f.plain {
-		s.Groups = slices.DeleteFunc(s.Groups, func(g *apipb.GroupInfo) bool { return g.Name == harmful })
-		s.Volumes[0].On[1] = &apipb.VolumeOnNode{Node: "WS08R2-S2", State: "direct"}
-		for _, g := range s.Groups {
-			if g.Name == "vWS08-EX01" {
-				g.MigratingTo = "WS08R2-S1"
-			}
-		}
-	}
-	s.Problems = answer.Problems(s)
-	return connect.NewResponse(s), nil
-}
-
-func (f *fake) Events(_ context.Context, _ *connect.Request[apipb.EventsRequest], out *connect.ServerStream[apipb.Event]) error {
-	texts := []string{"vWS08-SQL01 is online on WS08R2-S1", harmful, "WS08R2-S2 was down"}
-	if f.plain {
-		texts = []string{"vWS08-SQL01 was created", "vWS08-DC01 moved to WS08R2-S1", "vWS08-SQL01 is online on WS08R2-S1"}
-	}
-	for i, text := range texts {
-		level := []string{"info", "warning", "error"}[i]
-		if f.plain {
-			level = "info"
-		}
-		if err := out.Send(&apipb.Event{Id: uint64(i + 1), AtMs: 1_795_516_681_000, Level: level, Kind: []string{"group-state", "group-not-moved", "node-down"}[i], Subject: "vWS08-SQL01", Text: text, By: "anna"}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (f *fake) MigrationList(context.Context, *connect.Request[apipb.MigrationListRequest]) (*connect.Response[apipb.MigrationListResponse], error) {
-	return connect.NewResponse(&apipb.MigrationListResponse{Moves: []*apipb.MigrationUpdate{{
-		Id: 1, Vm: "vWS08-EX01", From: "WS08R2-S2", To: "WS08R2-S1", Phase: "copy", Rate: 110<<20 + time.Now().UnixMilli()%7<<20, DirtyRate: 24<<20 + time.Now().UnixMilli()%11<<20, Remaining: 256 << 20, ExpectedMs: 3000,
-		Network: "Migration", Carriage: "2 streams, compressed",
-	}}}), nil
-}
-
-func (f *fake) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRequest]) (*connect.Response[apipb.VmShowResponse], error) {
-	s, err := f.Status(ctx, nil)
-	i := slices.IndexFunc(s.Msg.Groups, func(g *apipb.GroupInfo) bool { return g.Name == r.Msg.Name })
-	if err != nil || i < 0 {
-		return nil, connect.NewError(connect.CodeNotFound, errors.New("there is no machine "+r.Msg.Name))
-	}
-	return connect.NewResponse(&apipb.VmShowResponse{Group: s.Msg.Groups[i], Folder: "/ClusterStorage/Volume1/" + r.Msg.Name, Settings: "name: " + r.Msg.Name, CpuModel: "x86-64-v2", Disks: []*apipb.VmDiskInfo{{Path: "disk0.raw", Size: 40 << 30, Bus: "virtio"}}}), nil
-}
-
-func (f *fake) say(ctx context.Context, text string, values ...any) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.asked = append(f.asked, access.CallerOf(ctx).User+" "+fmt.Sprintf(text, values...))
-}
-
-func (f *fake) MediaList(context.Context, *connect.Request[apipb.MediaListRequest]) (*connect.Response[apipb.MediaListResponse], error) {
-	return connect.NewResponse(&apipb.MediaListResponse{Media: []*apipb.MediumInfo{{Name: "debian.iso", Kind: "iso", Size: 600 << 20}, {Name: "shop.ova", Kind: "ova", Size: 3 << 30}}}), nil
-}
-
-func (f *fake) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error) {
-	f.say(ctx, "creates %s with %d MiB, %d processors, %d bytes and %s", r.Msg.Name, r.Msg.MemoryMib, r.Msg.Cpus, r.Msg.DiskSize, r.Msg.Iso)
-	return connect.NewResponse(&apipb.VmCreateResponse{Volume: r.Msg.Volume}), nil
-}
-
-func (f *fake) VmAdd(ctx context.Context, r *connect.Request[apipb.VmAddRequest]) (*connect.Response[apipb.VmAddResponse], error) {
-	f.say(ctx, "adds %s", r.Msg.Name)
-	return connect.NewResponse(&apipb.VmAddResponse{Group: &apipb.GroupInfo{Name: r.Msg.Name, Owner: "WS08R2-S2"}}), nil
-}
-
-func (f *fake) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportRequest]) (*connect.Response[apipb.VmImportResponse], error) {
-	if !r.Msg.Check {
-		f.say(ctx, "imports %s", r.Msg.Files)
-	}
-	return connect.NewResponse(&apipb.VmImportResponse{Name: "shop", Volume: "Volume1", MemoryMib: 2048, Cpus: 2, Os: "linux", Left: []string{"the sound card"}}), nil
-}
-
-func (f *fake) CsvEnable(context.Context, *connect.Request[apipb.CsvEnableRequest]) (*connect.Response[apipb.CsvEnableResponse], error) {
-	return connect.NewResponse(&apipb.CsvEnableResponse{}), nil
-}
-
-func (f *fake) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest]) (*connect.Response[apipb.CsvAddResponse], error) {
-	f.say(ctx, "adds the volume %s, force %v", r.Msg.Disk, r.Msg.Force)
-	return connect.NewResponse(&apipb.CsvAddResponse{Volume: &apipb.VolumeInfo{Name: "Volume2", Path: "/ClusterStorage/Volume2"}}), nil
-}
-
-func (f *fake) QuorumSet(ctx context.Context, r *connect.Request[apipb.QuorumSetRequest]) (*connect.Response[apipb.QuorumSetResponse], error) {
-	f.say(ctx, "sets %s %s", r.Msg.Mode, r.Msg.Witness)
-	return connect.NewResponse(&apipb.QuorumSetResponse{Quorum: &apipb.QuorumInfo{Mode: r.Msg.Mode, Have: 3, Total: 3, Needed: 2}}), nil
-}
-
-func (f *fake) NodeDrain(ctx context.Context, r *connect.Request[apipb.NodeDrainRequest]) (*connect.Response[apipb.NodeDrainResponse], error) {
-	if !r.Msg.Check {
-		f.say(ctx, "drains %s %s", r.Msg.Node, r.Msg.Force)
-	}
-	return connect.NewResponse(&apipb.NodeDrainResponse{Node: r.Msg.Node, Plan: []*apipb.DrainItem{{Name: "vWS08-SQL01", Kind: "machine", How: "live", To: "WS08R2-S2"}}}), nil
-}
-
-func (f *fake) Validate(_ context.Context, _ *connect.Request[apipb.ValidateRequest], out *connect.ServerStream[apipb.ValidateUpdate]) error {
-	if err := out.Send(&apipb.ValidateUpdate{Running: "testing the clocks"}); err != nil {
-		return err
-	}
-	return out.Send(&apipb.ValidateUpdate{Report: &apipb.Report{Warnings: 1, Checks: []*apipb.Check{
-		{Name: "Clocks", Result: "warning", Text: "they differ by 1.4 s", Advice: "Run a time service on every node."}, {Name: "Ports", Subject: "192.168.100.0/24", Result: "passed", Text: "all are open"},
-	}}})
-}
-
-func (f *fake) BalanceShow(context.Context, *connect.Request[apipb.BalanceShowRequest]) (*connect.Response[apipb.BalanceInfo], error) {
-	return connect.NewResponse(&apipb.BalanceInfo{Nodes: []*apipb.NodeLoad{{Node: "WS08R2-S1", Known: true, Load: &apipb.LoadResponse{Used: &apipb.Use{CpuMilli: 4000, MemoryMib: 12 << 10}, Machines: map[string]*apipb.Use{"vWS08-SQL01": {CpuMilli: 700, MemoryMib: 2 << 10}}}}}}), nil
-}
-
-func (f *fake) Explain(context.Context, *connect.Request[apipb.ExplainRequest]) (*connect.Response[apipb.ExplainResponse], error) {
-	return connect.NewResponse(&apipb.ExplainResponse{Best: "WS08R2-S2", Why: "it has the most free memory", Nodes: []*apipb.NodeVerdict{{Node: "WS08R2-S1", Why: "it runs there"}}}), nil
-}
-
-func (f *fake) Plan(context.Context, *connect.Request[apipb.PlanRequest]) (*connect.Response[apipb.PlanResponse], error) {
-	return connect.NewResponse(&apipb.PlanResponse{Items: []*apipb.PlanItem{{Name: "vWS08-SQL01", Kind: "machine", To: "WS08R2-S2", Why: "it is the only other node"}}}), nil
-}
-
-func (f *fake) VmStart(ctx context.Context, r *connect.Request[apipb.VmStartRequest]) (*connect.Response[apipb.VmStartResponse], error) {
-	f.say(ctx, "starts %s", r.Msg.Name)
-	if r.Msg.Name == harmful {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("no node can have "+harmful))
-	}
-	return connect.NewResponse(&apipb.VmStartResponse{Group: &apipb.GroupInfo{Name: r.Msg.Name, Owner: "WS08R2-S2"}}), nil
-}
-
-// RoleOf has the users of the tests. eve has been revoked.
-func (*fake) RoleOf(name string, _ []byte) (access.Role, error) {
-	switch name {
-	case "anna":
-		return access.Administrator, nil
-	case "oleg":
-		return access.Operator, nil
-	case "rita":
-		return access.Reader, nil
-	}
-	return access.Stranger, errors.New(name + " has been revoked")
-}
 
 func serve(t testing.TB, f *fake) (*Console, *httptest.Server) {
 	t.Helper()
@@ -313,14 +74,7 @@ func TestServe(t *testing.T) {
 		t.Skip("-serve says where")
 	}
 	c, s := serve(t, &fake{large: *large, plain: true})
-	now := time.Now()
-	for i := range 24 * 60 {
-		info, _ := (&fake{}).BalanceShow(t.Context(), nil)
-		use := info.Msg.Nodes[0].Load
-		use.Used.CpuMilli += int64(i % 700 * 10)
-		use.Machines["vWS08-SQL01"].CpuMilli += int64(i * 7 % 600)
-		c.records.add(now.Add(time.Duration(i-24*60)*time.Minute), info.Msg)
-	}
+	recordADay(t, c)
 	anna := &http.Cookie{Name: cookie, Value: sign(secret, session{"anna", nil, time.Now().Add(time.Hour).Unix()})}
 	signedIn := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.AddCookie(anna)
@@ -341,9 +95,10 @@ func TestPages(t *testing.T) {
 	for path, wants := range map[string][]string{
 		"/": {"vWS08-SQL01", "Бухгалтерия-1С", "612\u00a0GiB", "WS08R2-S2 has no path", "by anna"}, "/machines": {"vWS08-WEB01", "offline"}, "/machines?find=s2": {"3 of 7 machines"},
 		"/machine?name=vWS08-SQL01": {"runs on WS08R2-S1", "Live migrate to WS08R2-S2", "clusterctl live-migrate vWS08-SQL01 --to WS08R2-S2"}, "/machine?name=" + url.QueryEscape(harmful): {"runs on"},
-		"/groups": {"1 services", "address"}, "/group?name=files": {"Files runs on WS08R2-S1", "192.168.100.60"}, "/networks": {"192.168.100.0/24", "br0"},
+		"/groups": {"1 service<", "address"}, "/group?name=files": {"Files runs on WS08R2-S1", "192.168.100.60"}, "/networks": {"192.168.100.0/24", "br0"},
 		"/nodes": {"2 of 2 nodes are up."}, "/node?name=ws08r2-s1": {"What if this node failed?", "it is the only other node"}, "/storage": {"redirected: no path to the LUN", "naa.6001"},
-		"/events": {"3 events", "The cluster heard nothing of the node"}, "/events?level=error&text=DOWN": {"1 events", "WS08R2-S2 was down"},
+		"/node?name=WS08R2-S2": {"WS08R2-S2 is up.", "No node would be left."}, "/event?id=2": {"clusterctl explain group vWS08-SQL01", "WS08R2-S2 was down", "clusterctl explain event 2", "/machine?name=vWS08-SQL01"},
+		"/events": {"3 events", "The cluster heard nothing of the node"}, "/events?level=error&text=DOWN": {"1 event<", "WS08R2-S2 was down"},
 	} {
 		status, text := read(t, b, s.URL+path)
 		for _, want := range wants {
@@ -355,7 +110,7 @@ func TestPages(t *testing.T) {
 			t.Errorf("%s has a text of a user as HTML, or something that the security policy blocks", path)
 		}
 	}
-	if status, text := read(t, b, s.URL+"/machine?name=nobody"); status != http.StatusBadGateway || !strings.Contains(text, "there is no machine nobody") {
+	if status, text := read(t, b, s.URL+"/machine?name=nobody"); status != http.StatusNotFound || !strings.Contains(text, "There is no machine nobody") {
 		t.Errorf("a machine that does not exist: %d\n%s", status, text)
 	}
 }
@@ -364,16 +119,11 @@ func TestWhoMayDoWhat(t *testing.T) {
 	f := &fake{}
 	c, s := serve(t, f)
 	start := func(b *http.Client, name string) string {
-		res, err := b.PostForm(s.URL+"/do", url.Values{"act": {"start"}, "on": {name}, "back": {"/machines"}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer res.Body.Close()
-		text, _ := io.ReadAll(res.Body)
-		return string(text)
+		status, _ := f.Status(t.Context(), nil)
+		return send(t, b, s.URL+"/do", url.Values{"act": {"start"}, "on": {name}, "was": {ofGroup(status.Msg, name)}, "back": {"/machines"}})
 	}
 	oleg, rita := browser(t, c, s, "oleg"), browser(t, c, s, "rita")
-	if text := start(oleg, "web"); !strings.Contains(text, `role="status">web starts.`) {
+	if text := start(oleg, "web"); !strings.Contains(text, `role="status">web was told to start.`) {
 		t.Errorf("an operator is told:\n%s", text)
 	}
 	if text := start(oleg, harmful); !strings.Contains(text, "no node can have &lt;img") {
@@ -385,8 +135,8 @@ func TestWhoMayDoWhat(t *testing.T) {
 	if want := []string{"oleg starts web", "oleg starts " + harmful}; !slices.Equal(f.asked, want) {
 		t.Errorf("the cluster was asked: %q", f.asked)
 	}
-	for _, path := range []string{"/", "/machine?name=vWS08-SQL01", "/node?name=WS08R2-S1"} {
-		if _, text := read(t, rita, s.URL+path); strings.Contains(text, `action="/do"`) {
+	for _, path := range []string{"/", "/machines", "/machine?name=vWS08-SQL01", "/groups", "/group?name=Files", "/nodes", "/node?name=WS08R2-S1", "/storage", "/networks"} {
+		if _, text := read(t, rita, s.URL+path); strings.Contains(text, `action="/do"`) || strings.Contains(text, "/wizard") {
 			t.Errorf("%s has buttons for a reader", path)
 		}
 	}
@@ -401,158 +151,6 @@ func TestWhoMayDoWhat(t *testing.T) {
 	}
 }
 
-func TestSessions(t *testing.T) {
-	c, s := serve(t, &fake{})
-	stranger := *s.Client()
-	stranger.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	if status, _ := read(t, &stranger, s.URL+"/"); status != http.StatusSeeOther {
-		t.Errorf("without a session: %d", status)
-	}
-	if status, _ := read(t, browser(t, c, s, "eve"), s.URL+"/live?page=/"); status != http.StatusUnauthorized {
-		t.Errorf("a revoked user: %d", status)
-	}
-	now := time.Now()
-	text := sign(secret, session{"anna", nil, now.Add(time.Hour).Unix()})
-	if got, is := verify(secret, text, now); !is || got.User != "anna" {
-		t.Errorf("%v, %v", got, is)
-	}
-	for what, wrong := range map[string]string{
-		"nothing": "", "another secret": sign([]byte("another"), session{"anna", nil, now.Add(time.Hour).Unix()}), "cut off": text[:len(text)-4],
-		"over": sign(secret, session{"anna", nil, now.Unix()}), "another user": sign(secret, session{"eve", nil, now.Add(time.Hour).Unix()})[:20] + text[20:],
-	} {
-		if got, is := verify(secret, wrong, now); is {
-			t.Errorf("%s: %v", what, got)
-		}
-	}
-	if _, is := verify(nil, sign(nil, session{"anna", nil, now.Add(time.Hour).Unix()}), now); is {
-		t.Error("a session is valid without a secret")
-	}
-}
-
-func TestCodesAreUsedOnce(t *testing.T) {
-	var all codes
-	now := time.Now()
-	anna := person{Name: "anna", Certificate: []byte("its hash")}
-	code := all.issue(anna, now)
-	if p, err := all.redeem(code, now); err != nil || p.Name != "anna" || string(p.Certificate) != "its hash" {
-		t.Errorf("%v, %v", p, err)
-	}
-	late := all.issue(anna, now)
-	for what, code := range map[string]string{"used": code, "too late": late, "empty": ""} {
-		if p, err := all.redeem(code, now.Add(codeTime+time.Second)); err == nil {
-			t.Errorf("%s: %v", what, p)
-		}
-	}
-	first := all.issue(anna, now)
-	for range maxCodes {
-		all.issue(anna, now.Add(time.Second))
-	}
-	if len(all.all) != maxCodes {
-		t.Errorf("there are %d codes", len(all.all))
-	}
-	if _, err := all.redeem(first, now); err == nil {
-		t.Error("the oldest code can be used, though there are too many")
-	}
-}
-
-// TestCodeOfAnotherNode: people reach another node by the cluster's address than the one that made the code.
-func TestCodeOfAnotherNode(t *testing.T) {
-	other, _ := serve(t, &fake{})
-	c, s := serve(t, &fake{other: other})
-	b := browser(t, other, s, "anna")
-	if status, _ := read(t, b, s.URL+"/nodes"); status != http.StatusOK {
-		t.Fatalf("the code of another node: %d", status)
-	}
-	// The same session holds on the other node, until it is ended on this one.
-	k := b.Jar.Cookies(&url.URL{Scheme: "https", Host: strings.TrimPrefix(s.URL, "https://")})[0]
-	r := httptest.NewRequest(http.MethodGet, "/", nil)
-	r.AddCookie(k)
-	if u, err := other.who(r); err != nil || u.name != "anna" {
-		t.Errorf("on the other node: %v, %v", u, err)
-	}
-	res, err := b.PostForm(s.URL+"/signout", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	res.Body.Close()
-	for where, c := range map[string]*Console{"this": c, "the other": other} {
-		if u, err := c.who(r); err == nil {
-			t.Errorf("a copy of an ended session counts on %s node: %v", where, u)
-		}
-	}
-}
-
-func TestManyWrongCodes(t *testing.T) {
-	c, s := serve(t, &fake{})
-	stranger := *s.Client()
-	for i := range maxTries + 1 {
-		res, err := stranger.PostForm(s.URL+"/signin", url.Values{"code": {"wrong"}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		text, _ := io.ReadAll(res.Body)
-		res.Body.Close()
-		if tries := strings.Contains(string(text), "too many wrong codes"); tries != (i == maxTries) {
-			t.Fatalf("try %d: %s", i, text)
-		}
-	}
-	if err := c.codes.mayTry("127.0.0.1", time.Now().Add(2*tryTime)); err != nil {
-		t.Errorf("later: %v", err)
-	}
-	if err := c.codes.mayTry("192.0.2.1", time.Now()); err != nil {
-		t.Errorf("from elsewhere: %v", err)
-	}
-	if _, text := read(t, browser(t, c, s, "anna"), s.URL+"/"); !strings.Contains(text, "<bdi>anna</bdi>") {
-		t.Error("a right code does not count after wrong ones of others")
-	}
-	for i := range 2 * maxSources {
-		c.codes.failed(fmt.Sprint(i), time.Now())
-	}
-	if len(c.codes.wrong) > maxSources {
-		t.Errorf("%d addresses are known", len(c.codes.wrong))
-	}
-}
-
-// TestCertificateOfTheBrowser signs its user in. A node's certificate is not a user's.
-func TestCertificateOfTheBrowser(t *testing.T) {
-	f := &fake{withCertificate: access.Caller{Role: access.Operator, User: "oleg"}}
-	_, s := serve(t, f)
-	if status, text := read(t, s.Client(), s.URL+"/nodes"); status != http.StatusOK || !strings.Contains(text, "<bdi>oleg</bdi>") {
-		t.Errorf("status %d\n%s", status, text)
-	}
-	f.withCertificate = access.Caller{Role: access.Node, Node: 1}
-	if _, text := read(t, s.Client(), s.URL+"/nodes"); !strings.Contains(text, "clusterctl console login") {
-		t.Errorf("a node sees:\n%s", text)
-	}
-}
-
-// TestCertificateIsTheSameOnEveryNode, so that a browser asks once.
-func TestCertificateIsTheSameOnEveryNode(t *testing.T) {
-	seen := map[string]string{}
-	for _, host := range []string{"192.168.100.50", "fd00::1", "console.example.com"} {
-		cert, err := certificate(secret, host)
-		if err != nil {
-			t.Fatal(err)
-		}
-		leaf, err := x509.ParseCertificate(cert.Certificate[0])
-		if err != nil || leaf.VerifyHostname(host) != nil || leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) != nil {
-			t.Errorf("%s: %v, %v", host, err, leaf.VerifyHostname(host))
-		}
-		again, err := certificate(secret, host)
-		if err != nil || !bytes.Equal(again.Certificate[0], cert.Certificate[0]) {
-			t.Errorf("%s: the second certificate is another one, %v", host, err)
-		}
-		other, err := certificate([]byte("another"), host)
-		if err != nil || bytes.Equal(other.Certificate[0], cert.Certificate[0]) {
-			t.Errorf("%s: another cluster has the same certificate, %v", host, err)
-		}
-		if old, is := seen[string(cert.Certificate[0])]; is {
-			t.Errorf("%s and %s have the same certificate", old, host)
-		}
-		seen[string(cert.Certificate[0])] = host
-	}
-}
-
 // TestOpenPageFollowsTheCluster: the first message has the content of the page.
 func TestOpenPageFollowsTheCluster(t *testing.T) {
 	c, s := serve(t, &fake{})
@@ -561,9 +159,8 @@ func TestOpenPageFollowsTheCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
-	begin := make([]byte, 100)
-	if _, err := io.ReadFull(res.Body, begin); err != nil || !strings.HasPrefix(string(begin), `data: "\u003csection class=`) {
-		t.Errorf("%q, %v", begin, err)
+	if text := firstContent(t, res.Body); !strings.Contains(text, "2 of 2 nodes are up.") {
+		t.Error(text)
 	}
 }
 
@@ -598,56 +195,119 @@ func TestOpenPagesShareTheWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
-	line, err := bufio.NewReader(res.Body).ReadString('\n')
-	if err != nil || !strings.Contains(line, "/wizard?do=machine") {
-		t.Errorf("%v: %s", err, line)
+	if text := firstContent(t, res.Body); !strings.Contains(text, "/wizard?do=machine") {
+		t.Error(text)
 	}
 }
 
-// TestEveryTextIsTranslated of the templates and of the code.
-func TestEveryTextIsTranslated(t *testing.T) {
-	used := map[string]bool{}
-	for _, pattern := range []string{"templates/*.html", "*.go"} {
-		paths, err := filepath.Glob(pattern)
+// firstContent returns the first message of a stream that is more than a sign of life.
+func firstContent(t *testing.T, stream io.Reader) string {
+	t.Helper()
+	for lines := bufio.NewReader(stream); ; {
+		line, err := lines.ReadString('\n')
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, path := range paths {
-			text, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if strings.HasSuffix(path, "_test.go") {
-				continue
-			}
-			for _, m := range regexp.MustCompile(`(?:\.T[ (]|[^.]\b(?:Label|Hint|title|intro):\s+|translated\([^"()]+, )"([^"]+)"`).FindAllStringSubmatch(string(text), -1) {
-				used[m[1]] = true
-			}
+		if strings.HasPrefix(line, `data: "`) {
+			return line
 		}
 	}
-	for _, a := range acts {
-		used[a.does] = true
+}
+
+// TestOpenPageOfWhatIsGone says so, and not that the connection is lost.
+func TestOpenPageOfWhatIsGone(t *testing.T) {
+	c, s := serve(t, &fake{})
+	res, err := browser(t, c, s, "anna").Get(s.URL + "/live?page=" + url.QueryEscape("/machine?name=deleted"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, p := range phases {
-		used[p.says] = true
+	defer res.Body.Close()
+	if text := firstContent(t, res.Body); !strings.Contains(text, "There is no machine deleted.") {
+		t.Error(text)
 	}
-	for _, text := range drainWords {
-		used[text] = true
-	}
-	for _, text := range quorumTexts {
-		used[text] = true
-	}
-	for text := range used {
-		if russian[text] == "" {
-			t.Errorf("%q has no translation", text)
+}
+
+// has fails the test unless a page has some texts. One that begins with "!" must not be there.
+func has(t *testing.T, b *http.Client, address string, wants ...string) {
+	t.Helper()
+	_, text := read(t, b, address)
+	text = strings.ReplaceAll(text, "\u00a0", " ")
+	for _, want := range wants {
+		if want, not := strings.CutPrefix(want, "!"); strings.Contains(text, want) == not {
+			t.Errorf("%s has %q: %v\n%s", address, want, not, text)
 		}
 	}
-	for text := range russian {
-		if !used[text] {
-			t.Errorf("%q is translated, and not used", text)
-		}
+}
+
+func TestLongLists(t *testing.T) {
+	c, s := serve(t, &fake{large: 62})
+	b := browser(t, c, s, "anna")
+	has(t, b, s.URL+"/machines", "4007 machines", "1 to 100 of 4007", "/machines?from=100", "!Previous rows")
+	has(t, b, s.URL+"/machines?from=99999", "4001 to 4007 of 4007", "/machines?from=3900", "!More rows")
+	has(t, b, s.URL+"/machines?from=-5", "1 to 100 of 4007")
+	has(t, b, s.URL+"/machines?find=A07+vm-0612", "1 of 4007 machines", "name=vm-0612")
+	has(t, b, s.URL+"/machines?find="+url.QueryEscape("БУХ"), "1 of 4007 machines")
+	has(t, b, s.URL+"/machines?find=files", "0 of 4007 machines", "/group?name=Files")
+	has(t, b, s.URL+"/machines?node=a01", "64 machines")
+	has(t, b, s.URL+"/machines?off=on", "1 machine<", "vWS08-WEB01")
+	has(t, b, s.URL+"/nodes?find=a6", "name=a62", "!name=a59")
+	has(t, b, s.URL+"/machine?name=vm-0612", "Live migrate to the best node", ">a62</option>", "!>a07</option>")
+	has(t, b, s.URL+"/storage", "63 nodes use it directly")
+}
+
+func TestMoveHasCurveAndForecast(t *testing.T) {
+	f := &fake{plain: true}
+	f.change(func(s *apipb.StatusResponse) { groupNamed(s, "Files").MigratingTo = "WS08R2-S2" })
+	c, s := serve(t, f)
+	b := browser(t, c, s, "anna")
+	has(t, b, s.URL+"/group?name=Files", "Files moves to WS08R2-S2.", `!action="/do"`)
+	has(t, b, s.URL+"/machine?name=vWS08-EX01", `aria-current="step">Copy`, `<polyline class="line" points="0.0,0.0 40.0,0.0"`, `<polyline class="line-to-come" points="40.0,0.0 100,0.0"`, "in about 6 s")
+	has(t, b, s.URL+"/", "in about 6 s", `aria-label="85 %"`, "Any 1 of them may still fail.")
+}
+
+// TestWithoutQuorum the pages show what the node knows, and offer nothing.
+func TestWithoutQuorum(t *testing.T) {
+	f := &fake{}
+	f.change(func(s *apipb.StatusResponse) { s.Stale, s.Quorum.State, s.Quorum.Have = true, "lost", 1 })
+	c, s := serve(t, f)
+	b := browser(t, c, s, "anna")
+	for _, path := range []string{"/", "/machine?name=vWS08-SQL01", "/group?name=Files", "/node?name=WS08R2-S1", "/machines", "/nodes", "/storage", "/networks", "/groups"} {
+		has(t, b, s.URL+path, "here is no quorum", `!action="/do"`, "!/wizard")
 	}
-	if len(used) < 80 {
-		t.Errorf("only %d texts were found", len(used))
+}
+
+func TestRussian(t *testing.T) {
+	c, s := serve(t, &fake{})
+	b := browser(t, c, s, "anna")
+	send(t, b, s.URL+"/language", url.Values{"language": {"ru"}})
+	has(t, b, s.URL+"/", `<html lang="ru">`, "Том Volume1 требует внимания.", "WS08R2-S2 has no path")
+	has(t, b, s.URL+"/machine?name=vWS08-FS01", "vWS08-FS01: запускается.")
+	has(t, b, s.URL+"/node?name=nobody", "Узла &#34;nobody&#34; нет.")
+	has(t, b, s.URL+"/machines?find="+url.QueryEscape("запускается"), "Машин: 1 из 7")
+	send(t, b, s.URL+"/language", url.Values{"language": {""}})
+	has(t, b, s.URL+"/", `<html lang="en">`)
+}
+
+func TestSpeeds(t *testing.T) {
+	var s speeds
+	now := time.Unix(1_800_000_000, 0)
+	of := func(node string, read, written uint64) *apipb.VolumeTraffic {
+		return &apipb.VolumeTraffic{Volume: "V", Node: node, ReadBytes: read, WrittenBytes: written}
+	}
+	for i, step := range []struct {
+		after  time.Duration
+		counts []*apipb.VolumeTraffic
+		want   *speed
+	}{
+		{0, []*apipb.VolumeTraffic{of("s1", 1000, 1000), of("s2", 0, 0)}, nil},
+		{2 * time.Second, []*apipb.VolumeTraffic{of("s1", 1200, 1400), of("s2", 20, 0)}, &speed{110, 200}},
+		{time.Second, []*apipb.VolumeTraffic{of("s1", 5, 5), of("s2", 30, 7), of("s3", 9999, 9999)}, &speed{10, 7}}, // s1 has restarted, s3 is new
+		{time.Hour, []*apipb.VolumeTraffic{of("s2", 99999, 99999)}, nil},
+	} {
+		now = now.Add(step.after)
+		s.add(now, step.counts)
+		if got := s.byVolume["V"]; fmt.Sprint(got) != fmt.Sprint(step.want) {
+			t.Errorf("step %d: %v, want %v", i, got, step.want)
+		}
 	}
 }

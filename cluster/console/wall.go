@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 )
 
@@ -33,6 +32,9 @@ func wall(s *apipb.StatusResponse) (out []card) {
 	for i, n := range s.Nodes {
 		at[n.Name] = i
 		c := card{NodeInfo: n, Sign: signOf(n.State)}
+		if unheard(s, n.Name) {
+			c.Sign = "bad"
+		}
 		if c.Sign != "" {
 			c.Class = "is-" + c.Sign
 		}
@@ -42,7 +44,7 @@ func wall(s *apipb.StatusResponse) (out []card) {
 	memory := make([]uint64, len(out))
 	for _, g := range s.Groups {
 		i, is := at[g.Owner]
-		if !is || g.Type != cluster.TypeVM || g.State == "offline" || g.State == "saved" {
+		if !is || !isMachine(g) || isOff(g) {
 			continue
 		}
 		class := "l1"

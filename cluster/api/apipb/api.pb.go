@@ -17956,6 +17956,162 @@ func (x *GrowVolumeResponse) GetTo() int64 {
 	return 0
 }
 
+type CsvTrafficRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Local         bool                   `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CsvTrafficRequest) Reset() {
+	*x = CsvTrafficRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CsvTrafficRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CsvTrafficRequest) ProtoMessage() {}
+
+func (x *CsvTrafficRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CsvTrafficRequest.ProtoReflect.Descriptor instead.
+func (*CsvTrafficRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
+}
+
+func (x *CsvTrafficRequest) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
+type CsvTrafficResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Traffic       []*VolumeTraffic       `protobuf:"bytes,1,rep,name=traffic,proto3" json:"traffic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CsvTrafficResponse) Reset() {
+	*x = CsvTrafficResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CsvTrafficResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CsvTrafficResponse) ProtoMessage() {}
+
+func (x *CsvTrafficResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CsvTrafficResponse.ProtoReflect.Descriptor instead.
+func (*CsvTrafficResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
+}
+
+func (x *CsvTrafficResponse) GetTraffic() []*VolumeTraffic {
+	if x != nil {
+		return x.Traffic
+	}
+	return nil
+}
+
+type VolumeTraffic struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	ReadBytes     uint64                 `protobuf:"varint,3,opt,name=read_bytes,json=readBytes,proto3" json:"read_bytes,omitempty"` // since the node has mounted it
+	WrittenBytes  uint64                 `protobuf:"varint,4,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeTraffic) Reset() {
+	*x = VolumeTraffic{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeTraffic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeTraffic) ProtoMessage() {}
+
+func (x *VolumeTraffic) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeTraffic.ProtoReflect.Descriptor instead.
+func (*VolumeTraffic) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
+}
+
+func (x *VolumeTraffic) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *VolumeTraffic) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *VolumeTraffic) GetReadBytes() uint64 {
+	if x != nil {
+		return x.ReadBytes
+	}
+	return 0
+}
+
+func (x *VolumeTraffic) GetWrittenBytes() uint64 {
+	if x != nil {
+		return x.WrittenBytes
+	}
+	return 0
+}
+
 type CsvGrowRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -17965,7 +18121,7 @@ type CsvGrowRequest struct {
 
 func (x *CsvGrowRequest) Reset() {
 	*x = CsvGrowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17977,7 +18133,7 @@ func (x *CsvGrowRequest) String() string {
 func (*CsvGrowRequest) ProtoMessage() {}
 
 func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17990,7 +18146,7 @@ func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowRequest.ProtoReflect.Descriptor instead.
 func (*CsvGrowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *CsvGrowRequest) GetVolume() string {
@@ -18012,7 +18168,7 @@ type CsvGrowResponse struct {
 
 func (x *CsvGrowResponse) Reset() {
 	*x = CsvGrowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18024,7 +18180,7 @@ func (x *CsvGrowResponse) String() string {
 func (*CsvGrowResponse) ProtoMessage() {}
 
 func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18037,7 +18193,7 @@ func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowResponse.ProtoReflect.Descriptor instead.
 func (*CsvGrowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *CsvGrowResponse) GetVolume() *VolumeInfo {
@@ -18078,7 +18234,7 @@ type CsvMoveRequest struct {
 
 func (x *CsvMoveRequest) Reset() {
 	*x = CsvMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18090,7 +18246,7 @@ func (x *CsvMoveRequest) String() string {
 func (*CsvMoveRequest) ProtoMessage() {}
 
 func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18103,7 +18259,7 @@ func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *CsvMoveRequest) GetVolume() string {
@@ -18129,7 +18285,7 @@ type CsvMoveResponse struct {
 
 func (x *CsvMoveResponse) Reset() {
 	*x = CsvMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18141,7 +18297,7 @@ func (x *CsvMoveResponse) String() string {
 func (*CsvMoveResponse) ProtoMessage() {}
 
 func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18154,7 +18310,7 @@ func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *CsvMoveResponse) GetVolume() *VolumeInfo {
@@ -18183,7 +18339,7 @@ type VmCreateRequest struct {
 
 func (x *VmCreateRequest) Reset() {
 	*x = VmCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18195,7 +18351,7 @@ func (x *VmCreateRequest) String() string {
 func (*VmCreateRequest) ProtoMessage() {}
 
 func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18208,7 +18364,7 @@ func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *VmCreateRequest) GetName() string {
@@ -18303,7 +18459,7 @@ type CloudInit struct {
 
 func (x *CloudInit) Reset() {
 	*x = CloudInit{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18315,7 +18471,7 @@ func (x *CloudInit) String() string {
 func (*CloudInit) ProtoMessage() {}
 
 func (x *CloudInit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18328,7 +18484,7 @@ func (x *CloudInit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudInit.ProtoReflect.Descriptor instead.
 func (*CloudInit) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *CloudInit) GetUserData() []byte {
@@ -18396,7 +18552,7 @@ type VmHardware struct {
 
 func (x *VmHardware) Reset() {
 	*x = VmHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18408,7 +18564,7 @@ func (x *VmHardware) String() string {
 func (*VmHardware) ProtoMessage() {}
 
 func (x *VmHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18421,7 +18577,7 @@ func (x *VmHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmHardware.ProtoReflect.Descriptor instead.
 func (*VmHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *VmHardware) GetOs() string {
@@ -18526,7 +18682,7 @@ type VmCreateResponse struct {
 
 func (x *VmCreateResponse) Reset() {
 	*x = VmCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18538,7 +18694,7 @@ func (x *VmCreateResponse) String() string {
 func (*VmCreateResponse) ProtoMessage() {}
 
 func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18551,7 +18707,7 @@ func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *VmCreateResponse) GetFolder() string {
@@ -18593,7 +18749,7 @@ type VmImportRequest struct {
 
 func (x *VmImportRequest) Reset() {
 	*x = VmImportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18605,7 +18761,7 @@ func (x *VmImportRequest) String() string {
 func (*VmImportRequest) ProtoMessage() {}
 
 func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18618,7 +18774,7 @@ func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportRequest.ProtoReflect.Descriptor instead.
 func (*VmImportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *VmImportRequest) GetName() string {
@@ -18695,7 +18851,7 @@ type ImportNetwork struct {
 
 func (x *ImportNetwork) Reset() {
 	*x = ImportNetwork{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18707,7 +18863,7 @@ func (x *ImportNetwork) String() string {
 func (*ImportNetwork) ProtoMessage() {}
 
 func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18720,7 +18876,7 @@ func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportNetwork.ProtoReflect.Descriptor instead.
 func (*ImportNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *ImportNetwork) GetFrom() string {
@@ -18759,7 +18915,7 @@ type VmImportResponse struct {
 
 func (x *VmImportResponse) Reset() {
 	*x = VmImportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18771,7 +18927,7 @@ func (x *VmImportResponse) String() string {
 func (*VmImportResponse) ProtoMessage() {}
 
 func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18784,7 +18940,7 @@ func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportResponse.ProtoReflect.Descriptor instead.
 func (*VmImportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *VmImportResponse) GetName() string {
@@ -18896,7 +19052,7 @@ type ImportedDisk struct {
 
 func (x *ImportedDisk) Reset() {
 	*x = ImportedDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18908,7 +19064,7 @@ func (x *ImportedDisk) String() string {
 func (*ImportedDisk) ProtoMessage() {}
 
 func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18921,7 +19077,7 @@ func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedDisk.ProtoReflect.Descriptor instead.
 func (*ImportedDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *ImportedDisk) GetFile() string {
@@ -18957,7 +19113,7 @@ type ImportedCard struct {
 
 func (x *ImportedCard) Reset() {
 	*x = ImportedCard{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18969,7 +19125,7 @@ func (x *ImportedCard) String() string {
 func (*ImportedCard) ProtoMessage() {}
 
 func (x *ImportedCard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18982,7 +19138,7 @@ func (x *ImportedCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedCard.ProtoReflect.Descriptor instead.
 func (*ImportedCard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *ImportedCard) GetFrom() string {
@@ -19022,7 +19178,7 @@ type VmCreateProgressRequest struct {
 
 func (x *VmCreateProgressRequest) Reset() {
 	*x = VmCreateProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19034,7 +19190,7 @@ func (x *VmCreateProgressRequest) String() string {
 func (*VmCreateProgressRequest) ProtoMessage() {}
 
 func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19047,7 +19203,7 @@ func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *VmCreateProgressRequest) GetName() string {
@@ -19067,7 +19223,7 @@ type VmCreateProgressResponse struct {
 
 func (x *VmCreateProgressResponse) Reset() {
 	*x = VmCreateProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19079,7 +19235,7 @@ func (x *VmCreateProgressResponse) String() string {
 func (*VmCreateProgressResponse) ProtoMessage() {}
 
 func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19092,7 +19248,7 @@ func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *VmCreateProgressResponse) GetCopied() int64 {
@@ -19120,7 +19276,7 @@ type VmAddRequest struct {
 
 func (x *VmAddRequest) Reset() {
 	*x = VmAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19132,7 +19288,7 @@ func (x *VmAddRequest) String() string {
 func (*VmAddRequest) ProtoMessage() {}
 
 func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19145,7 +19301,7 @@ func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddRequest.ProtoReflect.Descriptor instead.
 func (*VmAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *VmAddRequest) GetName() string {
@@ -19178,7 +19334,7 @@ type VmAddResponse struct {
 
 func (x *VmAddResponse) Reset() {
 	*x = VmAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19190,7 +19346,7 @@ func (x *VmAddResponse) String() string {
 func (*VmAddResponse) ProtoMessage() {}
 
 func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19203,7 +19359,7 @@ func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddResponse.ProtoReflect.Descriptor instead.
 func (*VmAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *VmAddResponse) GetGroup() *GroupInfo {
@@ -19223,7 +19379,7 @@ type VmRemoveRequest struct {
 
 func (x *VmRemoveRequest) Reset() {
 	*x = VmRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19235,7 +19391,7 @@ func (x *VmRemoveRequest) String() string {
 func (*VmRemoveRequest) ProtoMessage() {}
 
 func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19248,7 +19404,7 @@ func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VmRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *VmRemoveRequest) GetName() string {
@@ -19273,7 +19429,7 @@ type VmRemoveResponse struct {
 
 func (x *VmRemoveResponse) Reset() {
 	*x = VmRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19285,7 +19441,7 @@ func (x *VmRemoveResponse) String() string {
 func (*VmRemoveResponse) ProtoMessage() {}
 
 func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19298,7 +19454,7 @@ func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VmRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
 }
 
 type VmDeleteRequest struct {
@@ -19312,7 +19468,7 @@ type VmDeleteRequest struct {
 
 func (x *VmDeleteRequest) Reset() {
 	*x = VmDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19324,7 +19480,7 @@ func (x *VmDeleteRequest) String() string {
 func (*VmDeleteRequest) ProtoMessage() {}
 
 func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19337,7 +19493,7 @@ func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteRequest.ProtoReflect.Descriptor instead.
 func (*VmDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *VmDeleteRequest) GetName() string {
@@ -19374,7 +19530,7 @@ type VmDeleteResponse struct {
 
 func (x *VmDeleteResponse) Reset() {
 	*x = VmDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19386,7 +19542,7 @@ func (x *VmDeleteResponse) String() string {
 func (*VmDeleteResponse) ProtoMessage() {}
 
 func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19399,7 +19555,7 @@ func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteResponse.ProtoReflect.Descriptor instead.
 func (*VmDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *VmDeleteResponse) GetFolder() string {
@@ -19450,7 +19606,7 @@ type VmCloneRequest struct {
 
 func (x *VmCloneRequest) Reset() {
 	*x = VmCloneRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19462,7 +19618,7 @@ func (x *VmCloneRequest) String() string {
 func (*VmCloneRequest) ProtoMessage() {}
 
 func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19475,7 +19631,7 @@ func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneRequest.ProtoReflect.Descriptor instead.
 func (*VmCloneRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *VmCloneRequest) GetName() string {
@@ -19523,7 +19679,7 @@ type VmCloneResponse struct {
 
 func (x *VmCloneResponse) Reset() {
 	*x = VmCloneResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19535,7 +19691,7 @@ func (x *VmCloneResponse) String() string {
 func (*VmCloneResponse) ProtoMessage() {}
 
 func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19548,7 +19704,7 @@ func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneResponse.ProtoReflect.Descriptor instead.
 func (*VmCloneResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *VmCloneResponse) GetFolder() string {
@@ -19575,7 +19731,7 @@ type VmTemplateRequest struct {
 
 func (x *VmTemplateRequest) Reset() {
 	*x = VmTemplateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19587,7 +19743,7 @@ func (x *VmTemplateRequest) String() string {
 func (*VmTemplateRequest) ProtoMessage() {}
 
 func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19600,7 +19756,7 @@ func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateRequest.ProtoReflect.Descriptor instead.
 func (*VmTemplateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *VmTemplateRequest) GetName() string {
@@ -19626,7 +19782,7 @@ type VmTemplateResponse struct {
 
 func (x *VmTemplateResponse) Reset() {
 	*x = VmTemplateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19638,7 +19794,7 @@ func (x *VmTemplateResponse) String() string {
 func (*VmTemplateResponse) ProtoMessage() {}
 
 func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19651,7 +19807,7 @@ func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateResponse.ProtoReflect.Descriptor instead.
 func (*VmTemplateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *VmTemplateResponse) GetFolder() string {
@@ -19671,7 +19827,7 @@ type VmRenameRequest struct {
 
 func (x *VmRenameRequest) Reset() {
 	*x = VmRenameRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19683,7 +19839,7 @@ func (x *VmRenameRequest) String() string {
 func (*VmRenameRequest) ProtoMessage() {}
 
 func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19696,7 +19852,7 @@ func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameRequest.ProtoReflect.Descriptor instead.
 func (*VmRenameRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *VmRenameRequest) GetName() string {
@@ -19722,7 +19878,7 @@ type VmRenameResponse struct {
 
 func (x *VmRenameResponse) Reset() {
 	*x = VmRenameResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19734,7 +19890,7 @@ func (x *VmRenameResponse) String() string {
 func (*VmRenameResponse) ProtoMessage() {}
 
 func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19747,7 +19903,7 @@ func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameResponse.ProtoReflect.Descriptor instead.
 func (*VmRenameResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *VmRenameResponse) GetFolder() string {
@@ -19767,7 +19923,7 @@ type VmStartRequest struct {
 
 func (x *VmStartRequest) Reset() {
 	*x = VmStartRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19779,7 +19935,7 @@ func (x *VmStartRequest) String() string {
 func (*VmStartRequest) ProtoMessage() {}
 
 func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19792,7 +19948,7 @@ func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartRequest.ProtoReflect.Descriptor instead.
 func (*VmStartRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *VmStartRequest) GetName() string {
@@ -19818,7 +19974,7 @@ type VmStartResponse struct {
 
 func (x *VmStartResponse) Reset() {
 	*x = VmStartResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19830,7 +19986,7 @@ func (x *VmStartResponse) String() string {
 func (*VmStartResponse) ProtoMessage() {}
 
 func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19843,7 +19999,7 @@ func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartResponse.ProtoReflect.Descriptor instead.
 func (*VmStartResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *VmStartResponse) GetGroup() *GroupInfo {
@@ -19867,7 +20023,7 @@ type VmStopRequest struct {
 
 func (x *VmStopRequest) Reset() {
 	*x = VmStopRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19879,7 +20035,7 @@ func (x *VmStopRequest) String() string {
 func (*VmStopRequest) ProtoMessage() {}
 
 func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19892,7 +20048,7 @@ func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopRequest.ProtoReflect.Descriptor instead.
 func (*VmStopRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *VmStopRequest) GetName() string {
@@ -19947,7 +20103,7 @@ type VmStopResponse struct {
 
 func (x *VmStopResponse) Reset() {
 	*x = VmStopResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19959,7 +20115,7 @@ func (x *VmStopResponse) String() string {
 func (*VmStopResponse) ProtoMessage() {}
 
 func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19972,7 +20128,7 @@ func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopResponse.ProtoReflect.Descriptor instead.
 func (*VmStopResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *VmStopResponse) GetGroup() *GroupInfo {
@@ -19999,7 +20155,7 @@ type VmSaveRequest struct {
 
 func (x *VmSaveRequest) Reset() {
 	*x = VmSaveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20011,7 +20167,7 @@ func (x *VmSaveRequest) String() string {
 func (*VmSaveRequest) ProtoMessage() {}
 
 func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20024,7 +20180,7 @@ func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveRequest.ProtoReflect.Descriptor instead.
 func (*VmSaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *VmSaveRequest) GetName() string {
@@ -20050,7 +20206,7 @@ type VmSaveResponse struct {
 
 func (x *VmSaveResponse) Reset() {
 	*x = VmSaveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20062,7 +20218,7 @@ func (x *VmSaveResponse) String() string {
 func (*VmSaveResponse) ProtoMessage() {}
 
 func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20075,7 +20231,7 @@ func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveResponse.ProtoReflect.Descriptor instead.
 func (*VmSaveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *VmSaveResponse) GetGroup() *GroupInfo {
@@ -20103,7 +20259,7 @@ type PeerInfo struct {
 
 func (x *PeerInfo) Reset() {
 	*x = PeerInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20115,7 +20271,7 @@ func (x *PeerInfo) String() string {
 func (*PeerInfo) ProtoMessage() {}
 
 func (x *PeerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20128,7 +20284,7 @@ func (x *PeerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInfo.ProtoReflect.Descriptor instead.
 func (*PeerInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *PeerInfo) GetName() string {
@@ -20204,7 +20360,7 @@ type PeerEnrollRequest struct {
 
 func (x *PeerEnrollRequest) Reset() {
 	*x = PeerEnrollRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20216,7 +20372,7 @@ func (x *PeerEnrollRequest) String() string {
 func (*PeerEnrollRequest) ProtoMessage() {}
 
 func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20229,7 +20385,7 @@ func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollRequest.ProtoReflect.Descriptor instead.
 func (*PeerEnrollRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *PeerEnrollRequest) GetAddresses() []string {
@@ -20256,7 +20412,7 @@ type PeerEnrollResponse struct {
 
 func (x *PeerEnrollResponse) Reset() {
 	*x = PeerEnrollResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20268,7 +20424,7 @@ func (x *PeerEnrollResponse) String() string {
 func (*PeerEnrollResponse) ProtoMessage() {}
 
 func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20281,7 +20437,7 @@ func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollResponse.ProtoReflect.Descriptor instead.
 func (*PeerEnrollResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *PeerEnrollResponse) GetLine() string {
@@ -20309,7 +20465,7 @@ type PeerAddRequest struct {
 
 func (x *PeerAddRequest) Reset() {
 	*x = PeerAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20321,7 +20477,7 @@ func (x *PeerAddRequest) String() string {
 func (*PeerAddRequest) ProtoMessage() {}
 
 func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20334,7 +20490,7 @@ func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAddRequest.ProtoReflect.Descriptor instead.
 func (*PeerAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *PeerAddRequest) GetLine() string {
@@ -20369,7 +20525,7 @@ type PeerSetRequest struct {
 
 func (x *PeerSetRequest) Reset() {
 	*x = PeerSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20381,7 +20537,7 @@ func (x *PeerSetRequest) String() string {
 func (*PeerSetRequest) ProtoMessage() {}
 
 func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20394,7 +20550,7 @@ func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSetRequest.ProtoReflect.Descriptor instead.
 func (*PeerSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *PeerSetRequest) GetName() string {
@@ -20427,7 +20583,7 @@ type PeerRequest struct {
 
 func (x *PeerRequest) Reset() {
 	*x = PeerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20439,7 +20595,7 @@ func (x *PeerRequest) String() string {
 func (*PeerRequest) ProtoMessage() {}
 
 func (x *PeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20452,7 +20608,7 @@ func (x *PeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRequest.ProtoReflect.Descriptor instead.
 func (*PeerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *PeerRequest) GetName() string {
@@ -20482,7 +20638,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20494,7 +20650,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20507,7 +20663,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *ReplicaInfo) GetMachine() string {
@@ -20595,7 +20751,7 @@ type ReplicaListRequest struct {
 
 func (x *ReplicaListRequest) Reset() {
 	*x = ReplicaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20607,7 +20763,7 @@ func (x *ReplicaListRequest) String() string {
 func (*ReplicaListRequest) ProtoMessage() {}
 
 func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20620,7 +20776,7 @@ func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
 }
 
 type ReplicaListResponse struct {
@@ -20633,7 +20789,7 @@ type ReplicaListResponse struct {
 
 func (x *ReplicaListResponse) Reset() {
 	*x = ReplicaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20645,7 +20801,7 @@ func (x *ReplicaListResponse) String() string {
 func (*ReplicaListResponse) ProtoMessage() {}
 
 func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20658,7 +20814,7 @@ func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *ReplicaListResponse) GetReplicas() []*ReplicaInfo {
@@ -20685,7 +20841,7 @@ type ReplicaRequest struct {
 
 func (x *ReplicaRequest) Reset() {
 	*x = ReplicaRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20697,7 +20853,7 @@ func (x *ReplicaRequest) String() string {
 func (*ReplicaRequest) ProtoMessage() {}
 
 func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20710,7 +20866,7 @@ func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *ReplicaRequest) GetMachine() string {
@@ -20739,7 +20895,7 @@ type ReplicaPointInfo struct {
 
 func (x *ReplicaPointInfo) Reset() {
 	*x = ReplicaPointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20751,7 +20907,7 @@ func (x *ReplicaPointInfo) String() string {
 func (*ReplicaPointInfo) ProtoMessage() {}
 
 func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20764,7 +20920,7 @@ func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaPointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *ReplicaPointInfo) GetId() string {
@@ -20804,7 +20960,7 @@ type ReplicaPointsResponse struct {
 
 func (x *ReplicaPointsResponse) Reset() {
 	*x = ReplicaPointsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20816,7 +20972,7 @@ func (x *ReplicaPointsResponse) String() string {
 func (*ReplicaPointsResponse) ProtoMessage() {}
 
 func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20829,7 +20985,7 @@ func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointsResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaPointsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *ReplicaPointsResponse) GetPoints() []*ReplicaPointInfo {
@@ -20851,7 +21007,7 @@ type ReplicaEnableRequest struct {
 
 func (x *ReplicaEnableRequest) Reset() {
 	*x = ReplicaEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20863,7 +21019,7 @@ func (x *ReplicaEnableRequest) String() string {
 func (*ReplicaEnableRequest) ProtoMessage() {}
 
 func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20876,7 +21032,7 @@ func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnableRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *ReplicaEnableRequest) GetMachine() string {
@@ -20919,7 +21075,7 @@ type ReplicaFailoverRequest struct {
 
 func (x *ReplicaFailoverRequest) Reset() {
 	*x = ReplicaFailoverRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20931,7 +21087,7 @@ func (x *ReplicaFailoverRequest) String() string {
 func (*ReplicaFailoverRequest) ProtoMessage() {}
 
 func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20944,7 +21100,7 @@ func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaFailoverRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaFailoverRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *ReplicaFailoverRequest) GetMachine() string {
@@ -20987,7 +21143,7 @@ type ReplicaTestRequest struct {
 
 func (x *ReplicaTestRequest) Reset() {
 	*x = ReplicaTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20999,7 +21155,7 @@ func (x *ReplicaTestRequest) String() string {
 func (*ReplicaTestRequest) ProtoMessage() {}
 
 func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21012,7 +21168,7 @@ func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTestRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *ReplicaTestRequest) GetMachine() string {
@@ -21059,7 +21215,7 @@ type ReplicaUpdate struct {
 
 func (x *ReplicaUpdate) Reset() {
 	*x = ReplicaUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21071,7 +21227,7 @@ func (x *ReplicaUpdate) String() string {
 func (*ReplicaUpdate) ProtoMessage() {}
 
 func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21084,7 +21240,7 @@ func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaUpdate.ProtoReflect.Descriptor instead.
 func (*ReplicaUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *ReplicaUpdate) GetStep() string {
@@ -21154,7 +21310,7 @@ type CheckpointInfo struct {
 
 func (x *CheckpointInfo) Reset() {
 	*x = CheckpointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21166,7 +21322,7 @@ func (x *CheckpointInfo) String() string {
 func (*CheckpointInfo) ProtoMessage() {}
 
 func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21179,7 +21335,7 @@ func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointInfo.ProtoReflect.Descriptor instead.
 func (*CheckpointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *CheckpointInfo) GetId() uint64 {
@@ -21254,7 +21410,7 @@ type CheckpointListRequest struct {
 
 func (x *CheckpointListRequest) Reset() {
 	*x = CheckpointListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21266,7 +21422,7 @@ func (x *CheckpointListRequest) String() string {
 func (*CheckpointListRequest) ProtoMessage() {}
 
 func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21279,7 +21435,7 @@ func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *CheckpointListRequest) GetName() string {
@@ -21304,7 +21460,7 @@ type CheckpointListResponse struct {
 
 func (x *CheckpointListResponse) Reset() {
 	*x = CheckpointListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21316,7 +21472,7 @@ func (x *CheckpointListResponse) String() string {
 func (*CheckpointListResponse) ProtoMessage() {}
 
 func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21329,7 +21485,7 @@ func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *CheckpointListResponse) GetName() string {
@@ -21392,7 +21548,7 @@ type CheckpointCreateRequest struct {
 
 func (x *CheckpointCreateRequest) Reset() {
 	*x = CheckpointCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21404,7 +21560,7 @@ func (x *CheckpointCreateRequest) String() string {
 func (*CheckpointCreateRequest) ProtoMessage() {}
 
 func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21417,7 +21573,7 @@ func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreateRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
 }
 
 func (x *CheckpointCreateRequest) GetName() string {
@@ -21452,7 +21608,7 @@ type CheckpointRevertRequest struct {
 
 func (x *CheckpointRevertRequest) Reset() {
 	*x = CheckpointRevertRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21464,7 +21620,7 @@ func (x *CheckpointRevertRequest) String() string {
 func (*CheckpointRevertRequest) ProtoMessage() {}
 
 func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21477,7 +21633,7 @@ func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *CheckpointRevertRequest) GetName() string {
@@ -21511,7 +21667,7 @@ type CheckpointRevertResponse struct {
 
 func (x *CheckpointRevertResponse) Reset() {
 	*x = CheckpointRevertResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21523,7 +21679,7 @@ func (x *CheckpointRevertResponse) String() string {
 func (*CheckpointRevertResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21536,7 +21692,7 @@ func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
 }
 
 func (x *CheckpointRevertResponse) GetCheckpoint() string {
@@ -21564,7 +21720,7 @@ type CheckpointDeleteRequest struct {
 
 func (x *CheckpointDeleteRequest) Reset() {
 	*x = CheckpointDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21576,7 +21732,7 @@ func (x *CheckpointDeleteRequest) String() string {
 func (*CheckpointDeleteRequest) ProtoMessage() {}
 
 func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21589,7 +21745,7 @@ func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *CheckpointDeleteRequest) GetName() string {
@@ -21622,7 +21778,7 @@ type CheckpointDeleteResponse struct {
 
 func (x *CheckpointDeleteResponse) Reset() {
 	*x = CheckpointDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21634,7 +21790,7 @@ func (x *CheckpointDeleteResponse) String() string {
 func (*CheckpointDeleteResponse) ProtoMessage() {}
 
 func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21647,7 +21803,7 @@ func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *CheckpointDeleteResponse) GetDeleted() []string {
@@ -21666,7 +21822,7 @@ type VmDiscardStateRequest struct {
 
 func (x *VmDiscardStateRequest) Reset() {
 	*x = VmDiscardStateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21678,7 +21834,7 @@ func (x *VmDiscardStateRequest) String() string {
 func (*VmDiscardStateRequest) ProtoMessage() {}
 
 func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21691,7 +21847,7 @@ func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateRequest.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *VmDiscardStateRequest) GetName() string {
@@ -21710,7 +21866,7 @@ type VmDiscardStateResponse struct {
 
 func (x *VmDiscardStateResponse) Reset() {
 	*x = VmDiscardStateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21722,7 +21878,7 @@ func (x *VmDiscardStateResponse) String() string {
 func (*VmDiscardStateResponse) ProtoMessage() {}
 
 func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21735,7 +21891,7 @@ func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateResponse.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *VmDiscardStateResponse) GetGroup() *GroupInfo {
@@ -21755,7 +21911,7 @@ type VmMoveRequest struct {
 
 func (x *VmMoveRequest) Reset() {
 	*x = VmMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21767,7 +21923,7 @@ func (x *VmMoveRequest) String() string {
 func (*VmMoveRequest) ProtoMessage() {}
 
 func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21780,7 +21936,7 @@ func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *VmMoveRequest) GetName() string {
@@ -21806,7 +21962,7 @@ type VmMoveResponse struct {
 
 func (x *VmMoveResponse) Reset() {
 	*x = VmMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21818,7 +21974,7 @@ func (x *VmMoveResponse) String() string {
 func (*VmMoveResponse) ProtoMessage() {}
 
 func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21831,7 +21987,7 @@ func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveResponse.ProtoReflect.Descriptor instead.
 func (*VmMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *VmMoveResponse) GetGroup() *GroupInfo {
@@ -21853,7 +22009,7 @@ type VmMediumRequest struct {
 
 func (x *VmMediumRequest) Reset() {
 	*x = VmMediumRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21865,7 +22021,7 @@ func (x *VmMediumRequest) String() string {
 func (*VmMediumRequest) ProtoMessage() {}
 
 func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21878,7 +22034,7 @@ func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumRequest.ProtoReflect.Descriptor instead.
 func (*VmMediumRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *VmMediumRequest) GetName() string {
@@ -21919,7 +22075,7 @@ type VmMediumResponse struct {
 
 func (x *VmMediumResponse) Reset() {
 	*x = VmMediumResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21931,7 +22087,7 @@ func (x *VmMediumResponse) String() string {
 func (*VmMediumResponse) ProtoMessage() {}
 
 func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21944,7 +22100,7 @@ func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumResponse.ProtoReflect.Descriptor instead.
 func (*VmMediumResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *VmMediumResponse) GetRunning() bool {
@@ -21981,7 +22137,7 @@ type VmChangeRequest struct {
 
 func (x *VmChangeRequest) Reset() {
 	*x = VmChangeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21993,7 +22149,7 @@ func (x *VmChangeRequest) String() string {
 func (*VmChangeRequest) ProtoMessage() {}
 
 func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22006,7 +22162,7 @@ func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeRequest.ProtoReflect.Descriptor instead.
 func (*VmChangeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *VmChangeRequest) GetName() string {
@@ -22165,7 +22321,7 @@ type VmSet struct {
 
 func (x *VmSet) Reset() {
 	*x = VmSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22177,7 +22333,7 @@ func (x *VmSet) String() string {
 func (*VmSet) ProtoMessage() {}
 
 func (x *VmSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22190,7 +22346,7 @@ func (x *VmSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSet.ProtoReflect.Descriptor instead.
 func (*VmSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *VmSet) GetMemoryMib() int64 {
@@ -22265,7 +22421,7 @@ type VmTags struct {
 
 func (x *VmTags) Reset() {
 	*x = VmTags{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22277,7 +22433,7 @@ func (x *VmTags) String() string {
 func (*VmTags) ProtoMessage() {}
 
 func (x *VmTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22290,7 +22446,7 @@ func (x *VmTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTags.ProtoReflect.Descriptor instead.
 func (*VmTags) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *VmTags) GetAll() []string {
@@ -22312,7 +22468,7 @@ type VmDiskAdd struct {
 
 func (x *VmDiskAdd) Reset() {
 	*x = VmDiskAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22324,7 +22480,7 @@ func (x *VmDiskAdd) String() string {
 func (*VmDiskAdd) ProtoMessage() {}
 
 func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22337,7 +22493,7 @@ func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskAdd.ProtoReflect.Descriptor instead.
 func (*VmDiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *VmDiskAdd) GetPath() string {
@@ -22378,7 +22534,7 @@ type VmDiskSet struct {
 
 func (x *VmDiskSet) Reset() {
 	*x = VmDiskSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22390,7 +22546,7 @@ func (x *VmDiskSet) String() string {
 func (*VmDiskSet) ProtoMessage() {}
 
 func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22403,7 +22559,7 @@ func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskSet.ProtoReflect.Descriptor instead.
 func (*VmDiskSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *VmDiskSet) GetDisk() string {
@@ -22430,7 +22586,7 @@ type VmDiskGrow struct {
 
 func (x *VmDiskGrow) Reset() {
 	*x = VmDiskGrow{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22442,7 +22598,7 @@ func (x *VmDiskGrow) String() string {
 func (*VmDiskGrow) ProtoMessage() {}
 
 func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22455,7 +22611,7 @@ func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskGrow.ProtoReflect.Descriptor instead.
 func (*VmDiskGrow) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *VmDiskGrow) GetDisk() string {
@@ -22482,7 +22638,7 @@ type VmDiskRemove struct {
 
 func (x *VmDiskRemove) Reset() {
 	*x = VmDiskRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22494,7 +22650,7 @@ func (x *VmDiskRemove) String() string {
 func (*VmDiskRemove) ProtoMessage() {}
 
 func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22507,7 +22663,7 @@ func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskRemove.ProtoReflect.Descriptor instead.
 func (*VmDiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *VmDiskRemove) GetDisk() string {
@@ -22536,7 +22692,7 @@ type VmCardAdd struct {
 
 func (x *VmCardAdd) Reset() {
 	*x = VmCardAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22548,7 +22704,7 @@ func (x *VmCardAdd) String() string {
 func (*VmCardAdd) ProtoMessage() {}
 
 func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22561,7 +22717,7 @@ func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardAdd.ProtoReflect.Descriptor instead.
 func (*VmCardAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
 }
 
 func (x *VmCardAdd) GetNetwork() string {
@@ -22604,7 +22760,7 @@ type VmCardSet struct {
 
 func (x *VmCardSet) Reset() {
 	*x = VmCardSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22616,7 +22772,7 @@ func (x *VmCardSet) String() string {
 func (*VmCardSet) ProtoMessage() {}
 
 func (x *VmCardSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22629,7 +22785,7 @@ func (x *VmCardSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardSet.ProtoReflect.Descriptor instead.
 func (*VmCardSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *VmCardSet) GetCard() string {
@@ -22669,7 +22825,7 @@ type VmCardRemove struct {
 
 func (x *VmCardRemove) Reset() {
 	*x = VmCardRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22681,7 +22837,7 @@ func (x *VmCardRemove) String() string {
 func (*VmCardRemove) ProtoMessage() {}
 
 func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22694,7 +22850,7 @@ func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardRemove.ProtoReflect.Descriptor instead.
 func (*VmCardRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
 }
 
 func (x *VmCardRemove) GetCard() string {
@@ -22717,7 +22873,7 @@ type VmChangeResponse struct {
 
 func (x *VmChangeResponse) Reset() {
 	*x = VmChangeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22729,7 +22885,7 @@ func (x *VmChangeResponse) String() string {
 func (*VmChangeResponse) ProtoMessage() {}
 
 func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22742,7 +22898,7 @@ func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeResponse.ProtoReflect.Descriptor instead.
 func (*VmChangeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *VmChangeResponse) GetRunning() bool {
@@ -22792,7 +22948,7 @@ type VmDifference struct {
 
 func (x *VmDifference) Reset() {
 	*x = VmDifference{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22804,7 +22960,7 @@ func (x *VmDifference) String() string {
 func (*VmDifference) ProtoMessage() {}
 
 func (x *VmDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22817,7 +22973,7 @@ func (x *VmDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDifference.ProtoReflect.Descriptor instead.
 func (*VmDifference) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *VmDifference) GetSetting() string {
@@ -22853,7 +23009,7 @@ type VmDiskInfo struct {
 
 func (x *VmDiskInfo) Reset() {
 	*x = VmDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22865,7 +23021,7 @@ func (x *VmDiskInfo) String() string {
 func (*VmDiskInfo) ProtoMessage() {}
 
 func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22878,7 +23034,7 @@ func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskInfo.ProtoReflect.Descriptor instead.
 func (*VmDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *VmDiskInfo) GetPath() string {
@@ -22921,7 +23077,7 @@ type VmCardInfo struct {
 
 func (x *VmCardInfo) Reset() {
 	*x = VmCardInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22933,7 +23089,7 @@ func (x *VmCardInfo) String() string {
 func (*VmCardInfo) ProtoMessage() {}
 
 func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22946,7 +23102,7 @@ func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardInfo.ProtoReflect.Descriptor instead.
 func (*VmCardInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
 }
 
 func (x *VmCardInfo) GetMac() string {
@@ -22993,7 +23149,7 @@ type MediumInfo struct {
 
 func (x *MediumInfo) Reset() {
 	*x = MediumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23005,7 +23161,7 @@ func (x *MediumInfo) String() string {
 func (*MediumInfo) ProtoMessage() {}
 
 func (x *MediumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23018,7 +23174,7 @@ func (x *MediumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumInfo.ProtoReflect.Descriptor instead.
 func (*MediumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *MediumInfo) GetName() string {
@@ -23081,7 +23237,7 @@ type MediaAddRequest struct {
 
 func (x *MediaAddRequest) Reset() {
 	*x = MediaAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23093,7 +23249,7 @@ func (x *MediaAddRequest) String() string {
 func (*MediaAddRequest) ProtoMessage() {}
 
 func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23106,7 +23262,7 @@ func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddRequest.ProtoReflect.Descriptor instead.
 func (*MediaAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *MediaAddRequest) GetStart() *MediumStart {
@@ -23142,7 +23298,7 @@ type MediumStart struct {
 
 func (x *MediumStart) Reset() {
 	*x = MediumStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23154,7 +23310,7 @@ func (x *MediumStart) String() string {
 func (*MediumStart) ProtoMessage() {}
 
 func (x *MediumStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23167,7 +23323,7 @@ func (x *MediumStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumStart.ProtoReflect.Descriptor instead.
 func (*MediumStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
 }
 
 func (x *MediumStart) GetName() string {
@@ -23208,7 +23364,7 @@ type MediumEnd struct {
 
 func (x *MediumEnd) Reset() {
 	*x = MediumEnd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23220,7 +23376,7 @@ func (x *MediumEnd) String() string {
 func (*MediumEnd) ProtoMessage() {}
 
 func (x *MediumEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23233,7 +23389,7 @@ func (x *MediumEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumEnd.ProtoReflect.Descriptor instead.
 func (*MediumEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *MediumEnd) GetSize() int64 {
@@ -23259,7 +23415,7 @@ type MediaAddResponse struct {
 
 func (x *MediaAddResponse) Reset() {
 	*x = MediaAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23271,7 +23427,7 @@ func (x *MediaAddResponse) String() string {
 func (*MediaAddResponse) ProtoMessage() {}
 
 func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23284,7 +23440,7 @@ func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddResponse.ProtoReflect.Descriptor instead.
 func (*MediaAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *MediaAddResponse) GetMedium() *MediumInfo {
@@ -23302,7 +23458,7 @@ type MediaListRequest struct {
 
 func (x *MediaListRequest) Reset() {
 	*x = MediaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23314,7 +23470,7 @@ func (x *MediaListRequest) String() string {
 func (*MediaListRequest) ProtoMessage() {}
 
 func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23327,7 +23483,7 @@ func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListRequest.ProtoReflect.Descriptor instead.
 func (*MediaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
 }
 
 type MediaListResponse struct {
@@ -23340,7 +23496,7 @@ type MediaListResponse struct {
 
 func (x *MediaListResponse) Reset() {
 	*x = MediaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23352,7 +23508,7 @@ func (x *MediaListResponse) String() string {
 func (*MediaListResponse) ProtoMessage() {}
 
 func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23365,7 +23521,7 @@ func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListResponse.ProtoReflect.Descriptor instead.
 func (*MediaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *MediaListResponse) GetMedia() []*MediumInfo {
@@ -23392,7 +23548,7 @@ type MediaRemoveRequest struct {
 
 func (x *MediaRemoveRequest) Reset() {
 	*x = MediaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23404,7 +23560,7 @@ func (x *MediaRemoveRequest) String() string {
 func (*MediaRemoveRequest) ProtoMessage() {}
 
 func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23417,7 +23573,7 @@ func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MediaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *MediaRemoveRequest) GetName() string {
@@ -23443,7 +23599,7 @@ type MediaRemoveResponse struct {
 
 func (x *MediaRemoveResponse) Reset() {
 	*x = MediaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23455,7 +23611,7 @@ func (x *MediaRemoveResponse) String() string {
 func (*MediaRemoveResponse) ProtoMessage() {}
 
 func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23468,7 +23624,7 @@ func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*MediaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *MediaRemoveResponse) GetMedium() *MediumInfo {
@@ -23487,7 +23643,7 @@ type VmScreenshotRequest struct {
 
 func (x *VmScreenshotRequest) Reset() {
 	*x = VmScreenshotRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23499,7 +23655,7 @@ func (x *VmScreenshotRequest) String() string {
 func (*VmScreenshotRequest) ProtoMessage() {}
 
 func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23512,7 +23668,7 @@ func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotRequest.ProtoReflect.Descriptor instead.
 func (*VmScreenshotRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
 }
 
 func (x *VmScreenshotRequest) GetName() string {
@@ -23531,7 +23687,7 @@ type VmScreenshotResponse struct {
 
 func (x *VmScreenshotResponse) Reset() {
 	*x = VmScreenshotResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23543,7 +23699,7 @@ func (x *VmScreenshotResponse) String() string {
 func (*VmScreenshotResponse) ProtoMessage() {}
 
 func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23556,7 +23712,7 @@ func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotResponse.ProtoReflect.Descriptor instead.
 func (*VmScreenshotResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *VmScreenshotResponse) GetPng() []byte {
@@ -23576,7 +23732,7 @@ type VmSendKeysRequest struct {
 
 func (x *VmSendKeysRequest) Reset() {
 	*x = VmSendKeysRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23588,7 +23744,7 @@ func (x *VmSendKeysRequest) String() string {
 func (*VmSendKeysRequest) ProtoMessage() {}
 
 func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23601,7 +23757,7 @@ func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysRequest.ProtoReflect.Descriptor instead.
 func (*VmSendKeysRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *VmSendKeysRequest) GetName() string {
@@ -23626,7 +23782,7 @@ type VmSendKeysResponse struct {
 
 func (x *VmSendKeysResponse) Reset() {
 	*x = VmSendKeysResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23638,7 +23794,7 @@ func (x *VmSendKeysResponse) String() string {
 func (*VmSendKeysResponse) ProtoMessage() {}
 
 func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23651,7 +23807,7 @@ func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysResponse.ProtoReflect.Descriptor instead.
 func (*VmSendKeysResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
 }
 
 type VmShowRequest struct {
@@ -23665,7 +23821,7 @@ type VmShowRequest struct {
 
 func (x *VmShowRequest) Reset() {
 	*x = VmShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23677,7 +23833,7 @@ func (x *VmShowRequest) String() string {
 func (*VmShowRequest) ProtoMessage() {}
 
 func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23690,7 +23846,7 @@ func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowRequest.ProtoReflect.Descriptor instead.
 func (*VmShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *VmShowRequest) GetName() string {
@@ -23733,7 +23889,7 @@ type VmShowResponse struct {
 
 func (x *VmShowResponse) Reset() {
 	*x = VmShowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23745,7 +23901,7 @@ func (x *VmShowResponse) String() string {
 func (*VmShowResponse) ProtoMessage() {}
 
 func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23758,7 +23914,7 @@ func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowResponse.ProtoReflect.Descriptor instead.
 func (*VmShowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *VmShowResponse) GetGroup() *GroupInfo {
@@ -23849,7 +24005,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23861,7 +24017,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23874,7 +24030,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
 }
 
 func (x *Chunk) GetName() string {
@@ -23908,7 +24064,7 @@ type QuickMigrateRequest struct {
 
 func (x *QuickMigrateRequest) Reset() {
 	*x = QuickMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23920,7 +24076,7 @@ func (x *QuickMigrateRequest) String() string {
 func (*QuickMigrateRequest) ProtoMessage() {}
 
 func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23933,7 +24089,7 @@ func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuickMigrateRequest.ProtoReflect.Descriptor instead.
 func (*QuickMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
 }
 
 func (x *QuickMigrateRequest) GetVm() string {
@@ -23962,7 +24118,7 @@ type LiveMigrateRequest struct {
 
 func (x *LiveMigrateRequest) Reset() {
 	*x = LiveMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23974,7 +24130,7 @@ func (x *LiveMigrateRequest) String() string {
 func (*LiveMigrateRequest) ProtoMessage() {}
 
 func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23987,7 +24143,7 @@ func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveMigrateRequest.ProtoReflect.Descriptor instead.
 func (*LiveMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *LiveMigrateRequest) GetVm() string {
@@ -24034,7 +24190,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24046,7 +24202,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24059,7 +24215,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -24115,7 +24271,7 @@ type MigrationFactsRequest struct {
 
 func (x *MigrationFactsRequest) Reset() {
 	*x = MigrationFactsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24127,7 +24283,7 @@ func (x *MigrationFactsRequest) String() string {
 func (*MigrationFactsRequest) ProtoMessage() {}
 
 func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24140,7 +24296,7 @@ func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationFactsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *MigrationFactsRequest) GetNetworks() []string {
@@ -24185,7 +24341,7 @@ type MigrationFactsResponse struct {
 
 func (x *MigrationFactsResponse) Reset() {
 	*x = MigrationFactsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24197,7 +24353,7 @@ func (x *MigrationFactsResponse) String() string {
 func (*MigrationFactsResponse) ProtoMessage() {}
 
 func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24210,7 +24366,7 @@ func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationFactsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *MigrationFactsResponse) GetName() string {
@@ -24316,7 +24472,7 @@ type CpuVerdict struct {
 
 func (x *CpuVerdict) Reset() {
 	*x = CpuVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24328,7 +24484,7 @@ func (x *CpuVerdict) String() string {
 func (*CpuVerdict) ProtoMessage() {}
 
 func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24341,7 +24497,7 @@ func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuVerdict.ProtoReflect.Descriptor instead.
 func (*CpuVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *CpuVerdict) GetKnown() bool {
@@ -24376,7 +24532,7 @@ type MigrationCheckRequest struct {
 
 func (x *MigrationCheckRequest) Reset() {
 	*x = MigrationCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24388,7 +24544,7 @@ func (x *MigrationCheckRequest) String() string {
 func (*MigrationCheckRequest) ProtoMessage() {}
 
 func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24401,7 +24557,7 @@ func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *MigrationCheckRequest) GetVm() string {
@@ -24444,7 +24600,7 @@ type MigrationCheckResponse struct {
 
 func (x *MigrationCheckResponse) Reset() {
 	*x = MigrationCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24456,7 +24612,7 @@ func (x *MigrationCheckResponse) String() string {
 func (*MigrationCheckResponse) ProtoMessage() {}
 
 func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24469,7 +24625,7 @@ func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *MigrationCheckResponse) GetVm() string {
@@ -24560,7 +24716,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24572,7 +24728,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24585,7 +24741,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *MigrationFinding) GetSeverity() string {
@@ -24617,7 +24773,7 @@ type MigrationListRequest struct {
 
 func (x *MigrationListRequest) Reset() {
 	*x = MigrationListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24629,7 +24785,7 @@ func (x *MigrationListRequest) String() string {
 func (*MigrationListRequest) ProtoMessage() {}
 
 func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24642,7 +24798,7 @@ func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListRequest.ProtoReflect.Descriptor instead.
 func (*MigrationListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
 }
 
 type MigrationListResponse struct {
@@ -24654,7 +24810,7 @@ type MigrationListResponse struct {
 
 func (x *MigrationListResponse) Reset() {
 	*x = MigrationListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24666,7 +24822,7 @@ func (x *MigrationListResponse) String() string {
 func (*MigrationListResponse) ProtoMessage() {}
 
 func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24679,7 +24835,7 @@ func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListResponse.ProtoReflect.Descriptor instead.
 func (*MigrationListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *MigrationListResponse) GetMoves() []*MigrationUpdate {
@@ -24698,7 +24854,7 @@ type MigrationCancelRequest struct {
 
 func (x *MigrationCancelRequest) Reset() {
 	*x = MigrationCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24710,7 +24866,7 @@ func (x *MigrationCancelRequest) String() string {
 func (*MigrationCancelRequest) ProtoMessage() {}
 
 func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24723,7 +24879,7 @@ func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *MigrationCancelRequest) GetVm() string {
@@ -24741,7 +24897,7 @@ type MigrationCancelResponse struct {
 
 func (x *MigrationCancelResponse) Reset() {
 	*x = MigrationCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24753,7 +24909,7 @@ func (x *MigrationCancelResponse) String() string {
 func (*MigrationCancelResponse) ProtoMessage() {}
 
 func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24766,7 +24922,7 @@ func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
 }
 
 type MigrationSettings struct {
@@ -24781,7 +24937,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24793,7 +24949,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24806,7 +24962,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -24849,7 +25005,7 @@ type MigrationSetRequest struct {
 
 func (x *MigrationSetRequest) Reset() {
 	*x = MigrationSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24861,7 +25017,7 @@ func (x *MigrationSetRequest) String() string {
 func (*MigrationSetRequest) ProtoMessage() {}
 
 func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24874,7 +25030,7 @@ func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetRequest.ProtoReflect.Descriptor instead.
 func (*MigrationSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *MigrationSetRequest) GetOut() uint32 {
@@ -24914,7 +25070,7 @@ type MigrationSetResponse struct {
 
 func (x *MigrationSetResponse) Reset() {
 	*x = MigrationSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24926,7 +25082,7 @@ func (x *MigrationSetResponse) String() string {
 func (*MigrationSetResponse) ProtoMessage() {}
 
 func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24939,7 +25095,7 @@ func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetResponse.ProtoReflect.Descriptor instead.
 func (*MigrationSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *MigrationSetResponse) GetSettings() *MigrationSettings {
@@ -24981,7 +25137,7 @@ type MigrationUpdate struct {
 
 func (x *MigrationUpdate) Reset() {
 	*x = MigrationUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24993,7 +25149,7 @@ func (x *MigrationUpdate) String() string {
 func (*MigrationUpdate) ProtoMessage() {}
 
 func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25006,7 +25162,7 @@ func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationUpdate.ProtoReflect.Descriptor instead.
 func (*MigrationUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *MigrationUpdate) GetId() uint64 {
@@ -25187,7 +25343,7 @@ type EventAddRequest struct {
 
 func (x *EventAddRequest) Reset() {
 	*x = EventAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25199,7 +25355,7 @@ func (x *EventAddRequest) String() string {
 func (*EventAddRequest) ProtoMessage() {}
 
 func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25212,7 +25368,7 @@ func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddRequest.ProtoReflect.Descriptor instead.
 func (*EventAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *EventAddRequest) GetText() string {
@@ -25237,7 +25393,7 @@ type EventAddResponse struct {
 
 func (x *EventAddResponse) Reset() {
 	*x = EventAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25249,7 +25405,7 @@ func (x *EventAddResponse) String() string {
 func (*EventAddResponse) ProtoMessage() {}
 
 func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25262,7 +25418,7 @@ func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddResponse.ProtoReflect.Descriptor instead.
 func (*EventAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
 }
 
 type LogCollectRequest struct {
@@ -25276,7 +25432,7 @@ type LogCollectRequest struct {
 
 func (x *LogCollectRequest) Reset() {
 	*x = LogCollectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25288,7 +25444,7 @@ func (x *LogCollectRequest) String() string {
 func (*LogCollectRequest) ProtoMessage() {}
 
 func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25301,7 +25457,7 @@ func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCollectRequest.ProtoReflect.Descriptor instead.
 func (*LogCollectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *LogCollectRequest) GetNode() string {
@@ -25336,7 +25492,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25348,7 +25504,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25361,7 +25517,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
 }
 
 func (x *LogPiece) GetFile() string {
@@ -25401,7 +25557,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25413,7 +25569,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25426,7 +25582,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *EventsRequest) GetFollow() bool {
@@ -25493,7 +25649,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25505,7 +25661,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25518,7 +25674,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *Event) GetId() uint64 {
@@ -27038,7 +27194,17 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x12GrowVolumeResponse\x12\x19\n" +
 	"\blun_size\x18\x01 \x01(\x03R\alunSize\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\x03R\x02to\".\n" +
+	"\x02to\x18\x03 \x01(\x03R\x02to\")\n" +
+	"\x11CsvTrafficRequest\x12\x14\n" +
+	"\x05local\x18\x01 \x01(\bR\x05local\"M\n" +
+	"\x12CsvTrafficResponse\x127\n" +
+	"\atraffic\x18\x01 \x03(\v2\x1d.quorate.api.v1.VolumeTrafficR\atraffic\"\x7f\n" +
+	"\rVolumeTraffic\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1d\n" +
+	"\n" +
+	"read_bytes\x18\x03 \x01(\x04R\treadBytes\x12#\n" +
+	"\rwritten_bytes\x18\x04 \x01(\x04R\fwrittenBytes\".\n" +
 	"\x0eCsvGrowRequest\x12\x1c\n" +
 	"\x06volume\x18\x01 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\"\x98\x01\n" +
 	"\x0fCsvGrowResponse\x122\n" +
@@ -27696,7 +27862,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eBackupProgress\x12%.quorate.api.v1.BackupProgressRequest\x1a&.quorate.api.v1.BackupProgressResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12`\n" +
 	"\vBackupReach\x12\".quorate.api.v1.BackupReachRequest\x1a#.quorate.api.v1.BackupReachResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12R\n" +
 	"\aCertify\x12\x1e.quorate.api.v1.CertifyRequest\x1a\x1f.quorate.api.v1.CertifyResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12O\n" +
-	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\x85r\n" +
+	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xe6r\n" +
 	"\x0eClusterService\x12T\n" +
 	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12W\n" +
 	"\bValidate\x12\x1f.quorate.api.v1.ValidateRequest\x1a\x1e.quorate.api.v1.ValidateUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12\xa2\x01\n" +
@@ -27748,7 +27914,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\aCsvMove\x12\x1e.quorate.api.v1.CsvMoveRequest\x1a\x1f.quorate.api.v1.CsvMoveResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12i\n" +
 	"\x0eCsvMaintenance\x12%.quorate.api.v1.CsvMaintenanceRequest\x1a&.quorate.api.v1.CsvMaintenanceResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Z\n" +
 	"\tCsvRemove\x12 .quorate.api.v1.CsvRemoveRequest\x1a!.quorate.api.v1.CsvRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Q\n" +
-	"\x06CsvSet\x12\x1d.quorate.api.v1.CsvSetRequest\x1a\x1e.quorate.api.v1.CsvSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
+	"\x06CsvSet\x12\x1d.quorate.api.v1.CsvSetRequest\x1a\x1e.quorate.api.v1.CsvSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12_\n" +
+	"\n" +
+	"CsvTraffic\x12!.quorate.api.v1.CsvTrafficRequest\x1a\".quorate.api.v1.CsvTrafficResponse\"\n" +
+	"\x82\xb5\x18\x06\x18\x01(\x01@\x01\x12T\n" +
 	"\aCsvGrow\x12\x1e.quorate.api.v1.CsvGrowRequest\x1a\x1f.quorate.api.v1.CsvGrowResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
 	"\bVmCreate\x12\x1f.quorate.api.v1.VmCreateRequest\x1a .quorate.api.v1.VmCreateResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
 	"\bVmImport\x12\x1f.quorate.api.v1.VmImportRequest\x1a .quorate.api.v1.VmImportResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12o\n" +
@@ -27880,7 +28049,7 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 	return file_cluster_api_apipb_api_proto_rawDescData
 }
 
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 404)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 407)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*QuorumLost)(nil),                   // 0: quorate.api.v1.QuorumLost
 	(*ChallengeRequest)(nil),             // 1: quorate.api.v1.ChallengeRequest
@@ -28161,132 +28330,135 @@ var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*AnswerDirectoryResponse)(nil),      // 276: quorate.api.v1.AnswerDirectoryResponse
 	(*GrowVolumeRequest)(nil),            // 277: quorate.api.v1.GrowVolumeRequest
 	(*GrowVolumeResponse)(nil),           // 278: quorate.api.v1.GrowVolumeResponse
-	(*CsvGrowRequest)(nil),               // 279: quorate.api.v1.CsvGrowRequest
-	(*CsvGrowResponse)(nil),              // 280: quorate.api.v1.CsvGrowResponse
-	(*CsvMoveRequest)(nil),               // 281: quorate.api.v1.CsvMoveRequest
-	(*CsvMoveResponse)(nil),              // 282: quorate.api.v1.CsvMoveResponse
-	(*VmCreateRequest)(nil),              // 283: quorate.api.v1.VmCreateRequest
-	(*CloudInit)(nil),                    // 284: quorate.api.v1.CloudInit
-	(*VmHardware)(nil),                   // 285: quorate.api.v1.VmHardware
-	(*VmCreateResponse)(nil),             // 286: quorate.api.v1.VmCreateResponse
-	(*VmImportRequest)(nil),              // 287: quorate.api.v1.VmImportRequest
-	(*ImportNetwork)(nil),                // 288: quorate.api.v1.ImportNetwork
-	(*VmImportResponse)(nil),             // 289: quorate.api.v1.VmImportResponse
-	(*ImportedDisk)(nil),                 // 290: quorate.api.v1.ImportedDisk
-	(*ImportedCard)(nil),                 // 291: quorate.api.v1.ImportedCard
-	(*VmCreateProgressRequest)(nil),      // 292: quorate.api.v1.VmCreateProgressRequest
-	(*VmCreateProgressResponse)(nil),     // 293: quorate.api.v1.VmCreateProgressResponse
-	(*VmAddRequest)(nil),                 // 294: quorate.api.v1.VmAddRequest
-	(*VmAddResponse)(nil),                // 295: quorate.api.v1.VmAddResponse
-	(*VmRemoveRequest)(nil),              // 296: quorate.api.v1.VmRemoveRequest
-	(*VmRemoveResponse)(nil),             // 297: quorate.api.v1.VmRemoveResponse
-	(*VmDeleteRequest)(nil),              // 298: quorate.api.v1.VmDeleteRequest
-	(*VmDeleteResponse)(nil),             // 299: quorate.api.v1.VmDeleteResponse
-	(*VmCloneRequest)(nil),               // 300: quorate.api.v1.VmCloneRequest
-	(*VmCloneResponse)(nil),              // 301: quorate.api.v1.VmCloneResponse
-	(*VmTemplateRequest)(nil),            // 302: quorate.api.v1.VmTemplateRequest
-	(*VmTemplateResponse)(nil),           // 303: quorate.api.v1.VmTemplateResponse
-	(*VmRenameRequest)(nil),              // 304: quorate.api.v1.VmRenameRequest
-	(*VmRenameResponse)(nil),             // 305: quorate.api.v1.VmRenameResponse
-	(*VmStartRequest)(nil),               // 306: quorate.api.v1.VmStartRequest
-	(*VmStartResponse)(nil),              // 307: quorate.api.v1.VmStartResponse
-	(*VmStopRequest)(nil),                // 308: quorate.api.v1.VmStopRequest
-	(*VmStopResponse)(nil),               // 309: quorate.api.v1.VmStopResponse
-	(*VmSaveRequest)(nil),                // 310: quorate.api.v1.VmSaveRequest
-	(*VmSaveResponse)(nil),               // 311: quorate.api.v1.VmSaveResponse
-	(*PeerInfo)(nil),                     // 312: quorate.api.v1.PeerInfo
-	(*PeerEnrollRequest)(nil),            // 313: quorate.api.v1.PeerEnrollRequest
-	(*PeerEnrollResponse)(nil),           // 314: quorate.api.v1.PeerEnrollResponse
-	(*PeerAddRequest)(nil),               // 315: quorate.api.v1.PeerAddRequest
-	(*PeerSetRequest)(nil),               // 316: quorate.api.v1.PeerSetRequest
-	(*PeerRequest)(nil),                  // 317: quorate.api.v1.PeerRequest
-	(*ReplicaInfo)(nil),                  // 318: quorate.api.v1.ReplicaInfo
-	(*ReplicaListRequest)(nil),           // 319: quorate.api.v1.ReplicaListRequest
-	(*ReplicaListResponse)(nil),          // 320: quorate.api.v1.ReplicaListResponse
-	(*ReplicaRequest)(nil),               // 321: quorate.api.v1.ReplicaRequest
-	(*ReplicaPointInfo)(nil),             // 322: quorate.api.v1.ReplicaPointInfo
-	(*ReplicaPointsResponse)(nil),        // 323: quorate.api.v1.ReplicaPointsResponse
-	(*ReplicaEnableRequest)(nil),         // 324: quorate.api.v1.ReplicaEnableRequest
-	(*ReplicaFailoverRequest)(nil),       // 325: quorate.api.v1.ReplicaFailoverRequest
-	(*ReplicaTestRequest)(nil),           // 326: quorate.api.v1.ReplicaTestRequest
-	(*ReplicaUpdate)(nil),                // 327: quorate.api.v1.ReplicaUpdate
-	(*CheckpointInfo)(nil),               // 328: quorate.api.v1.CheckpointInfo
-	(*CheckpointListRequest)(nil),        // 329: quorate.api.v1.CheckpointListRequest
-	(*CheckpointListResponse)(nil),       // 330: quorate.api.v1.CheckpointListResponse
-	(*CheckpointCreateRequest)(nil),      // 331: quorate.api.v1.CheckpointCreateRequest
-	(*CheckpointRevertRequest)(nil),      // 332: quorate.api.v1.CheckpointRevertRequest
-	(*CheckpointRevertResponse)(nil),     // 333: quorate.api.v1.CheckpointRevertResponse
-	(*CheckpointDeleteRequest)(nil),      // 334: quorate.api.v1.CheckpointDeleteRequest
-	(*CheckpointDeleteResponse)(nil),     // 335: quorate.api.v1.CheckpointDeleteResponse
-	(*VmDiscardStateRequest)(nil),        // 336: quorate.api.v1.VmDiscardStateRequest
-	(*VmDiscardStateResponse)(nil),       // 337: quorate.api.v1.VmDiscardStateResponse
-	(*VmMoveRequest)(nil),                // 338: quorate.api.v1.VmMoveRequest
-	(*VmMoveResponse)(nil),               // 339: quorate.api.v1.VmMoveResponse
-	(*VmMediumRequest)(nil),              // 340: quorate.api.v1.VmMediumRequest
-	(*VmMediumResponse)(nil),             // 341: quorate.api.v1.VmMediumResponse
-	(*VmChangeRequest)(nil),              // 342: quorate.api.v1.VmChangeRequest
-	(*VmSet)(nil),                        // 343: quorate.api.v1.VmSet
-	(*VmTags)(nil),                       // 344: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                    // 345: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                    // 346: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                   // 347: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                 // 348: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                    // 349: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                    // 350: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                 // 351: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),             // 352: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                 // 353: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                   // 354: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                   // 355: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                   // 356: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),              // 357: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                  // 358: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                    // 359: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),             // 360: quorate.api.v1.MediaAddResponse
-	(*MediaListRequest)(nil),             // 361: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),            // 362: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),           // 363: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),          // 364: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),          // 365: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),         // 366: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),            // 367: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),           // 368: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                // 369: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),               // 370: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                        // 371: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),          // 372: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),           // 373: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),             // 374: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),        // 375: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),       // 376: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                   // 377: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),        // 378: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),       // 379: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),             // 380: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),         // 381: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),        // 382: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),       // 383: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),      // 384: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),            // 385: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),          // 386: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),         // 387: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),              // 388: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),              // 389: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),             // 390: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),            // 391: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                     // 392: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                // 393: quorate.api.v1.EventsRequest
-	(*Event)(nil),                        // 394: quorate.api.v1.Event
-	nil,                                  // 395: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                  // 396: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                  // 397: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                  // 398: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                  // 399: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                  // 400: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                  // 401: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                  // 402: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                  // 403: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*descriptorpb.MessageOptions)(nil),  // 404: google.protobuf.MessageOptions
+	(*CsvTrafficRequest)(nil),            // 279: quorate.api.v1.CsvTrafficRequest
+	(*CsvTrafficResponse)(nil),           // 280: quorate.api.v1.CsvTrafficResponse
+	(*VolumeTraffic)(nil),                // 281: quorate.api.v1.VolumeTraffic
+	(*CsvGrowRequest)(nil),               // 282: quorate.api.v1.CsvGrowRequest
+	(*CsvGrowResponse)(nil),              // 283: quorate.api.v1.CsvGrowResponse
+	(*CsvMoveRequest)(nil),               // 284: quorate.api.v1.CsvMoveRequest
+	(*CsvMoveResponse)(nil),              // 285: quorate.api.v1.CsvMoveResponse
+	(*VmCreateRequest)(nil),              // 286: quorate.api.v1.VmCreateRequest
+	(*CloudInit)(nil),                    // 287: quorate.api.v1.CloudInit
+	(*VmHardware)(nil),                   // 288: quorate.api.v1.VmHardware
+	(*VmCreateResponse)(nil),             // 289: quorate.api.v1.VmCreateResponse
+	(*VmImportRequest)(nil),              // 290: quorate.api.v1.VmImportRequest
+	(*ImportNetwork)(nil),                // 291: quorate.api.v1.ImportNetwork
+	(*VmImportResponse)(nil),             // 292: quorate.api.v1.VmImportResponse
+	(*ImportedDisk)(nil),                 // 293: quorate.api.v1.ImportedDisk
+	(*ImportedCard)(nil),                 // 294: quorate.api.v1.ImportedCard
+	(*VmCreateProgressRequest)(nil),      // 295: quorate.api.v1.VmCreateProgressRequest
+	(*VmCreateProgressResponse)(nil),     // 296: quorate.api.v1.VmCreateProgressResponse
+	(*VmAddRequest)(nil),                 // 297: quorate.api.v1.VmAddRequest
+	(*VmAddResponse)(nil),                // 298: quorate.api.v1.VmAddResponse
+	(*VmRemoveRequest)(nil),              // 299: quorate.api.v1.VmRemoveRequest
+	(*VmRemoveResponse)(nil),             // 300: quorate.api.v1.VmRemoveResponse
+	(*VmDeleteRequest)(nil),              // 301: quorate.api.v1.VmDeleteRequest
+	(*VmDeleteResponse)(nil),             // 302: quorate.api.v1.VmDeleteResponse
+	(*VmCloneRequest)(nil),               // 303: quorate.api.v1.VmCloneRequest
+	(*VmCloneResponse)(nil),              // 304: quorate.api.v1.VmCloneResponse
+	(*VmTemplateRequest)(nil),            // 305: quorate.api.v1.VmTemplateRequest
+	(*VmTemplateResponse)(nil),           // 306: quorate.api.v1.VmTemplateResponse
+	(*VmRenameRequest)(nil),              // 307: quorate.api.v1.VmRenameRequest
+	(*VmRenameResponse)(nil),             // 308: quorate.api.v1.VmRenameResponse
+	(*VmStartRequest)(nil),               // 309: quorate.api.v1.VmStartRequest
+	(*VmStartResponse)(nil),              // 310: quorate.api.v1.VmStartResponse
+	(*VmStopRequest)(nil),                // 311: quorate.api.v1.VmStopRequest
+	(*VmStopResponse)(nil),               // 312: quorate.api.v1.VmStopResponse
+	(*VmSaveRequest)(nil),                // 313: quorate.api.v1.VmSaveRequest
+	(*VmSaveResponse)(nil),               // 314: quorate.api.v1.VmSaveResponse
+	(*PeerInfo)(nil),                     // 315: quorate.api.v1.PeerInfo
+	(*PeerEnrollRequest)(nil),            // 316: quorate.api.v1.PeerEnrollRequest
+	(*PeerEnrollResponse)(nil),           // 317: quorate.api.v1.PeerEnrollResponse
+	(*PeerAddRequest)(nil),               // 318: quorate.api.v1.PeerAddRequest
+	(*PeerSetRequest)(nil),               // 319: quorate.api.v1.PeerSetRequest
+	(*PeerRequest)(nil),                  // 320: quorate.api.v1.PeerRequest
+	(*ReplicaInfo)(nil),                  // 321: quorate.api.v1.ReplicaInfo
+	(*ReplicaListRequest)(nil),           // 322: quorate.api.v1.ReplicaListRequest
+	(*ReplicaListResponse)(nil),          // 323: quorate.api.v1.ReplicaListResponse
+	(*ReplicaRequest)(nil),               // 324: quorate.api.v1.ReplicaRequest
+	(*ReplicaPointInfo)(nil),             // 325: quorate.api.v1.ReplicaPointInfo
+	(*ReplicaPointsResponse)(nil),        // 326: quorate.api.v1.ReplicaPointsResponse
+	(*ReplicaEnableRequest)(nil),         // 327: quorate.api.v1.ReplicaEnableRequest
+	(*ReplicaFailoverRequest)(nil),       // 328: quorate.api.v1.ReplicaFailoverRequest
+	(*ReplicaTestRequest)(nil),           // 329: quorate.api.v1.ReplicaTestRequest
+	(*ReplicaUpdate)(nil),                // 330: quorate.api.v1.ReplicaUpdate
+	(*CheckpointInfo)(nil),               // 331: quorate.api.v1.CheckpointInfo
+	(*CheckpointListRequest)(nil),        // 332: quorate.api.v1.CheckpointListRequest
+	(*CheckpointListResponse)(nil),       // 333: quorate.api.v1.CheckpointListResponse
+	(*CheckpointCreateRequest)(nil),      // 334: quorate.api.v1.CheckpointCreateRequest
+	(*CheckpointRevertRequest)(nil),      // 335: quorate.api.v1.CheckpointRevertRequest
+	(*CheckpointRevertResponse)(nil),     // 336: quorate.api.v1.CheckpointRevertResponse
+	(*CheckpointDeleteRequest)(nil),      // 337: quorate.api.v1.CheckpointDeleteRequest
+	(*CheckpointDeleteResponse)(nil),     // 338: quorate.api.v1.CheckpointDeleteResponse
+	(*VmDiscardStateRequest)(nil),        // 339: quorate.api.v1.VmDiscardStateRequest
+	(*VmDiscardStateResponse)(nil),       // 340: quorate.api.v1.VmDiscardStateResponse
+	(*VmMoveRequest)(nil),                // 341: quorate.api.v1.VmMoveRequest
+	(*VmMoveResponse)(nil),               // 342: quorate.api.v1.VmMoveResponse
+	(*VmMediumRequest)(nil),              // 343: quorate.api.v1.VmMediumRequest
+	(*VmMediumResponse)(nil),             // 344: quorate.api.v1.VmMediumResponse
+	(*VmChangeRequest)(nil),              // 345: quorate.api.v1.VmChangeRequest
+	(*VmSet)(nil),                        // 346: quorate.api.v1.VmSet
+	(*VmTags)(nil),                       // 347: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                    // 348: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                    // 349: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                   // 350: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                 // 351: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                    // 352: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                    // 353: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                 // 354: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),             // 355: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                 // 356: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                   // 357: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                   // 358: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                   // 359: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),              // 360: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                  // 361: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                    // 362: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),             // 363: quorate.api.v1.MediaAddResponse
+	(*MediaListRequest)(nil),             // 364: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),            // 365: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),           // 366: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),          // 367: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),          // 368: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),         // 369: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),            // 370: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),           // 371: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                // 372: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),               // 373: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                        // 374: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),          // 375: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),           // 376: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),             // 377: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),        // 378: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),       // 379: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                   // 380: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),        // 381: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),       // 382: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),             // 383: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),         // 384: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),        // 385: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),       // 386: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),      // 387: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),            // 388: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),          // 389: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),         // 390: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),              // 391: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),              // 392: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),             // 393: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),            // 394: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                     // 395: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                // 396: quorate.api.v1.EventsRequest
+	(*Event)(nil),                        // 397: quorate.api.v1.Event
+	nil,                                  // 398: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                  // 399: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                  // 400: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                  // 401: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                  // 402: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                  // 403: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                  // 404: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                  // 405: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                  // 406: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	(*descriptorpb.MessageOptions)(nil),  // 407: google.protobuf.MessageOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	5,   // 0: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
@@ -28294,7 +28466,7 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	9,   // 2: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
 	171, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
 	8,   // 4: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	395, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	398, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
 	10,  // 6: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
 	15,  // 7: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
 	17,  // 8: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
@@ -28307,13 +28479,13 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	39,  // 15: quorate.api.v1.SurveyResponse.time:type_name -> quorate.api.v1.TimeSource
 	40,  // 16: quorate.api.v1.SurveyResponse.hosts:type_name -> quorate.api.v1.ResolvedHost
 	41,  // 17: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
-	388, // 18: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	391, // 18: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
 	53,  // 19: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
 	54,  // 20: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
 	53,  // 21: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
 	58,  // 22: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
 	61,  // 23: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	396, // 24: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	399, // 24: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
 	66,  // 25: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
 	70,  // 26: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
 	60,  // 27: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
@@ -28321,9 +28493,9 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	68,  // 29: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
 	73,  // 30: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
 	81,  // 31: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	397, // 32: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	400, // 32: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
 	85,  // 33: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	398, // 34: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	401, // 34: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
 	91,  // 35: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
 	92,  // 36: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
 	100, // 37: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
@@ -28360,8 +28532,8 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	247, // 68: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
 	65,  // 69: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
 	120, // 70: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
-	318, // 71: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	312, // 72: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	321, // 71: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	315, // 72: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
 	156, // 73: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
 	159, // 74: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
 	159, // 75: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
@@ -28374,7 +28546,7 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	167, // 82: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
 	170, // 83: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
 	172, // 84: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	399, // 85: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	402, // 85: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
 	171, // 86: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
 	178, // 87: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
 	219, // 88: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
@@ -28395,10 +28567,10 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	232, // 103: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
 	230, // 104: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
 	231, // 105: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	400, // 106: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	403, // 106: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
 	229, // 107: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
 	229, // 108: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	401, // 109: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	404, // 109: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
 	238, // 110: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
 	229, // 111: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
 	246, // 112: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
@@ -28413,394 +28585,397 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	268, // 121: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
 	226, // 122: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
 	226, // 123: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	226, // 124: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	226, // 125: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	285, // 126: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	284, // 127: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	288, // 128: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	290, // 129: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	291, // 130: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	229, // 131: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	284, // 132: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	229, // 133: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	229, // 134: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	229, // 135: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	318, // 136: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	312, // 137: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	322, // 138: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
-	322, // 139: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
-	229, // 140: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
-	328, // 141: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	229, // 142: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	229, // 143: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	229, // 144: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	343, // 145: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	345, // 146: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	346, // 147: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	347, // 148: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	348, // 149: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	349, // 150: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	350, // 151: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	351, // 152: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	344, // 153: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	353, // 154: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	358, // 155: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	359, // 156: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	356, // 157: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	356, // 158: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	356, // 159: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	229, // 160: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	354, // 161: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	355, // 162: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	353, // 163: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	374, // 164: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	377, // 165: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	402, // 166: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	403, // 167: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	380, // 168: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	388, // 169: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	374, // 170: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	374, // 171: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	385, // 172: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	61,  // 173: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	404, // 174: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	404, // 175: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	404, // 176: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	1,   // 177: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	3,   // 178: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	6,   // 179: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	12,  // 180: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	14,  // 181: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	18,  // 182: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	22,  // 183: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	24,  // 184: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	26,  // 185: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	28,  // 186: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	30,  // 187: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	34,  // 188: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	37,  // 189: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	32,  // 190: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	42,  // 191: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	59,  // 192: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	44,  // 193: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	375, // 194: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	378, // 195: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	266, // 196: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	275, // 197: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	277, // 198: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	145, // 199: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	101, // 200: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	129, // 201: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	112, // 202: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	208, // 203: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	210, // 204: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	49,  // 205: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	51,  // 206: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	55,  // 207: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	56,  // 208: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	57,  // 209: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	77,  // 210: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	79,  // 211: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	83,  // 212: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	147, // 213: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	86,  // 214: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	88,  // 215: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	89,  // 216: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	143, // 217: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	149, // 218: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	152, // 219: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	157, // 220: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	233, // 221: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	235, // 222: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	237, // 223: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	240, // 224: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	161, // 225: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	163, // 226: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	165, // 227: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	168, // 228: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	243, // 229: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	244, // 230: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	67,  // 231: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	68,  // 232: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	71,  // 233: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	74,  // 234: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	62,  // 235: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	63,  // 236: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	64,  // 237: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	248, // 238: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	154, // 239: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	256, // 240: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	257, // 241: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	260, // 242: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	262, // 243: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	264, // 244: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	266, // 245: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	281, // 246: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	269, // 247: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	273, // 248: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	271, // 249: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	279, // 250: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	283, // 251: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	287, // 252: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	292, // 253: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	294, // 254: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	296, // 255: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	298, // 256: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	300, // 257: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	302, // 258: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	304, // 259: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	306, // 260: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	308, // 261: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	310, // 262: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	336, // 263: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	313, // 264: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	315, // 265: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	316, // 266: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	317, // 267: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	317, // 268: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	319, // 269: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	321, // 270: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	324, // 271: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	321, // 272: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	321, // 273: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	325, // 274: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	326, // 275: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	329, // 276: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	331, // 277: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	332, // 278: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	334, // 279: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	338, // 280: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	369, // 281: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	340, // 282: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	342, // 283: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	357, // 284: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	361, // 285: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	363, // 286: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	365, // 287: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	367, // 288: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	46,  // 289: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	371, // 290: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	371, // 291: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	373, // 292: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	372, // 293: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	378, // 294: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	381, // 295: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	383, // 296: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	386, // 297: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	93,  // 298: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	95,  // 299: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	96,  // 300: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	98,  // 301: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	106, // 302: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	108, // 303: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	109, // 304: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	110, // 305: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	115, // 306: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	117, // 307: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	118, // 308: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	121, // 309: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	124, // 310: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	125, // 311: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	127, // 312: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	133, // 313: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	136, // 314: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	137, // 315: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	139, // 316: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	140, // 317: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	141, // 318: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	393, // 319: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	389, // 320: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	391, // 321: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	217, // 322: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	173, // 323: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	175, // 324: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	179, // 325: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	181, // 326: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	182, // 327: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	186, // 328: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	188, // 329: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	190, // 330: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	191, // 331: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	192, // 332: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	194, // 333: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	195, // 334: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	197, // 335: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	199, // 336: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	201, // 337: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	203, // 338: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	206, // 339: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	212, // 340: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	216, // 341: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	2,   // 342: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	4,   // 343: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	7,   // 344: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	13,  // 345: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	16,  // 346: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	19,  // 347: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	23,  // 348: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	25,  // 349: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	27,  // 350: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	29,  // 351: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	31,  // 352: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	35,  // 353: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	38,  // 354: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	33,  // 355: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	43,  // 356: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	60,  // 357: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	45,  // 358: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	376, // 359: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	379, // 360: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	267, // 361: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	276, // 362: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	278, // 363: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	146, // 364: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	102, // 365: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	130, // 366: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	113, // 367: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	209, // 368: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	211, // 369: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	50,  // 370: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	52,  // 371: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	48,  // 372: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	48,  // 373: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	76,  // 374: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	78,  // 375: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	80,  // 376: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	84,  // 377: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	148, // 378: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	87,  // 379: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	85,  // 380: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	90,  // 381: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	144, // 382: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	150, // 383: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	153, // 384: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	160, // 385: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	234, // 386: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	236, // 387: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	239, // 388: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	241, // 389: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	162, // 390: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	164, // 391: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	166, // 392: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	169, // 393: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	245, // 394: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	245, // 395: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	69,  // 396: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	69,  // 397: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	72,  // 398: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	75,  // 399: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	65,  // 400: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	65,  // 401: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	65,  // 402: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	249, // 403: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	155, // 404: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	259, // 405: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	258, // 406: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	261, // 407: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	263, // 408: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	265, // 409: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	267, // 410: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	282, // 411: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	270, // 412: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	274, // 413: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	272, // 414: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	280, // 415: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	286, // 416: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	289, // 417: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	293, // 418: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	295, // 419: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	297, // 420: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	299, // 421: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	301, // 422: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	303, // 423: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	305, // 424: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	307, // 425: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	309, // 426: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	311, // 427: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	337, // 428: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	314, // 429: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	312, // 430: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	312, // 431: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	312, // 432: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	312, // 433: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	320, // 434: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	323, // 435: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	318, // 436: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	318, // 437: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	318, // 438: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	327, // 439: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	327, // 440: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	330, // 441: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	328, // 442: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	333, // 443: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	335, // 444: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	339, // 445: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	370, // 446: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	341, // 447: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	352, // 448: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	360, // 449: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	362, // 450: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	364, // 451: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	366, // 452: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	368, // 453: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	47,  // 454: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	371, // 455: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	371, // 456: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	388, // 457: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	388, // 458: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	379, // 459: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	382, // 460: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	384, // 461: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	387, // 462: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	94,  // 463: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	92,  // 464: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	97,  // 465: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	99,  // 466: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	107, // 467: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	103, // 468: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	103, // 469: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	111, // 470: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	116, // 471: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	114, // 472: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	119, // 473: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	122, // 474: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	126, // 475: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	126, // 476: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	128, // 477: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	134, // 478: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	131, // 479: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	138, // 480: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	131, // 481: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	142, // 482: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	142, // 483: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	394, // 484: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	390, // 485: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	392, // 486: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	218, // 487: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	174, // 488: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	176, // 489: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	180, // 490: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	183, // 491: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	183, // 492: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	187, // 493: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	189, // 494: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	48,  // 495: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	48,  // 496: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	193, // 497: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	193, // 498: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	196, // 499: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	198, // 500: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	200, // 501: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	202, // 502: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	204, // 503: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	207, // 504: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	213, // 505: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	48,  // 506: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	342, // [342:507] is the sub-list for method output_type
-	177, // [177:342] is the sub-list for method input_type
-	177, // [177:177] is the sub-list for extension type_name
-	174, // [174:177] is the sub-list for extension extendee
-	0,   // [0:174] is the sub-list for field type_name
+	281, // 124: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
+	226, // 125: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	226, // 126: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	288, // 127: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	287, // 128: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	291, // 129: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	293, // 130: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	294, // 131: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	229, // 132: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	287, // 133: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	229, // 134: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	229, // 135: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	229, // 136: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	321, // 137: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	315, // 138: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	325, // 139: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
+	325, // 140: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
+	229, // 141: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
+	331, // 142: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	229, // 143: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	229, // 144: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	229, // 145: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	346, // 146: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	348, // 147: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	349, // 148: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	350, // 149: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	351, // 150: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	352, // 151: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	353, // 152: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	354, // 153: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	347, // 154: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	356, // 155: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	361, // 156: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	362, // 157: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	359, // 158: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	359, // 159: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	359, // 160: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	229, // 161: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	357, // 162: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	358, // 163: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	356, // 164: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	377, // 165: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	380, // 166: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	405, // 167: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	406, // 168: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	383, // 169: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	391, // 170: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	377, // 171: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	377, // 172: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	388, // 173: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	61,  // 174: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	407, // 175: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	407, // 176: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	407, // 177: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	1,   // 178: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	3,   // 179: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	6,   // 180: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	12,  // 181: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	14,  // 182: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	18,  // 183: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	22,  // 184: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	24,  // 185: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	26,  // 186: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	28,  // 187: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	30,  // 188: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	34,  // 189: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	37,  // 190: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	32,  // 191: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	42,  // 192: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	59,  // 193: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	44,  // 194: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	378, // 195: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	381, // 196: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	266, // 197: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	275, // 198: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	277, // 199: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	145, // 200: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	101, // 201: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	129, // 202: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	112, // 203: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	208, // 204: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	210, // 205: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	49,  // 206: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	51,  // 207: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	55,  // 208: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	56,  // 209: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	57,  // 210: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	77,  // 211: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	79,  // 212: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	83,  // 213: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	147, // 214: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	86,  // 215: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	88,  // 216: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	89,  // 217: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	143, // 218: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	149, // 219: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	152, // 220: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	157, // 221: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	233, // 222: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	235, // 223: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	237, // 224: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	240, // 225: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	161, // 226: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	163, // 227: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	165, // 228: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	168, // 229: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	243, // 230: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	244, // 231: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	67,  // 232: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	68,  // 233: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	71,  // 234: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	74,  // 235: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	62,  // 236: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	63,  // 237: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	64,  // 238: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	248, // 239: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	154, // 240: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	256, // 241: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	257, // 242: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	260, // 243: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	262, // 244: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	264, // 245: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	266, // 246: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	284, // 247: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	269, // 248: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	273, // 249: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	271, // 250: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	279, // 251: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	282, // 252: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	286, // 253: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	290, // 254: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	295, // 255: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	297, // 256: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	299, // 257: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	301, // 258: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	303, // 259: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	305, // 260: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	307, // 261: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	309, // 262: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	311, // 263: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	313, // 264: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	339, // 265: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	316, // 266: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	318, // 267: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	319, // 268: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	320, // 269: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	320, // 270: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	322, // 271: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	324, // 272: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	327, // 273: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	324, // 274: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	324, // 275: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	328, // 276: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	329, // 277: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	332, // 278: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	334, // 279: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	335, // 280: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	337, // 281: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	341, // 282: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	372, // 283: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	343, // 284: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	345, // 285: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	360, // 286: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	364, // 287: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	366, // 288: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	368, // 289: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	370, // 290: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	46,  // 291: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	374, // 292: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	374, // 293: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	376, // 294: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	375, // 295: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	381, // 296: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	384, // 297: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	386, // 298: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	389, // 299: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	93,  // 300: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	95,  // 301: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	96,  // 302: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	98,  // 303: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	106, // 304: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	108, // 305: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	109, // 306: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	110, // 307: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	115, // 308: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	117, // 309: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	118, // 310: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	121, // 311: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	124, // 312: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	125, // 313: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	127, // 314: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	133, // 315: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	136, // 316: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	137, // 317: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	139, // 318: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	140, // 319: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	141, // 320: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	396, // 321: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	392, // 322: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	394, // 323: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	217, // 324: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	173, // 325: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	175, // 326: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	179, // 327: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	181, // 328: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	182, // 329: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	186, // 330: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	188, // 331: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	190, // 332: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	191, // 333: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	192, // 334: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	194, // 335: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	195, // 336: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	197, // 337: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	199, // 338: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	201, // 339: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	203, // 340: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	206, // 341: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	212, // 342: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	216, // 343: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	2,   // 344: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	4,   // 345: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	7,   // 346: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	13,  // 347: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	16,  // 348: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	19,  // 349: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	23,  // 350: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	25,  // 351: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	27,  // 352: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	29,  // 353: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	31,  // 354: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	35,  // 355: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	38,  // 356: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	33,  // 357: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	43,  // 358: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	60,  // 359: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	45,  // 360: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	379, // 361: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	382, // 362: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	267, // 363: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	276, // 364: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	278, // 365: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	146, // 366: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	102, // 367: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	130, // 368: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	113, // 369: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	209, // 370: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	211, // 371: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	50,  // 372: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	52,  // 373: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	48,  // 374: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	48,  // 375: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	76,  // 376: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	78,  // 377: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	80,  // 378: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	84,  // 379: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	148, // 380: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	87,  // 381: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	85,  // 382: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	90,  // 383: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	144, // 384: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	150, // 385: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	153, // 386: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	160, // 387: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	234, // 388: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	236, // 389: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	239, // 390: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	241, // 391: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	162, // 392: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	164, // 393: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	166, // 394: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	169, // 395: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	245, // 396: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	245, // 397: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	69,  // 398: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	69,  // 399: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	72,  // 400: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	75,  // 401: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	65,  // 402: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	65,  // 403: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	65,  // 404: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	249, // 405: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	155, // 406: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	259, // 407: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	258, // 408: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	261, // 409: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	263, // 410: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	265, // 411: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	267, // 412: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	285, // 413: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	270, // 414: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	274, // 415: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	272, // 416: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	280, // 417: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	283, // 418: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	289, // 419: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	292, // 420: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	296, // 421: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	298, // 422: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	300, // 423: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	302, // 424: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	304, // 425: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	306, // 426: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	308, // 427: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	310, // 428: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	312, // 429: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	314, // 430: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	340, // 431: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	317, // 432: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	315, // 433: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	315, // 434: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	315, // 435: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	315, // 436: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	323, // 437: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	326, // 438: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	321, // 439: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	321, // 440: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	321, // 441: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	330, // 442: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	330, // 443: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	333, // 444: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	331, // 445: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	336, // 446: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	338, // 447: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	342, // 448: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	373, // 449: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	344, // 450: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	355, // 451: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	363, // 452: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	365, // 453: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	367, // 454: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	369, // 455: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	371, // 456: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	47,  // 457: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	374, // 458: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	374, // 459: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	391, // 460: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	391, // 461: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	382, // 462: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	385, // 463: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	387, // 464: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	390, // 465: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	94,  // 466: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	92,  // 467: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	97,  // 468: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	99,  // 469: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	107, // 470: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	103, // 471: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	103, // 472: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	111, // 473: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	116, // 474: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	114, // 475: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	119, // 476: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	122, // 477: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	126, // 478: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	126, // 479: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	128, // 480: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	134, // 481: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	131, // 482: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	138, // 483: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	131, // 484: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	142, // 485: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	142, // 486: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	397, // 487: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	393, // 488: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	395, // 489: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	218, // 490: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	174, // 491: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	176, // 492: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	180, // 493: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	183, // 494: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	183, // 495: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	187, // 496: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	189, // 497: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	48,  // 498: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	48,  // 499: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	193, // 500: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	193, // 501: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	196, // 502: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	198, // 503: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	200, // 504: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	202, // 505: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	204, // 506: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	207, // 507: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	213, // 508: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	48,  // 509: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	344, // [344:510] is the sub-list for method output_type
+	178, // [178:344] is the sub-list for method input_type
+	178, // [178:178] is the sub-list for extension type_name
+	175, // [175:178] is the sub-list for extension extendee
+	0,   // [0:175] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -28820,10 +28995,10 @@ func file_cluster_api_apipb_api_proto_init() {
 	file_cluster_api_apipb_api_proto_msgTypes[217].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[237].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[243].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[285].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[316].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[324].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[342].OneofWrappers = []any{
+	file_cluster_api_apipb_api_proto_msgTypes[288].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[319].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[327].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[345].OneofWrappers = []any{
 		(*VmChangeRequest_Set)(nil),
 		(*VmChangeRequest_AddDisk)(nil),
 		(*VmChangeRequest_SetDisk)(nil),
@@ -28833,17 +29008,17 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_SetCard)(nil),
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[343].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[350].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[374].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[386].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[346].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[353].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[377].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[389].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   404,
+			NumMessages:   407,
 			NumExtensions: 3,
 			NumServices:   3,
 		},

@@ -1,0 +1,64 @@
+package console
+
+import (
+	"context"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/internal/shell"
+)
+
+// protect makes a machine highly available.
+func protect(ctx context.Context, api service, name, volume string, start bool, tell func(phrase)) (outcome, error) {
+	tell(say("%s is being made highly available.", name))
+	res, err := api.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume}))
+	if err != nil {
+		return outcome{}, fault("%s is on its volume, but is not highly available: %s", name, err)
+	}
+	out := outcome{Text: say("%s is highly available. Its owner is %s.", name, res.Msg.Group.GetOwner()), Made: name}
+	if !start {
+		return out, nil
+	}
+	tell(say("%s starts.", name))
+	started, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true}))
+	if err != nil {
+		return outcome{}, fault("%s is highly available, but does not start: %s", name, err)
+	}
+	out.Text = say("%s runs on %s.", name, started.Msg.Group.GetOwner())
+	return out, nil
+}
+
+// protectCommands do what protect does.
+func protectCommands(name, volume string, start bool) string {
+	text := command(append([]string{"vm add", shell.Quote(name)}, flagged("--volume", volume)...)...)
+	if start {
+		text += "\n" + command("vm start", shell.Quote(name))
+	}
+	return text
+}
+
+var protectMachine = wizard{
+	title: "Make a machine highly available", intro: "For a machine whose folder is on a shared volume, and that the cluster does not manage yet.",
+	fields: func(a asked, _ input) ([]field, error) {
+		volumes := append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)
+		return []field{{Name: "name", Label: "Name", Kind: "text", Must: true}, choose(field{Name: "volume", Label: "Volume"}, volumes...), {Name: "start", Label: "Start it", Kind: "tick", Value: "yes"}}, nil
+	},
+	check: func(a asked, in input) (plan, error) {
+		name := in.get("name")
+		for _, g := range a.Status.Groups {
+			if strings.EqualFold(g.Name, name) {
+				return plan{}, fault("%s is highly available already", g.Name)
+			}
+		}
+		m, err := a.api.VmShow(a.ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name}))
+		if err != nil {
+			return plan{}, err
+		}
+		return plan{Title: a.T("Make %s highly available?", name), Facts: []fact{{a.T("Folder"), m.Msg.Folder}, {a.T("Start it"), a.yesOrNo(in.get("start"))}}, Command: protectCommands(name, in.get("volume"), in.get("start") != "")}, nil
+	},
+	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
+		return protect(ctx, api, in.get("name"), in.get("volume"), in.get("start") != "", tell)
+	},
+}
