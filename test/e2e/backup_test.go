@@ -98,6 +98,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	s.Must("s1", "backup", "restore", stage.Machine, "--replace", "--yes")
 	encryptedAndHeld(s, dir, copied)
+	s.Must("s1", "vm", "delete", "copy", "--yes")
 	s.Must("s1", "vm", "start", stage.Machine)
 	s.Healthy()
 
