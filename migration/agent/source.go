@@ -112,7 +112,7 @@ type Source struct {
 
 	begun    atomic.Bool // QEMU has started this migration
 	bitmaps  bitmapStall
-	unpaused error       // why the machine, which was to be paused first, may run
+	unpaused error // why the machine, which was to be paused first, may run
 	result   Result
 	began    time.Time
 	ready    time.Time // since when it has been waiting for its turn

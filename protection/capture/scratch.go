@@ -33,7 +33,9 @@ const (
 // ErrNoSpace means that a snapshot was ended to leave the guest the rest of its volume.
 var ErrNoSpace = errors.New("the machine's volume is almost full, and a backup needs space there for what the guest overwrites meanwhile")
 
-func scratchPath(folder string, i int) string { return filepath.Join(folder, fmt.Sprint(scratchFile, i)) }
+func scratchPath(folder string, i int) string {
+	return filepath.Join(folder, fmt.Sprint(scratchFile, i))
+}
 
 // patiently waits for an access to a volume, which may hang, until ctx ends or for commandsTimeout.
 // A file that is opened after that is closed.

@@ -19,7 +19,7 @@ type File interface {
 // Limits of what Commit does between two syncs.
 const (
 	batchBlocks = 512 // 32 MiB of data
-	batchTables = 256  // 16 MiB of memory
+	batchTables = 256 // 16 MiB of memory
 )
 
 // Commit writes the blocks of an image into its backing image, which has the same size. It changes

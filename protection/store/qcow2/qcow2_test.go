@@ -76,8 +76,10 @@ type crashing struct {
 	beforeSync   func()
 }
 
-func (f *crashing) ReadAt(b []byte, at int64) (int, error) { return bytes.NewReader(f.now).ReadAt(b, at) }
-func (f *crashing) Discard(at, length int64)               { clear(f.now[at : at+length]) }
+func (f *crashing) ReadAt(b []byte, at int64) (int, error) {
+	return bytes.NewReader(f.now).ReadAt(b, at)
+}
+func (f *crashing) Discard(at, length int64) { clear(f.now[at : at+length]) }
 
 func (f *crashing) WriteAt(b []byte, at int64) (int, error) {
 	f.now = append(f.now, make([]byte, max(0, int(at)+len(b)-len(f.now)))...)
