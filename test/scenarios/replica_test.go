@@ -79,50 +79,64 @@ func nothingLost(at *stage.Stage, sites ...*stage.Stage) {
 	at.Tell("%d acknowledged writes over %d starts of the guest, none lost", len(said.Ticks), len(said.Boots))
 }
 
-type replicaInfo struct {
-	Role, State, Point string
-	PointBytes         int64 `json:"point_bytes"`
-}
+type replicaInfo struct{ Role, Point string }
 
 // syncReplica sends a point, and returns it with the guest's last numbers before and after that.
-func syncReplica(s *stage.Stage, node string) (r replicaInfo, m moment) {
+func syncReplica(s *stage.Stage, node string) (m moment) {
+	var r replicaInfo
 	s.Counts()
 	m.before = s.Console().Last()
 	s.Check(json.Unmarshal([]byte(s.Must(node, "replica", "sync", stage.Machine, "-o", "json")), &r))
 	s.Counts()
 	m.name, m.after = r.Point, s.Console().Last()
-	return r, m
+	return m
 }
 
-// smallIncrement is more than the guest writes in a minute, compressed, and less than a tenth of its disk.
+// smallIncrement is more than the guest writes in a minute, compressed, and less than its whole disk.
 const smallIncrement = 2 << 20
 
-func incremental(s *stage.Stage, what string, r replicaInfo) {
-	s.Tell("%s, the line carried %d bytes", what, r.PointBytes)
-	if r.PointBytes > smallIncrement {
+// meter counts all that the line carries, since a site also sends points that nobody has asked for.
+type meter struct {
+	line *stage.Line
+	read int64
+}
+
+func newMeter(line *stage.Line) *meter { return &meter{line, line.Carried()} }
+
+// increment fails if the line has carried a whole disk since the last reading.
+func (m *meter) increment(s *stage.Stage, what string) {
+	before := m.read
+	m.read = m.line.Carried()
+	s.Tell("%s, the line carried %d bytes", what, m.read-before)
+	if m.read-before > smallIncrement {
 		s.Fatalf("that is no increment")
 	}
 }
 
 func plannedFailover(a *stage.Stage) {
-	b, _ := twoSites(a, 1, "1h")
-	r, _ := syncReplica(a, "s1")
-	incremental(a, "for the second point", r)
+	b, line := twoSites(a, 1, "1h")
+	carried := newMeter(line)
+	if carried.read <= smallIncrement {
+		a.Fatalf("the whole machine took only %d bytes, so it cannot be told from an increment", carried.read)
+	}
+	a.Tell("for the whole machine, the line carried %d bytes", carried.read)
+	syncReplica(a, "s1")
+	carried.increment(a, "for the next point")
 	refusedWith(a, "run the command there", "replica", "failover", stage.Machine, "--yes")
 
 	b.Tell("%s", b.Must("s1", "replica", "failover", stage.Machine, "--yes", "--stay-off"))
 	nothingLost(b, a)
 	refusedWith(a, "belongs to the cluster "+siteB, "vm", "start", stage.Machine)
 	b.Must("s1", "vm", "start", stage.Machine)
-	r, _ = syncReplica(b, "s1")
-	incremental(b, "for the first point in the other direction", r)
+	syncReplica(b, "s1")
+	carried.increment(b, "for the failover and the points in the other direction")
 
 	a.Tell("%s", a.Must("s2", "replica", "failover", stage.Machine, "--yes"))
 	if n := b.Processes("s1"); n != 0 {
 		b.Fatalf("the machine still has %d processes at the second site", n)
 	}
-	r, _ = syncReplica(a, "s1")
-	incremental(a, "after the return", r)
+	syncReplica(a, "s1")
+	carried.increment(a, "for the return")
 	a.Must("s1", "vm", "stop", stage.Machine)
 	nothingLost(a, a, b)
 	refusedWith(a, "replica disable", "vm", "set", stage.Machine, "--name", "other")
@@ -144,7 +158,8 @@ func plannedFailover(a *stage.Stage) {
 
 func testFailover(a *stage.Stage) {
 	b, line := twoSites(a, 2, "5s")
-	_, earlier := syncReplica(a, "s1")
+	carried := newMeter(line)
+	earlier := syncReplica(a, "s1")
 	b.Tell("%s", b.Must("s2", "replica", "test", stage.Machine, "--point", earlier.name))
 	// The copy goes on counting from its point, which shows what it has found on its disk.
 	var first uint64
@@ -161,8 +176,8 @@ func testFailover(a *stage.Stage) {
 	if first <= earlier.before || first > earlier.after+1 {
 		b.Fatalf("the point was made between the records %d and %d, and the copy goes on with %d", earlier.before, earlier.after, first)
 	}
-	r, _ := syncReplica(a, "s1")
-	incremental(a, "while the copy runs", r)
+	syncReplica(a, "s1")
+	carried.increment(a, "while the copy ran")
 	b.Must("s1", "vm", "stop", "sql-test")
 	recordsOf(b, "sql-test")
 	b.Must("s1", "vm", "delete", "sql-test", "--yes")
@@ -181,7 +196,6 @@ func testFailover(a *stage.Stage) {
 	})
 	a.Start("s1")
 	b.Kill("s1") // the node that received so far
-	carried := line.Carried()
 	line.Mend()
 	a.Eventually("a point arrives", func() error {
 		if _, errs, code := a.Ctl("s2", "replica", "sync", stage.Machine); code != 0 {
@@ -189,15 +203,16 @@ func testFailover(a *stage.Stage) {
 		}
 		return nil
 	})
-	incremental(a, "after the failover within the site", replicaInfo{PointBytes: line.Carried() - carried})
+	carried.increment(a, "after the failover within the site")
 	b.Start("s1")
 	b.Tell("%s%s", b.Must("s2", "replica", "list"), b.Must("s2", "replica", "points", stage.Machine))
 }
 
 func unplannedFailover(a *stage.Stage) {
 	b, line := twoSites(a, 1, "1h")
-	_, earlier := syncReplica(a, "s1")
+	earlier := syncReplica(a, "s1")
 	syncReplica(a, "s1")
+	carried := newMeter(line)
 	a.Kill("s1")
 	a.Kill("s2")
 	lost := time.Now()
@@ -239,8 +254,8 @@ func unplannedFailover(a *stage.Stage) {
 		}
 		return nil
 	})
-	r, _ := syncReplica(b, "s1")
-	incremental(b, "for the first point in the other direction", r)
+	syncReplica(b, "s1")
+	carried.increment(b, "for the points in the other direction")
 	a.Tell("%s", a.Must("s1", "replica", "failover", stage.Machine, "--yes", "--stay-off"))
 	nothingLost(a, b)
 }
