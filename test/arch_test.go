@@ -159,7 +159,7 @@ func TestNoClockInPurePackages(t *testing.T) {
 // those rooms that stand before it. noded's is alone.
 var rooms = []string{
 	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink", "cluster/listen",
-	"cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/api", "cluster/node",
+	"cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/seed", "cluster/api", "cluster/node",
 }
 
 func TestRoomsOfClusterdAreInOrder(t *testing.T) {
@@ -251,6 +251,31 @@ func TestEveryPackageHasOneDoc(t *testing.T) {
 		}
 		if written > 0 && docs != 1 {
 			t.Errorf("%s has %d package docs, want 1", p.ImportPath, docs)
+		}
+	}
+}
+
+// TestPackagesStaySmall counts the lines written by hand, without tests.
+func TestPackagesStaySmall(t *testing.T) {
+	for _, p := range packages(t) {
+		limit, lines := 7000, 0
+		switch strings.TrimPrefix(p.ImportPath, module) {
+		case "cluster", "cmd/clusterctl", "test/sim":
+			continue
+		case "cluster/node":
+			limit = 3000
+		}
+		for _, name := range p.GoFiles {
+			text, err := os.ReadFile(filepath.Join(p.Dir, name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !strings.HasSuffix(name, ".pb.go") && !strings.HasSuffix(name, ".connect.go") {
+				lines += strings.Count(string(text), "\n")
+			}
+		}
+		if lines > limit {
+			t.Errorf("%s has %d lines, at most %d are allowed: move a subject into a package of its own", p.ImportPath, lines, limit)
 		}
 	}
 }

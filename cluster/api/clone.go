@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/cluster/seed"
 	"quorate/resources/vm"
 )
 
@@ -45,7 +46,7 @@ func (h *API) VmClone(ctx context.Context, r *connect.Request[apipb.VmCloneReque
 		return nil, err
 	}
 	c := vm.Clone{From: m.Folder(from, name), To: m.Folder(on, next)}
-	if c.Seed, err = seedOfClone(r.Msg, settings, format); err != nil {
+	if c.Seed, err = seed.OfClone(r.Msg, settings, format); err != nil {
 		return nil, err
 	}
 	if err := m.FlattenFor(ctx, &c, name, r.Msg.Checkpoint); err != nil {

@@ -19,6 +19,7 @@ import (
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/cluster/seed"
 	"quorate/internal/shell"
 	"quorate/internal/socket"
 	"quorate/migration"
@@ -75,7 +76,7 @@ func (h *API) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateReq
 		}
 	})
 	if err == nil {
-		spec.Seed, err = seedOf(r.Msg, format)
+		spec.Seed, err = seed.Of(r.Msg, format)
 	}
 	if err != nil {
 		return nil, err

@@ -53,3 +53,17 @@ tests:
             exp_annotations:
               summary: Machine sql has no recent backup
               description: See `clusterctl backup status` and `clusterctl backup jobs`.
+  - interval: 1m
+    input_series: # all nodes tell the same, and there is one alert
+      - {series: 'quorate_replica_late{job="quorate", instance="s1", vm="sql", role="primary"}', values: '0 1 1 1 0'}
+      - {series: 'quorate_replica_late{job="quorate", instance="s2", vm="sql", role="primary"}', values: '0 1 1 1 0'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: QuorateReplicaLate}
+      - eval_time: 3m
+        alertname: QuorateReplicaLate
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, vm: sql}
+            exp_annotations:
+              summary: The replica of machine sql is late
+              description: See `clusterctl replica list`.
+      - {eval_time: 4m, alertname: QuorateReplicaLate}

@@ -17,6 +17,7 @@ import (
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/resources/vm"
+	"quorate/resources/vm/swtpm"
 	"quorate/test/lab/minivm"
 )
 
@@ -108,10 +109,10 @@ func TestRealGuest(t *testing.T) {
 	l := newGuest(t)
 	o := l.options()
 	o.Files = func(context.Context) (map[string][]byte, error) {
-		state, err := vm.TPMState(l.folder)
+		state, err := swtpm.State(l.folder)
 		return map[string][]byte{"tpm": state}, err
 	}
-	if state, err := vm.TPMState(l.folder); err != nil || len(state) == 0 {
+	if state, err := swtpm.State(l.folder); err != nil || len(state) == 0 {
 		t.Errorf("the TPM has %d bytes: %v", len(state), err)
 	}
 	for i, want := 0, protection.Full; i < 4; i, want = i+1, protection.Bitmap {

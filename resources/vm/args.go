@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"quorate/resources/vm/firmware"
+	"quorate/resources/vm/hostfile"
 
 	"golang.org/x/sys/unix"
 )
@@ -44,7 +45,7 @@ func escape(s string) string { return strings.ReplaceAll(s, ",", ",,") }
 // args returns the command line without the binary, and the files for it. A machine always starts paused.
 func (v invocation) args() ([]string, *handed) {
 	s, p, files := v.settings, fromInside, &handed{files: v.files}
-	files.add(func() (*os.File, error) { return openFile(string(v.paths), unix.O_PATH|unix.O_DIRECTORY) })
+	files.add(func() (*os.File, error) { return hostfile.Open(string(v.paths), unix.O_PATH|unix.O_DIRECTORY) })
 	// The note puts the machine's folder into the command line. By it, an earlier version of noded
 	// recognises the machines that it must end.
 	log, a := files.set(v.paths.consoleLog(), v.paths.consoleLog(), unix.O_WRONLY|unix.O_APPEND|unix.O_CREAT)
@@ -94,7 +95,7 @@ func (v invocation) args() ([]string, *handed) {
 // boot is QEMU's path of a file that it boots.
 func (v invocation) boot(files *handed, path string) string {
 	path = resolve(v.folder, path)
-	return fmt.Sprintf("/proc/self/fd/%d", files.add(func() (*os.File, error) { return inMemory(files.files.at(path)) }))
+	return fmt.Sprintf("/proc/self/fd/%d", files.add(func() (*os.File, error) { return hostfile.InMemory(files.files.at(path)) }))
 }
 
 // agentPort is QEMU's name of the port for the guest agent.

@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/edited"
+	"quorate/resources/vm/hostfile"
+	"quorate/resources/vm/swtpm"
 )
 
 // Clone describes a machine that is made of another one.
@@ -126,7 +128,7 @@ func (c Clone) fill(ctx context.Context, home *Home, old, s Settings, text []byt
 	for disk := range overlays {
 		skip[filepath.Clean(disk)] = true
 	}
-	skip[CheckpointFolder], skip[tpmFolder] = true, c.Frozen
+	skip[CheckpointFolder], skip[swtpm.Folder] = true, c.Frozen
 	var done, total int64
 	err = home.walk(skip, func(_, _ string, d fs.DirEntry) error {
 		info, err := d.Info()
@@ -227,9 +229,9 @@ func keepOff(folder string, s Settings) (unlock func(), err error) {
 	}
 	var open []*os.File
 	for _, d := range s.Disks {
-		f, err := openFile(resolve(folder, s.top(d).path), unix.O_RDONLY)
+		f, err := hostfile.Open(resolve(folder, s.top(d).path), unix.O_RDONLY)
 		if err != nil {
-			closeAll(open)
+			hostfile.CloseAll(open)
 			return nil, fmt.Errorf("vm: %w", err)
 		}
 		open = append(open, f)
@@ -239,12 +241,12 @@ func keepOff(folder string, s Settings) (unlock func(), err error) {
 			err = unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &writer)
 		}
 		if err == nil && writer.Type != unix.F_UNLCK || slices.Contains([]error{unix.EAGAIN, unix.EACCES}, err) {
-			closeAll(open)
+			hostfile.CloseAll(open)
 			return nil, fmt.Errorf("%w: %s", ErrLocked, f.Name())
 		} else if err != nil { // a file system without locks, on which QEMU does not start either
-			closeAll(open)
+			hostfile.CloseAll(open)
 			return nil, fmt.Errorf("vm: lock %s: %w", f.Name(), err)
 		}
 	}
-	return func() { closeAll(open) }, nil
+	return func() { hostfile.CloseAll(open) }, nil
 }

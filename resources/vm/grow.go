@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 
+	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
 
 	"golang.org/x/sys/unix"
@@ -40,7 +41,7 @@ func (h *Host) openDisk(folder string, d Disk, flags int) (*os.File, error) {
 		return nil, err
 	}
 	defer files.close()
-	return openFile(files.at(resolve(folder, d.Path)), flags)
+	return hostfile.Open(files.at(resolve(folder, d.Path)), flags)
 }
 
 // SizeOf returns the size that a disk of the machine in folder really has, in bytes.

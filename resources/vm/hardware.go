@@ -10,6 +10,7 @@ import (
 
 	"quorate/resources"
 	"quorate/resources/vm/firmware"
+	"quorate/resources/vm/swtpm"
 )
 
 // Values of the settings that describe a machine's hardware. The first one of each list is the
@@ -235,7 +236,7 @@ func Emulates() (out []string) {
 	if _, err := firmware.Find(firmware.Dirs, DefaultMachineType, true); err == nil {
 		out = append(out, resources.HardwareSecureBoot)
 	}
-	if _, err := exec.LookPath(tpmProgram); err == nil {
+	if _, err := exec.LookPath(swtpm.Program); err == nil {
 		out = append(out, resources.HardwareTPM)
 	}
 	return out

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
 )
 
@@ -19,7 +20,7 @@ type Image = qemuimg.Image
 func (s Spec) openSource(ctx context.Context) (*qemuimg.Source, error) {
 	img := Image{Name: s.Image, File: s.Opened}
 	if img.File == nil {
-		f, err := openFile(s.Image, unix.O_RDONLY)
+		f, err := hostfile.Open(s.Image, unix.O_RDONLY)
 		if err != nil {
 			return nil, fmt.Errorf("image: %w", err)
 		}

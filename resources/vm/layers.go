@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
 
 	"golang.org/x/sys/unix"
@@ -48,7 +49,7 @@ func layers(files judged, folder string, disk Disk) ([]layer, error) {
 
 // baseOf returns the base image of an image.
 func baseOf(files judged, path string) (layer, error) {
-	f, err := openFile(files.at(path), unix.O_RDONLY)
+	f, err := hostfile.Open(files.at(path), unix.O_RDONLY)
 	if err != nil {
 		return layer{}, err
 	}
@@ -71,7 +72,7 @@ func baseOf(files judged, path string) (layer, error) {
 
 // allowedBase returns the format of a base image, if the machine may access it.
 func allowedBase(files judged, folder string, base layer) (format string, err error) {
-	f, err := openFile(files.at(base.path), unix.O_RDONLY)
+	f, err := hostfile.Open(files.at(base.path), unix.O_RDONLY)
 	if err != nil {
 		return "", err
 	}

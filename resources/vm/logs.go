@@ -1,117 +1,19 @@
 package vm
 
 import (
-	"errors"
-	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-)
-
-// The output of QEMU and of the guest's serial port goes to files in memory. On a disk they would
-// pause the machine whenever the disk hangs, because QEMU waits until its log is written. That
-// memory has a file system of its own, because a guest may write without end, and an attacker who
-// has broken out of a guest even faster than noded shortens the logs. If it is full, only log lines
-// are lost, and neither /run nor any daemon is affected.
-const (
-	// logOptions are options of tmpfs(5): a twentieth of the node's memory has room for the 8 MiB
-	// (cluster/keeper) of each machine that has 160 MiB.
-	logOptions = "size=5%,mode=0700"
-	// maxConsoleLog is the size in bytes from which a console log is renamed to console.log.1 when
-	// its machine starts.
-	maxConsoleLog = 16 << 20
-	// movedLog is how much of the end of a log in the run directory is kept, in bytes.
-	movedLog = 1 << 20
+	"quorate/resources/vm/logfile"
 )
 
 // MountLogs creates a folder for Options.LogDir with its own memory, unless it exists. It stays
 // when this process ends, until the next reboot.
-func MountLogs(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("vm: %w", err)
-	}
-	var here, above unix.Stat_t
-	if err := errors.Join(unix.Stat(dir, &here), unix.Stat(filepath.Dir(dir), &above)); err != nil {
-		return fmt.Errorf("vm: check %s: %w", dir, err)
-	}
-	if here.Dev != above.Dev {
-		return nil
-	}
-	if err := unix.Mount("quorate-logs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, logOptions); err != nil {
-		return fmt.Errorf("vm: mount memory for the machines' logs on %s: %w", dir, err)
-	}
-	return nil
-}
+func MountLogs(dir string) error { return logfile.Mount(dir) }
 
-// placeLogs puts the logs of a machine that is about to start into the host's folder for logs, with
-// a link to each in the machine's own folder. Logs that an earlier version created there are
-// renamed.
+// placeLogs puts the logs of a machine that is about to start into the host's folder for logs.
 func (h *Host) placeLogs(p paths) error {
 	if h.o.LogDir == "" {
 		return nil
 	}
-	dir := filepath.Join(h.o.LogDir, filepath.Base(string(p)))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("vm: %w", err)
-	}
-	for _, link := range []string{p.log(), p.consoleLog()} {
-		file := filepath.Join(dir, filepath.Base(link))
-		if to, err := os.Readlink(link); err == nil && to == file {
-			continue
-		}
-		if err := moveLog(link, file+".1"); err != nil {
-			return fmt.Errorf("vm: move a log to %s.1: %w", file, err)
-		}
-		if err := os.Symlink(file, link); err != nil {
-			return fmt.Errorf("vm: %w", err)
-		}
-	}
-	return nil
-}
-
-// moveLog moves the end of a log, if there is one, to another file system.
-func moveLog(from, to string) error {
-	old, err := os.Open(from)
-	if errors.Is(err, os.ErrNotExist) {
-		err = os.Remove(from) // a link to nothing
-		if errors.Is(err, os.ErrNotExist) {
-			return nil
-		}
-		return err
-	}
-	if err != nil {
-		return err
-	}
-	defer old.Close()
-	if info, err := old.Stat(); err != nil {
-		return err
-	} else if info.Size() > movedLog {
-		if _, err := old.Seek(-movedLog, io.SeekEnd); err != nil {
-			return err
-		}
-	}
-	log, err := os.OpenFile(to, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(log, old)
-	if errors.Is(err, unix.ENOSPC) {
-		err = nil // lines are lost
-	}
-	return errors.Join(err, log.Close(), os.Remove(from))
-}
-
-// setAside renames a console log that has become large.
-func (p paths) setAside() error {
-	log, err := filepath.EvalSymlinks(p.consoleLog())
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	info, statErr := os.Stat(log)
-	if err := errors.Join(err, statErr); err != nil || info.Size() <= maxConsoleLog {
-		return err
-	}
-	return os.Rename(log, log+".1")
+	return logfile.Place(filepath.Join(h.o.LogDir, filepath.Base(string(p))), p.log(), p.consoleLog())
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"quorate/internal/qmp"
+	"quorate/resources/vm/hostfile"
 )
 
 // mirrorJob is the prefix of the names of the jobs that mirror a machine's disks, and MergeJob of those
@@ -299,7 +300,7 @@ func (m *Machine) give(ctx context.Context, q *qmp.Monitor, node, path string, f
 	if m.user == 0 {
 		return path, nil
 	}
-	file, err := patiently(ctx, func() (*os.File, error) { return openPrivate(files.at(path), flags) }, func(f *os.File) { _ = f.Close() })
+	file, err := hostfile.Patiently(ctx, func() (*os.File, error) { return hostfile.OpenPrivate(files.at(path), flags) }, func(f *os.File) { _ = f.Close() })
 	if err != nil {
 		return "", err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"quorate/internal/bounded"
 	"quorate/internal/qmp"
+	"quorate/resources/vm/hostfile"
 )
 
 // A machine with checkpoints does not write to the files of its disks, but to qcow2 overlays above
@@ -45,7 +46,7 @@ func BackingName(below string) string {
 
 // ReadCheckpointIndex returns the text of the index in a machine's folder, or nil if it has none.
 func ReadCheckpointIndex(folder string) ([]byte, error) {
-	f, err := openFile(filepath.Join(folder, CheckpointIndex), unix.O_RDONLY|unix.O_NOFOLLOW)
+	f, err := hostfile.Open(filepath.Join(folder, CheckpointIndex), unix.O_RDONLY|unix.O_NOFOLLOW)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
 		return nil, nil
 	} else if err != nil {
@@ -82,7 +83,7 @@ func checkOverlays(overlays map[string][]string) error {
 
 // withOverlays returns the settings with the overlays that the machine in folder has now.
 func (s Settings) withOverlays(ctx context.Context, folder string) (_ Settings, err error) {
-	s.Overlays, err = patiently(ctx, func() (map[string][]string, error) { return OverlaysIn(folder) }, func(map[string][]string) {})
+	s.Overlays, err = hostfile.Patiently(ctx, func() (map[string][]string, error) { return OverlaysIn(folder) }, func(map[string][]string) {})
 	for path := range s.Overlays {
 		if !slices.ContainsFunc(s.Disks, func(d Disk) bool { return d.Path == path }) {
 			return s, fmt.Errorf("vm: the checkpoints of %s are of the disk %s, which its settings do not name any more: put it back, or delete the checkpoints first", s.Name, path)

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"quorate/resources/vm/account"
 	"quorate/resources/vm/process"
 
 	"golang.org/x/sys/unix"
@@ -28,7 +29,7 @@ const (
 // because an earlier version started it.
 func (p paths) user() uint32 {
 	var st unix.Stat_t
-	if err := unix.Stat(string(p), &st); err != nil || !isUser(st.Gid) {
+	if err := unix.Stat(string(p), &st); err != nil || !account.IsMachine(st.Gid) {
 		return 0
 	}
 	return st.Gid
@@ -96,7 +97,7 @@ func (h *Host) reserve(ctx context.Context, p paths) (uint32, error) {
 	if err != nil {
 		return 0, fmt.Errorf("vm: find a user for the machine: %w", err)
 	}
-	user, err := pickUser(string(p), taken)
+	user, err := account.Pick(string(p), taken)
 	if err != nil {
 		return 0, err
 	}
@@ -115,11 +116,11 @@ func takenUsers(runDir *os.File) (map[uint32]bool, error) {
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
-		for _, id := range accounts(text) {
+		for _, id := range account.Listed(text) {
 			taken[id] = true
 		}
 	}
-	running, err := machineUsers()
+	running, err := process.ByUser(account.IsMachine)
 	if err != nil {
 		return nil, err
 	}
@@ -201,7 +202,7 @@ func asUser(user uint32, accel Accel) (*syscall.SysProcAttr, error) {
 	if err := unix.Stat(kvm, &st); err != nil {
 		return nil, fmt.Errorf("KVM is not available: %w", &os.PathError{Op: "stat", Path: kvm, Err: err})
 	}
-	gid, ours := kvmGroup(st.Mode, st.Gid)
+	gid, ours := account.KVMGroup(st.Mode, st.Gid)
 	if ours {
 		if err := errors.Join(os.Chown(kvm, int(st.Uid), int(gid)), os.Chmod(kvm, 0o660)); err != nil {
 			return nil, fmt.Errorf("only root may open /dev/kvm, but machines do not run as root; let a group open it, as udev does with `chgrp kvm /dev/kvm; chmod 660 /dev/kvm`: %w", err)

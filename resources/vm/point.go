@@ -16,6 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/bounded"
+	"quorate/resources/vm/hostfile"
+	"quorate/resources/vm/swtpm"
 )
 
 // The names of a machine's small files in a point of a backup. A file in its folder that it boots from
@@ -88,7 +90,7 @@ func (h *Host) bootFile(folder, path string) (content []byte, named string) {
 	if !within(folder, whole) {
 		return nil, whole
 	}
-	if f, err := openFile(allowed.at(whole), unix.O_RDONLY); err == nil {
+	if f, err := hostfile.Open(allowed.at(whole), unix.O_RDONLY); err == nil {
 		defer f.Close()
 		if content, err = bounded.Read(f, maxPointFile); err == nil {
 			return content, filepath.Base(whole)
@@ -112,9 +114,9 @@ func (h *Host) OpenLayers(folder string, d Disk) (files []*os.File, formats []st
 		return nil, nil, err
 	}
 	for _, path := range overlays[d.Path] {
-		f, err := openFile(allowed.at(resolve(folder, path)), unix.O_RDONLY|unix.O_DIRECT)
+		f, err := hostfile.Open(allowed.at(resolve(folder, path)), unix.O_RDONLY|unix.O_DIRECT)
 		if err != nil {
-			closeAll(files)
+			hostfile.CloseAll(files)
 			return nil, nil, err
 		}
 		files, formats = append(files, f), append(formats, "qcow2")
@@ -124,7 +126,7 @@ func (h *Host) OpenLayers(folder string, d Disk) (files []*os.File, formats []st
 
 // WithTPMState adds the state of the TPM of the machine in folder to its PointFiles, if it has one.
 func WithTPMState(folder string, files map[string][]byte) (map[string][]byte, error) {
-	state, err := TPMState(folder)
+	state, err := swtpm.State(folder)
 	if state != nil {
 		files[pointTPM] = state
 	}
@@ -156,7 +158,7 @@ func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string,
 	if err != nil {
 		return s, nil, nil, fmt.Errorf("%w: the settings in the point: %w", ErrSpec, err)
 	}
-	taken := map[string]bool{filepath.Base(SettingsPath(p.Folder)): true, tpmFolder: true}
+	taken := map[string]bool{filepath.Base(SettingsPath(p.Folder)): true, swtpm.Folder: true}
 	name := func(want, or string) string {
 		if taken[want] || !filepath.IsLocal(want) || strings.HasPrefix(want, ".") {
 			want = or
@@ -299,7 +301,7 @@ func (p FromPoint) fill(tmp string, s Settings, text []byte, names map[string]st
 		}
 	}
 	if state, has := p.Files[pointTPM]; has {
-		path := filepath.Join(tmp, TPMStateFile)
+		path := filepath.Join(tmp, swtpm.StateFile)
 		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, state, 0o600))
 	}
 	if err := errors.Join(append(errs, os.Chmod(tmp, 0o750))...); err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"quorate/resources/vm"
+	"quorate/resources/vm/swtpm"
 )
 
 // pointOf makes the machine web with a qcow2 disk, a kernel in its folder and a medium that it may not
@@ -25,7 +26,7 @@ func pointOf(t *testing.T, root string) (was vm.Settings, p vm.FromPoint) {
 	edited := strings.NewReplacer("disk0.raw", "disk0.qcow2", "format: raw", "format: qcow2").Replace(string(text)) + "kernel: linux # mine\niso: /etc/hostname\n"
 	err = errors.Join(os.WriteFile(vm.SettingsPath(folder), []byte(edited), 0o640), os.WriteFile(filepath.Join(folder, "linux"), []byte("kernel"), 0o640),
 		os.Remove(filepath.Join(folder, "disk0.raw")), // it is lost
-		os.MkdirAll(filepath.Dir(filepath.Join(folder, vm.TPMStateFile)), 0o700), os.WriteFile(filepath.Join(folder, vm.TPMStateFile), []byte("keys"), 0o600))
+		os.MkdirAll(filepath.Dir(filepath.Join(folder, swtpm.StateFile)), 0o700), os.WriteFile(filepath.Join(folder, swtpm.StateFile), []byte("keys"), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +64,7 @@ func TestRestoredMachineHasOnlyTheFilesThatItHad(t *testing.T) {
 	if d := s.Disks[0]; s.ISO != "" || s.UUID == was.UUID || s.Networks[0].MAC == was.Networks[0].MAC || d.Format != "raw" || d.Size != 2<<20 {
 		t.Errorf("%+v", s)
 	}
-	for file, want := range map[string]string{s.Disks[0].Path: "data", s.Kernel: "kernel", vm.TPMStateFile: "keys"} {
+	for file, want := range map[string]string{s.Disks[0].Path: "data", s.Kernel: "kernel", swtpm.StateFile: "keys"} {
 		if got, err := os.ReadFile(filepath.Join(p.Folder, file)); string(got) != want {
 			t.Errorf("%s has %q: %v", file, got, err)
 		}

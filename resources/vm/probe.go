@@ -3,7 +3,6 @@ package vm
 import (
 	"bytes"
 	"context"
-	_ "embed" // the probe's guest
 	"errors"
 	"fmt"
 	"os"
@@ -11,17 +10,15 @@ import (
 	"runtime"
 	"time"
 
+	"quorate/resources/vm/account"
+	"quorate/resources/vm/hostfile"
+	"quorate/resources/vm/probe"
+
 	"golang.org/x/sys/unix"
 )
 
 // probeTimeout is how long the probe's guest may take; it needs a quarter of a second.
 const probeTimeout = 10 * time.Second
-
-// maxProbeOutput limits how much output of its QEMU is kept, in bytes.
-const maxProbeOutput = 16 << 10
-
-// probeExit is what the probe's guest writes to isa-debug-exit; QEMU then exits with twice that plus one.
-const probeExit = 0x10
 
 // Acceleration describes the accelerator of this node.
 type Acceleration struct {
@@ -79,7 +76,7 @@ func (h *Host) Probe(ctx context.Context) (Acceleration, error) {
 
 // tryUser tests whether QEMU can run as machines do.
 func (h *Host) tryUser(ctx context.Context) error {
-	as, err := asUser(probeUser, AccelTCG)
+	as, err := asUser(account.Probe, AccelTCG)
 	if err != nil {
 		return err
 	}
@@ -89,20 +86,15 @@ func (h *Host) tryUser(ctx context.Context) error {
 	cmd.SysProcAttr = as
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("vm: %s cannot run as user %d without a network, which machines need: clusterd needs root, network namespaces and, in a container, such user numbers (/proc/self/uid_map): %w %s",
-			h.o.Binary, probeUser, err, bytes.TrimSpace(out))
+			h.o.Binary, account.Probe, err, bytes.TrimSpace(out))
 	}
 	return nil
 }
 
-// probeSector is the boot sector of the probe's guest, built from probe.asm.
-//
-//go:embed probe.bin
-var probeSector []byte
-
 // runProbe boots a guest with QEMU's own firmware from a disk. Its boot sector waits for
 // interrupts, enters long mode, and exits.
 func (h *Host) runProbe(ctx context.Context, accel Accel) error {
-	as, err := asUser(probeUser, accel) // with the privileges of machines, not of root
+	as, err := asUser(account.Probe, accel) // with the privileges of machines, not of root
 	if err != nil {
 		return err
 	}
@@ -111,7 +103,7 @@ func (h *Host) runProbe(ctx context.Context, accel Accel) error {
 		return fmt.Errorf("vm: probe: %w", err)
 	}
 	defer func() { _ = os.Remove(disk.Name()) }()
-	if _, err := disk.Write(probeSector); err != nil {
+	if _, err := disk.Write(probe.Sector); err != nil {
 		return fmt.Errorf("vm: probe: %w", errors.Join(err, disk.Close()))
 	}
 	if err := disk.Close(); err != nil {
@@ -132,49 +124,19 @@ func (h *Host) runProbe(ctx context.Context, accel Accel) error {
 	if cmd.ExtraFiles, err = files.openAll(); err != nil {
 		return fmt.Errorf("vm: probe: %w", err)
 	}
-	defer closeAll(cmd.ExtraFiles)
-	said := &probeOutput{broken: cancel}
+	defer hostfile.CloseAll(cmd.ExtraFiles)
+	said := &probe.Output{Broken: cancel}
 	cmd.Stdout, cmd.Stderr = said, said
 	err = cmd.Run()
 	var exit *exec.ExitError
 	switch {
-	case errors.As(err, &exit) && exit.ExitCode() == probeExit<<1|1:
+	case errors.As(err, &exit) && exit.ExitCode() == probe.Exit<<1|1:
 		return nil
-	case said.failed:
-		return fmt.Errorf("a test guest on %s hit a limit of %s on this node: %s", accel, accel, said.last())
+	case said.Failed:
+		return fmt.Errorf("a test guest on %s hit a limit of %s on this node: %s", accel, accel, said.Last())
 	case ctx.Err() != nil:
 		return fmt.Errorf("a test guest on %s did not finish within %v", accel, probeTimeout)
 	default:
-		return fmt.Errorf("a test guest on %s failed: %w: %s", accel, err, said.last())
+		return fmt.Errorf("a test guest on %s failed: %w: %s", accel, err, said.Last())
 	}
-}
-
-// probeOutput is the output of the probe's QEMU. If KVM fails, QEMU reports that and stops
-// executing; it is then killed.
-type probeOutput struct {
-	broken func()
-	text   []byte
-	failed bool
-}
-
-// kvmFailed is QEMU's message if KVM cannot run the guest.
-var kvmFailed = []byte("KVM internal error")
-
-// Write implements io.Writer.
-func (o *probeOutput) Write(b []byte) (int, error) {
-	if room := maxProbeOutput - len(o.text); room > 0 {
-		o.text = append(o.text, b[:min(room, len(b))]...)
-	}
-	if !o.failed && bytes.Contains(o.text, kvmFailed) {
-		o.failed = true
-		o.broken()
-	}
-	return len(b), nil
-}
-
-// last returns the most informative line.
-func (o *probeOutput) last() string {
-	at := max(0, bytes.Index(o.text, kvmFailed))
-	line, _, _ := bytes.Cut(bytes.TrimSpace(o.text[at:]), []byte("\n"))
-	return string(line)
 }

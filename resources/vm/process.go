@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"quorate/resources/vm/account"
 	"quorate/resources/vm/process"
 
 	"golang.org/x/sys/unix"
@@ -67,7 +68,7 @@ func (p paths) unnoted(user uint32) (int, error) {
 	if _, err := os.Stat(p.record()); err != nil {
 		return 0, nil //nolint:nilerr // none was started
 	}
-	all, err := machineUsers()
+	all, err := process.ByUser(account.IsMachine)
 	return all[user], err
 }
 

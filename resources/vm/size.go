@@ -3,6 +3,7 @@ package vm
 import (
 	"errors"
 
+	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
 
 	"golang.org/x/sys/unix"
@@ -17,7 +18,7 @@ func DiskSize(bytes int64) int64 { return qemuimg.DiskSize(bytes) }
 // wholeBlocks extends a disk's file to a whole block if somebody has changed its size. It never
 // shortens the file. The size of a device cannot be changed.
 func wholeBlocks(path string) error {
-	f, err := openFile(path, unix.O_RDWR)
+	f, err := hostfile.Open(path, unix.O_RDWR)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"quorate/internal/qmp"
 	"quorate/resources/vm/firmware"
+	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/process"
 
 	"golang.org/x/sys/unix"
@@ -46,7 +47,7 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 		}
 		return nil, err
 	}
-	defer closeAll(p.opened)
+	defer hostfile.CloseAll(p.opened)
 	if r.TPM = p.tpm; r.TPM != 0 {
 		if err := r.save(v.paths); err != nil {
 			return nil, err
@@ -61,7 +62,7 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 	}
 	cmd.ExtraFiles = p.opened
 	err = cmd.Start()
-	closeAll(p.opened) // immediately: the lock of a disk outlives QEMU while a copy is open
+	hostfile.CloseAll(p.opened) // immediately: the lock of a disk outlives QEMU while a copy is open
 	if err != nil {
 		return nil, fmt.Errorf("vm: start QEMU for %s as user %d: %w", v.settings.Name, user, err)
 	}
@@ -97,7 +98,7 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 	if _, hangs := h.opening.LoadOrStore(v.paths, true); hangs {
 		return prepared{}, errors.New("its files could not be opened since the last start: check whether its volume answers")
 	}
-	return patiently(ctx, func() (p prepared, err error) {
+	return hostfile.Patiently(ctx, func() (p prepared, err error) {
 		defer h.opening.Delete(v.paths)
 		named := []string{v.settings.Kernel, v.settings.Initrd, v.settings.ISO, v.settings.Drivers}
 		for _, d := range v.settings.Disks {
@@ -132,7 +133,7 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 			_ = v.tpm.Close() // it may be open if a file before it could not be opened
 		}
 		return p, err
-	}, func(p prepared) { closeAll(p.opened) })
+	}, func(p prepared) { hostfile.CloseAll(p.opened) })
 }
 
 // answers waits until QEMU answers.

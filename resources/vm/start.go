@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"quorate/internal/qmp"
+	"quorate/resources/vm/hostfile"
+	"quorate/resources/vm/logfile"
 	"quorate/resources/vm/tap"
 
 	"go.uber.org/zap"
@@ -142,7 +144,7 @@ func (h *Host) launch(ctx context.Context, s Settings, folder string, incoming b
 	if err != nil {
 		return nil, false, err
 	}
-	defer closeAll(taps)
+	defer hostfile.CloseAll(taps)
 	r := record{Settings: s, Folder: folder, Taps: names, Incoming: incoming}
 	v := invocation{settings: s, folder: folder, paths: p, accel: accel.accel(), taps: taps, incoming: incoming}
 	err = r.save(p)
@@ -167,7 +169,7 @@ func (h *Host) tidy(p paths) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		h.o.Log.Warn("cannot clean up after a machine", zap.String("dir", string(p)), zap.Error(err))
 	}
-	if err := p.setAside(); err != nil {
+	if err := logfile.SetAside(p.consoleLog()); err != nil {
 		h.o.Log.Warn("cannot shorten a console log", zap.String("dir", string(p)), zap.Error(err))
 	}
 	return errors.Join(p.clear(), p.release())

@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"quorate/internal/qmp"
+	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/tap"
 
 	"golang.org/x/sys/unix"
@@ -27,7 +28,7 @@ func tapName(p paths, card int) string {
 func (h *Host) plug(s Settings, p paths) (names []string, taps []*os.File, err error) {
 	defer func() {
 		if err != nil {
-			closeAll(taps)
+			hostfile.CloseAll(taps)
 			err = errors.Join(err, tap.Remove(names))
 			names, taps = nil, nil
 		}
@@ -76,7 +77,7 @@ func (v invocation) kernelCarries(files *handed) string {
 	if !v.settings.VHost || v.accel != AccelKVM {
 		return ""
 	}
-	open := func() (*os.File, error) { return openFile(path, unix.O_RDWR) }
+	open := func() (*os.File, error) { return hostfile.Open(path, unix.O_RDWR) }
 	f, err := open()
 	if err != nil {
 		return ""

@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"quorate/resources/vm/account"
 	"quorate/resources/vm/process"
+	"quorate/resources/vm/swtpm"
 )
 
 // TestFailedStartLeavesNoTPM: otherwise its process would keep the TPM's folder from the next start.
 func TestFailedStartLeavesNoTPM(t *testing.T) {
-	for _, program := range []string{tpmProgram, "qemu-system-x86_64"} {
+	for _, program := range []string{swtpm.Program, "qemu-system-x86_64"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip(err)
 		}
@@ -37,20 +39,20 @@ func TestFailedStartLeavesNoTPM(t *testing.T) {
 	if _, err := h.Start(t.Context(), missing, folder); err == nil {
 		t.Fatal("it starts without its kernel")
 	}
-	user, err := pickUser(string(h.paths(s.Name)), nil)
+	user, err := account.Pick(string(h.paths(s.Name)), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for until := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		left, err := process.ByUser(isTPMUser)
+		left, err := process.ByUser(account.IsTPM)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if left[tpmUser(user)] == 0 {
+		if left[account.TPM(user)] == 0 {
 			break
 		}
 		if time.Now().After(until) {
-			t.Fatalf("process %d is left", left[tpmUser(user)])
+			t.Fatalf("process %d is left", left[account.TPM(user)])
 		}
 	}
 	m, err := h.Start(t.Context(), s, folder)

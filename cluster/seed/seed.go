@@ -1,4 +1,5 @@
-package api
+// Package seed makes the medium for cloud-init that a request for a new machine asks for.
+package seed
 
 import (
 	"cmp"
@@ -42,8 +43,8 @@ func checkSeed(c cloudinit.Config, cards int, second bool, format uint32) error 
 	return nil
 }
 
-// seedOf returns what writes the medium for cloud-init that a request asks for, or nil if it asks for none.
-func seedOf(r *apipb.VmCreateRequest, format uint32) (func(string, vm.Settings) error, error) {
+// Of returns what writes the medium for cloud-init that a request asks for, or nil if it asks for none.
+func Of(r *apipb.VmCreateRequest, format uint32) (func(string, vm.Settings) error, error) {
 	conf := cloudConfig(r.CloudInit)
 	if conf.Empty() {
 		return nil, nil
@@ -51,9 +52,9 @@ func seedOf(r *apipb.VmCreateRequest, format uint32) (func(string, vm.Settings) 
 	return func(path string, s vm.Settings) error { return writeSeed(conf, path, s) }, checkSeed(conf, len(r.Networks), r.Iso != "", format)
 }
 
-// seedOfClone is seedOf for a clone of a machine. It gets the user data and the keys of that machine's
+// OfClone is Of for a clone of a machine. It gets the user data and the keys of that machine's
 // medium where the request has none.
-func seedOfClone(r *apipb.VmCloneRequest, s vm.Settings, format uint32) (func(path, old string, s vm.Settings) error, error) {
+func OfClone(r *apipb.VmCloneRequest, s vm.Settings, format uint32) (func(path, old string, s vm.Settings) error, error) {
 	conf := cloudConfig(r.CloudInit)
 	if conf.Empty() && !s.Seeded() {
 		return nil, nil

@@ -1,4 +1,4 @@
-package vm
+package account
 
 import (
 	"errors"
@@ -9,29 +9,29 @@ import (
 // TestEachMachineGetsAUserOfItsOwn: the same each time, and never one that is taken.
 func TestEachMachineGetsAUserOfItsOwn(t *testing.T) {
 	taken := map[uint32]bool{}
-	first, err := pickUser("/run/quorate/machines/sql01", taken)
-	if again, _ := pickUser("/run/quorate/machines/sql01", taken); err != nil || again != first || !isUser(first) {
+	first, err := Pick("/run/quorate/machines/sql01", taken)
+	if again, _ := Pick("/run/quorate/machines/sql01", taken); err != nil || again != first || !IsMachine(first) {
 		t.Fatalf("%d, then %d, %v", first, again, err)
 	}
 	for range userCount {
-		user, err := pickUser("/run/quorate/machines/sql01", taken)
-		if err != nil || taken[user] || !isUser(user) {
+		user, err := Pick("/run/quorate/machines/sql01", taken)
+		if err != nil || taken[user] || !IsMachine(user) {
 			t.Fatalf("after %d machines: %d (taken: %v), %v", len(taken), user, taken[user], err)
 		}
 		taken[user] = true
 	}
-	if user, err := pickUser("/run/quorate/machines/sql01", taken); !errors.Is(err, errNoUser) {
+	if user, err := Pick("/run/quorate/machines/sql01", taken); !errors.Is(err, errNoUser) {
 		t.Errorf("when all are taken: %d, %v", user, err)
 	}
 	// 0x7FFE0000 is where those of systemd's foreign files begin.
-	if isUser(0) || isUser(65534) || isUser(probeUser) || isUser(1879048191) || isUser(2000200000) || isUser(0x7FFE0000) {
+	if IsMachine(0) || IsMachine(65534) || IsMachine(Probe) || IsMachine(1879048191) || IsMachine(2000200000) || IsMachine(0x7FFE0000) {
 		t.Error("a number that others hand out is a machine's")
 	}
 }
 
 func TestAccountsOfTheHost(t *testing.T) {
 	text := "root:x:0:0:root:/root:/bin/sh\n\n+::::::\nann:x:2100000007:100::/:/bin/sh\nbad:x:-1:0::/:\nshort:x:5\nkvm:x:104:\n"
-	if got := accounts([]byte(text)); !slices.Equal(got, []uint32{0, 2100000007, 104}) {
+	if got := Listed([]byte(text)); !slices.Equal(got, []uint32{0, 2100000007, 104}) {
 		t.Errorf("%v", got)
 	}
 }
@@ -45,13 +45,13 @@ func TestKVMIsOpenToMachines(t *testing.T) {
 	}{
 		{0o660, 104, 104, false},
 		{0o666, 104, 104, false},
-		{0o666, 0, probeUser, false},
-		{0o600, 0, probeUser, true},
-		{0o660, 0, probeUser, true},
-		{0o600, 104, probeUser, true},
-		{0o640, 104, probeUser, true},
+		{0o666, 0, Probe, false},
+		{0o600, 0, Probe, true},
+		{0o660, 0, Probe, true},
+		{0o600, 104, Probe, true},
+		{0o640, 104, Probe, true},
 	} {
-		if gid, ours := kvmGroup(c.mode, c.group); gid != c.want || ours != c.ours {
+		if gid, ours := KVMGroup(c.mode, c.group); gid != c.want || ours != c.ours {
 			t.Errorf("mode %o of group %d: %d, %v", c.mode, c.group, gid, ours)
 		}
 	}

@@ -1,0 +1,41 @@
+package probe
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestSectorIsItsSource: the boot sector is what its source says.
+func TestSectorIsItsSource(t *testing.T) {
+	if _, err := exec.LookPath("as"); err != nil {
+		t.Skip("as is not here; install Debian's binutils")
+	}
+	obj, bin := filepath.Join(t.TempDir(), "probe.o"), filepath.Join(t.TempDir(), "probe.bin")
+	for _, cmd := range [][]string{{"as", "-o", obj, "probe.asm"}, {"ld", "-Ttext=0x7c00", "--oformat", "binary", "-o", bin, obj}} {
+		if out, err := exec.Command(cmd[0], cmd[1:]...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v: %s", cmd, err, out)
+		}
+	}
+	made, err := os.ReadFile(bin)
+	if err != nil || !bytes.Equal(made, Sector) {
+		t.Fatalf("probe.asm makes something else: %v", err)
+	}
+}
+
+// TestOutput: what QEMU says of a KVM that fails ends the probe, however it comes.
+func TestOutput(t *testing.T) {
+	ended := 0
+	o := &Output{Broken: func() { ended++ }}
+	for _, part := range []string{"qemu: warning: something\nKVM inter", "nal error. Suberror: 1\nextra data", strings.Repeat("x", maxOutput)} {
+		if n, err := o.Write([]byte(part)); n != len(part) || err != nil {
+			t.Fatal(n, err)
+		}
+	}
+	if ended != 1 || !o.Failed || o.Last() != "KVM internal error. Suberror: 1" || len(o.text) > maxOutput {
+		t.Errorf("ended %d times, %q", ended, o.Last())
+	}
+}

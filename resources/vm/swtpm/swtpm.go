@@ -1,0 +1,142 @@
+// Package swtpm runs the TPM of a machine, and keeps its state.
+package swtpm
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"quorate/internal/bounded"
+	"quorate/internal/durable"
+)
+
+// A machine's TPM is a process of its own, swtpm, which serves the machine's QEMU and ends with it.
+// Its state is in the machine's folder, in tpm/N. The target of a migration gets a new, empty folder
+// N+1 and receives the state with the machine: swtpm of the source keeps its folder open, and may
+// still write to it. The file tpm/current has the number that counts when the machine starts.
+const (
+	Folder  = "tpm"
+	current = "current"
+	Program = "swtpm"
+)
+
+// ErrMissing means that this node cannot emulate a TPM.
+var ErrMissing = errors.New("this node cannot emulate a TPM: install the package swtpm")
+
+// Current is the number of the folder with the state of the TPM of the machine in folder.
+func Current(folder string) (int, error) {
+	text, err := os.ReadFile(filepath.Join(folder, Folder, current))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 1, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	n, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil || n < 1 {
+		return 0, fmt.Errorf("%s contains %q instead of the number of the folder with the TPM's state", filepath.Join(folder, Folder, current), text)
+	}
+	return n, nil
+}
+
+// Open returns the folder for the state of the TPM of a machine that is about to start, and its
+// number. That of an incoming machine is empty.
+func Open(folder string, user uint32, incoming bool) (dir *os.File, n int, err error) {
+	if n, err = Current(folder); err != nil {
+		return nil, 0, err
+	}
+	if incoming {
+		n++
+	}
+	path := filepath.Join(folder, Folder, strconv.Itoa(n))
+	if incoming {
+		err = os.RemoveAll(path) // an earlier attempt may have left it
+	}
+	if err == nil {
+		err = os.MkdirAll(path, 0o700)
+	}
+	if err == nil {
+		err = ownAll(path, int(user))
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	dir, err = os.OpenFile(path, unix.O_PATH|unix.O_DIRECTORY, 0)
+	return dir, n, err
+}
+
+// ownAll gives a folder and its files to a user, and nobody else.
+func ownAll(folder string, user int) error {
+	entries, err := os.ReadDir(folder)
+	errs := []error{err, os.Lchown(folder, user, user), os.Chmod(folder, 0o700)}
+	for _, e := range entries {
+		errs = append(errs, os.Lchown(filepath.Join(folder, e.Name()), user, user))
+	}
+	return errors.Join(errs...)
+}
+
+// Start runs the TPM of a machine with its state in a folder, and returns the socket for QEMU.
+func Start(dir, log *os.File, user uint32) (*os.File, error) {
+	path, err := exec.LookPath(Program)
+	if err != nil {
+		return nil, ErrMissing
+	}
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("the socket of the TPM: %w", err)
+	}
+	own, qemu := os.NewFile(uintptr(pair[0]), "tpm"), os.NewFile(uintptr(pair[1]), "tpm")
+	defer own.Close()
+	const firstHanded = 3 // the number of the first of ExtraFiles
+	// No CommandContext: that would end the TPM with the context. It ends with its connection.
+	cmd := exec.Command(path, "socket", "--tpm2", "--terminate", "--ctrl", fmt.Sprintf("type=unixio,clientfd=%d", firstHanded),
+		"--tpmstate", fmt.Sprintf("dir=/proc/self/fd/%d,mode=0600", firstHanded+1))
+	cmd.Dir = "/"
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.ExtraFiles = []*os.File{own, dir}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: &syscall.Credential{Uid: user, Gid: user}, Cloneflags: syscall.CLONE_NEWNET}
+	if err := cmd.Start(); err != nil {
+		return nil, errors.Join(fmt.Errorf("start the TPM as user %d: %w", user, err), qemu.Close())
+	}
+	go func() { _ = cmd.Wait() }() // if this process ends first, init waits for it
+	return qemu, nil
+}
+
+// Use makes folder n the one that counts for the machine in folder, and removes the one before.
+func Use(folder string, n int) error {
+	had, err := Current(folder)
+	if err != nil || had == n {
+		return err
+	}
+	if err := durable.Write(filepath.Join(folder, Folder, current), fmt.Appendln(nil, n), 0o600); err != nil {
+		return err
+	}
+	return os.RemoveAll(filepath.Join(folder, Folder, strconv.Itoa(had)))
+}
+
+// StateFile is where a new machine's folder has the state of its TPM. swtpm replaces it by a rename.
+const StateFile = Folder + "/1/tpm2-00.permall"
+
+// State reads the state of the TPM of the machine in folder; nil if it has none yet.
+func State(folder string) ([]byte, error) {
+	n, err := Current(folder)
+	if err != nil {
+		return nil, err
+	}
+	f, err := os.OpenFile(filepath.Join(folder, Folder, strconv.Itoa(n), filepath.Base(StateFile)), unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return bounded.Read(f, bounded.Settings)
+}
