@@ -151,10 +151,7 @@ func (l *lab) sentApart(phase string) agent.Result {
 // No move is under way any more.
 func (l *lab) leftover(n *node) {
 	l.t.Helper()
-	m, err := n.host.Lookup(l.t.Context(), machine)
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	m := l.found(n)
 	if m == nil {
 		return
 	}
