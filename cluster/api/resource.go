@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -46,6 +47,9 @@ func (h *API) GroupMove(ctx context.Context, r *connect.Request[apipb.GroupMoveR
 	}
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
+	}
+	if r.Msg.Name == cluster.ClusterGroup {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("the cluster places its own address: to move it off a node, run `clusterctl node drain NODE`"))
 	}
 	to, _, err := m.MoveTarget(r.Msg.Name, r.Msg.To)
 	if err != nil {
