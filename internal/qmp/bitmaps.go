@@ -80,10 +80,16 @@ func (m *Monitor) RemoveBitmap(ctx context.Context, node, name string) error {
 	return m.Execute(ctx, "block-dirty-bitmap-remove", map[string]any{"node": node, "name": name}, nil)
 }
 
+// isMirror tells whether a node is the copy that a storage move makes of a disk's node, by the names
+// of resources/vm: disk1-m7 is that of disk1 or disk1-m3.
+func isMirror(node, disk string) bool {
+	return strings.HasPrefix(node, strings.Split(disk, "-")[0]+"-m") && !strings.HasSuffix(node, "-file")
+}
+
 // CopyBitmaps copies the sound bitmaps of the guest's disks to the nodes that mirror them. The
 // mirrors must be ready: from then on each copy notices the guest's writes too. A bitmap is copied
 // whole or not at all.
-func (m *Monitor) CopyBitmaps(ctx context.Context, isMirror func(node, disk string) bool) error {
+func (m *Monitor) CopyBitmaps(ctx context.Context) error {
 	nodes, err := m.QueryTrackedNodes(ctx)
 	for _, from := range nodes {
 		for _, to := range nodes {

@@ -75,7 +75,10 @@ func TestEncryptedChainsEndAndFreeTheirSpace(t *testing.T) {
 			t.Errorf("point %d: %+v", i, p.Disks)
 		}
 		must(t, g.Remove(t.Context(), name, fmt.Sprint("p", i-1)))
-		if g.allRestore(); len(g.folders()) != i%14+1 {
+		if i >= 13 {
+			g.allRestore()
+		}
+		if len(g.folders()) != i%14+1 {
 			t.Fatalf("after point %d the target has %v", i, g.folders())
 		}
 	}

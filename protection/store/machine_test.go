@@ -191,6 +191,24 @@ func (g *target) copied() *target {
 	return &c
 }
 
+// crashesOf returns the target as a crash would leave it at each step of a job that has changed it.
+func (g *target) crashesOf(job func()) (crashes []*target) {
+	last := ""
+	g.OnStep(func() {
+		now := ""
+		filepath.Walk(g.dir, func(path string, info os.FileInfo, _ error) error {
+			now += fmt.Sprint(path, info.Size(), info.ModTime())
+			return nil
+		})
+		if now != last {
+			crashes, last = append(crashes, g.copied()), now
+		}
+	})
+	job()
+	g.OnStep(nil)
+	return crashes
+}
+
 func (g *target) request(id string) store.Request {
 	return store.Request{Machine: name, ID: id, Recipients: g.recipients}
 }

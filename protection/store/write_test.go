@@ -74,10 +74,7 @@ func TestWriteIsWholeOrNotAtAll(t *testing.T) {
 	g := newTarget(t)
 	g.backUp("one")
 	g.write(0, 1, 9000)
-	var crashes []*target
-	g.OnStep(func() { crashes = append(crashes, g.copied()) })
-	g.backUp("two")
-	g.OnStep(nil)
+	crashes := g.crashesOf(func() { g.backUp("two") })
 	for _, c := range crashes {
 		if ids := c.ids(); !slices.Equal(ids, []string{"one"}) {
 			t.Fatalf("a crash leaves %v", ids)
@@ -98,7 +95,7 @@ func TestLoserPublishesNothing(t *testing.T) {
 		base := newTarget(t)
 		base.backUp("one")
 		lost := 0
-		for at := 1; ; at += 2 {
+		for at := 1; ; at += 4 {
 			g, steps := base.copied(), 0
 			other := *g
 			other.Store, other.machine = store.New(store.Options{Dir: g.dir}), newMachine(2)

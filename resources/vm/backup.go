@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -16,11 +15,6 @@ import (
 
 // DiskNumber is the number in the names of the block nodes of the disk with that index.
 func (s Settings) DiskNumber(disk int) int { return s.number(disk) }
-
-// isMirror tells whether a block node is the copy that a storage move makes of a disk's node.
-func isMirror(node, disk string) bool {
-	return strings.HasPrefix(node, strings.Split(disk, "-")[0]+"-m") && !strings.HasSuffix(node, "-file")
-}
 
 // OpenDisk opens a disk of a machine that is off, and its base images, for reading: the lowest
 // first. It opens only what a start would open, and hangs if the volume does.

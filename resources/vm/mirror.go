@@ -167,7 +167,7 @@ func (m *Machine) HoldMirror(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		_ = q.CopyBitmaps(ctx, isMirror) // without them, the next backup reads the whole disks
+		_ = q.CopyBitmaps(ctx) // without them, the next backup reads the whole disks
 		jobs, err := mirrors(ctx, q)
 		for _, j := range jobs {
 			if err == nil {
