@@ -19,7 +19,7 @@ import (
 func BackupTarget(t *pb.BackupTarget) *apipb.BackupTargetInfo {
 	return &apipb.BackupTargetInfo{
 		Name: t.Name, Directory: t.Directory, Bandwidth: t.Bandwidth, AtOnce: uint32(cluster.BackupsAtOnce(t)),
-		EncryptTo: t.Recipients, HoldMs: t.HoldMs, AppendOnly: t.AppendOnly,
+		EncryptTo: t.Recipients, HoldMs: t.HoldMs, AppendOnly: t.AppendOnly, Archive: t.Archive.GetUrl(),
 	}
 }
 
@@ -120,6 +120,7 @@ func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
 	for _, g := range s.Groups {
 		for _, j := range g.Backups.GetJobs() {
 			switch a := g.Backups.Attempt; {
+			case cluster.IsReplicaTarget(j.Target): // which is listed with its replica
 			case a.GetJob() == j.Id && a.Interrupted == "":
 				add(j, g.Name, "running", "")
 			case cluster.BackupDelayed(j, now.UnixMilli()):

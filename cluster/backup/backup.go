@@ -41,7 +41,7 @@ type file struct {
 
 // Of returns the settings of a cluster, and nothing that the cluster finds out or changes by itself. Unless
 // secrets is set, it leaves out what contains passwords: the options of fence agents, and the URLs and
-// passwords of notifications.
+// passwords of notifications, and the keys of archives.
 func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	s = proto.CloneOf(s)
 	c, q := s.Cluster, s.Quorum
@@ -66,8 +66,22 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 			t.Secret, t.Webhook = "", ""
 		}
 	}
+	for _, t := range s.BackupTargets {
+		if t.Archive != nil && !secrets {
+			t.Archive = &pb.BackupArchive{Url: t.Archive.Url}
+		}
+	}
 	for _, b := range s.BackupSchedules {
 		b.SinceMs, b.SlotMs, b.UntilMs = 0, 0, 0
+	}
+	out.Peers, out.Replicas = s.Peers, s.Replicas
+	for _, p := range s.Peers {
+		if p.Unconfirmed, p.Silent, p.SilentMs = 0, "", 0; !secrets {
+			p.OwnKey = ""
+		}
+	}
+	for name, r := range s.Replicas {
+		out.Replicas[name] = &pb.Replica{Machine: r.Machine, Peer: r.Peer, Role: r.Role, Generation: r.Generation, EveryMs: r.EveryMs, KeepMs: r.KeepMs, LocalNewest: r.LocalNewest}
 	}
 	for id, d := range s.Disks {
 		out.Disks[id] = &pb.Disk{Id: d.Id, Name: d.Name}

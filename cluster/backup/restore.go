@@ -122,7 +122,24 @@ func Policies(now, saved *pb.State) (out []Step) {
 			out = append(out, Step{"rule " + name, &pb.Command{Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: a}}}})
 		}
 	}
-	return append(out, backupsOfMachines(now, saved)...)
+	return slices.Concat(out, backupsOfMachines(now, saved), replicas(now, saved))
+}
+
+// replicas returns the steps for peers and replicated machines. They come before any machine starts, which
+// may belong to a peer by now. A peer without its key is restored too: its machines then wait for a person.
+func replicas(now, saved *pb.State) (out []Step) {
+	for _, name := range slices.Sorted(maps.Keys(saved.Peers)) {
+		if now.Peers[name] == nil {
+			out = append(out, Step{"peer " + name, &pb.Command{Kind: &pb.Command_PeerAdd{PeerAdd: &pb.PeerAdd{Peer: proto.CloneOf(saved.Peers[name])}}}})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(saved.Replicas)) {
+		if now.Replicas[name] == nil {
+			restore := &pb.ReplicaRestore{Replica: proto.CloneOf(saved.Replicas[name])}
+			out = append(out, Step{"replica of " + name, &pb.Command{Kind: &pb.Command_ReplicaRestore{ReplicaRestore: restore}}})
+		}
+	}
+	return out
 }
 
 // backupsOfMachines returns the steps for targets and schedules. A target's directory is not checked: it may
@@ -131,6 +148,9 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.BackupTargets)) {
 		if now.BackupTargets[name] == nil {
 			set := &pb.BackupTargetSet{Add: true, Target: proto.CloneOf(saved.BackupTargets[name])}
+			if set.Target.Archive.GetSecretKey() == "" {
+				set.Target.Archive = nil
+			}
 			out = append(out, Step{"backup target " + name, &pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: set}}})
 		}
 	}
@@ -167,6 +187,11 @@ func (b *Backup) Missing(now *pb.State) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(b.State.Notify)) {
 		if now.Notify[name] == nil && !whole(b.State.Notify[name]) {
 			out = append(out, fmt.Sprintf("the backup has no URL or password for notifications to %s: add them with `clusterctl notify add`", name))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.State.BackupTargets)) {
+		if a := b.State.BackupTargets[name].Archive; a != nil && now.BackupTargets[name].GetArchive() == nil {
+			out = append(out, fmt.Sprintf("the backup has no key for %s, the archive of %s: set it with `clusterctl backup target set`", a.Url, name))
 		}
 	}
 	users := onlyNames(now.GetCluster().GetTrust()).Administrators

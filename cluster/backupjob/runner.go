@@ -55,6 +55,9 @@ type Clock interface {
 type Job struct {
 	Machine, Point string
 	Target         *pb.BackupTarget
+	// Peer gets the point instead of the Target, if it is set. Standing tells it how the machine stands here.
+	Peer     *pb.Peer
+	Standing *pb.ReplicaStanding
 	// Cluster and Schedule are the names of those that make it. Schedule is empty if somebody asked for it.
 	Cluster, Schedule string
 	// Off: the machine is read from its files. Full: the point must not need an earlier one.
@@ -77,6 +80,8 @@ type Data interface {
 	// Points returns the points of a machine in a target, and Remove removes those of them that may be removed.
 	Points(ctx context.Context, target *pb.BackupTarget, machine string) ([]protection.Point, error)
 	Remove(ctx context.Context, target *pb.BackupTarget, machine string, points []string) error
+	// Archive copies the points of a machine that the archive of a target lacks.
+	Archive(ctx context.Context, target *pb.BackupTarget, machine string) error
 }
 
 // Runner makes the backups of one node.
@@ -119,8 +124,8 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 	if err := r.end(ctx, end, act.Off); err != nil {
 		return err
 	}
-	if end.Point != nil && job.Schedule != "" {
-		r.Clock.Go(func() { r.prune(ctx, job) })
+	if end.Point != nil {
+		r.Clock.Go(func() { r.tend(ctx, job) })
 	}
 	return nil
 }
@@ -169,6 +174,9 @@ func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err er
 		job = Job{
 			Machine: g.Name, Point: j.PointId, Target: proto.CloneOf(s.BackupTargets[j.Target]), Cluster: s.Cluster.Name, Schedule: j.Schedule,
 			Off: act.Off, Full: cluster.NeedsFullBackup(g, j.Target),
+		}
+		if r := s.Replicas[g.Name]; cluster.IsReplicaTarget(j.Target) {
+			job.Target, job.Peer, job.Standing = &pb.BackupTarget{Name: j.Target}, proto.CloneOf(s.Peers[r.Peer]), cluster.StandingOf(s, r)
 		}
 	})
 	return job, err

@@ -16,7 +16,6 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
-	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
@@ -29,9 +28,10 @@ import (
 // reading is a point that is read for a caller who follows the progress.
 type reading struct {
 	stored
-	m   *member.Member
-	key string
-	out *connect.ServerStream[apipb.BackupUpdate]
+	m     *member.Member
+	store *store.Store
+	key   string
+	out   *connect.ServerStream[apipb.BackupUpdate]
 }
 
 func (h *Handlers) read(ctx context.Context, c *apipb.BackupChoice, key string, out *connect.ServerStream[apipb.BackupUpdate]) (reading, error) {
@@ -40,7 +40,11 @@ func (h *Handlers) read(ctx context.Context, c *apipb.BackupChoice, key string, 
 		return reading{}, err
 	}
 	p, err := chosen(ctx, m, c)
-	return reading{p, m, key, out}, err
+	if err != nil {
+		return reading{}, err
+	}
+	st, err := open(ctx, m, p.target)
+	return reading{p, m, st, key, out}, err
 }
 
 // during runs a phase that reads the point, and sends its progress meanwhile. A caller who is slow to take
@@ -51,7 +55,7 @@ func (r reading) during(ctx context.Context, phase string, do func(*store.Store,
 	over := make(chan struct{})
 	var sender sync.WaitGroup
 	sender.Go(func() {
-		for info := r.info(r.m); ; {
+		for info := r.info(); ; {
 			mu.Lock()
 			up := &apipb.BackupUpdate{Phase: phase, Point: info, Read: now.Done, Total: now.Total}
 			mu.Unlock()
@@ -63,7 +67,7 @@ func (r reading) during(ctx context.Context, phase string, do func(*store.Store,
 			}
 		}
 	})
-	err := do(backupjob.StoreOf(r.target), store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key, Pace: store.Pace{Progress: func(p protection.Progress) {
+	err := do(r.store, store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key, Pace: store.Pace{Progress: func(p protection.Progress) {
 		mu.Lock()
 		defer mu.Unlock()
 		now = p
@@ -83,13 +87,12 @@ func (r reading) noticed(ctx context.Context, err error) error {
 
 // checked records what was found in the point.
 func (r reading) checked(ctx context.Context, damage string) {
-	check := &pb.BackupCheck{Target: r.target.Name, Point: r.ID, Damage: damage}
-	record(ctx, r.m, &pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: r.Machine, Check: check}}})
+	record(ctx, r.m, &pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: r.Machine, Target: r.target.Name, Point: r.ID, Damage: damage}}})
 }
 
 // machine describes the machine that the point makes in a folder.
 func (r reading) machine(ctx context.Context, folder string) (vm.FromPoint, error) {
-	files, err := backupjob.StoreOf(r.target).Files(ctx, store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key})
+	files, err := r.store.Files(ctx, store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key})
 	p := vm.FromPoint{Folder: folder, Files: files, Sizes: map[string]int64{}, Write: func(paths map[string]string) error {
 		return r.during(ctx, "restoring", func(st *store.Store, which store.Reading) error { return st.Restore(ctx, which, paths) })
 	}}
@@ -115,8 +118,8 @@ func volumeFor(m *member.Member, named string, machines ...string) (volume strin
 	return volume, err
 }
 
-// replaceable refuses to replace the files of a machine that the cluster has.
-func replaceable(g *pb.Group, volume string) error {
+// Replaceable refuses to replace the files of a machine that the cluster has.
+func Replaceable(g *pb.Group, volume string) error {
 	name := shell.Quote(g.Name)
 	switch {
 	case g.Type != cluster.TypeVM:
@@ -140,7 +143,7 @@ func replaceable(g *pb.Group, volume string) error {
 // place decides where a machine is restored to, and whether another is in its way.
 func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
 	m := r.m
-	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(r.m), Name: cmp.Or(names.Clean(req.NewName), r.Machine)}
+	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(), Name: cmp.Or(names.Clean(req.NewName), r.Machine)}
 	if err := vm.CheckName(to.Name); err != nil {
 		return nil, invalid("%w", err)
 	}
@@ -157,7 +160,7 @@ func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*ap
 	case (to.Replaces || lies != "") && !req.Replace:
 		return nil, refused("there is already a machine %s: restore beside it with --as NAME, or delete its present disks with --replace", to.Name)
 	case g != nil:
-		return to, replaceable(g, to.Volume)
+		return to, Replaceable(g, to.Volume)
 	case lies != "" && lies != to.Volume:
 		return nil, refused("%s is on %s, and is replaced there: leave --to out", to.Name, lies)
 	}

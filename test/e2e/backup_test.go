@@ -48,11 +48,15 @@ func TestBackupAndRestore(t *testing.T) {
 	s.Create()
 	s.Furnish()
 	fails(s, 4, "backup target add", "backup", "run", stage.Machine)
-	fails(s, 4, "s2 does not have the same /run/lock", "backup", "target", "add", "/run/lock")
+	fails(s, 4, "not every node has the same /run/lock", "backup", "target", "add", "/run/lock")
 	fails(s, 4, "other storage", "backup", "target", "add", "/ClusterStorage/Volume1")
 	s.Tell("%s", s.Must("s1", "backup", "target", "add", nas))
 
-	s.Tell("%s", s.Must("s2", "backup", "run", "SQL"))
+	// The guest's agent, which cannot freeze, is reached although the node watches it.
+	s.Must("s1", "group", "set", stage.Machine, "--watch", "agent", "--watch-action", "event")
+	if out := s.Must("s2", "backup", "run", "SQL"); !strings.Contains(out, "has not been found") {
+		t.Errorf("the agent has not answered: %s", out)
+	}
 	s.Home("s2")
 	s.Tell("%s", s.Must("s1", "backup", "schedule", "--every", "1 day", "--keep", "7d,4w"))
 	s.Eventually("the schedule has made a point", func() error {
@@ -94,6 +98,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	s.Must("s1", "backup", "restore", stage.Machine, "--replace", "--yes")
 	encryptedAndHeld(s, dir, copied)
+	s.Must("s1", "vm", "delete", "copy", "--yes")
 	s.Must("s1", "vm", "start", stage.Machine)
 	s.Healthy()
 

@@ -218,6 +218,9 @@ const (
 	ClusterServiceCsvRemoveProcedure = "/quorate.api.v1.ClusterService/CsvRemove"
 	// ClusterServiceCsvSetProcedure is the fully-qualified name of the ClusterService's CsvSet RPC.
 	ClusterServiceCsvSetProcedure = "/quorate.api.v1.ClusterService/CsvSet"
+	// ClusterServiceCsvTrafficProcedure is the fully-qualified name of the ClusterService's CsvTraffic
+	// RPC.
+	ClusterServiceCsvTrafficProcedure = "/quorate.api.v1.ClusterService/CsvTraffic"
 	// ClusterServiceCsvGrowProcedure is the fully-qualified name of the ClusterService's CsvGrow RPC.
 	ClusterServiceCsvGrowProcedure = "/quorate.api.v1.ClusterService/CsvGrow"
 	// ClusterServiceVmCreateProcedure is the fully-qualified name of the ClusterService's VmCreate RPC.
@@ -249,6 +252,40 @@ const (
 	// ClusterServiceVmDiscardStateProcedure is the fully-qualified name of the ClusterService's
 	// VmDiscardState RPC.
 	ClusterServiceVmDiscardStateProcedure = "/quorate.api.v1.ClusterService/VmDiscardState"
+	// ClusterServicePeerEnrollProcedure is the fully-qualified name of the ClusterService's PeerEnroll
+	// RPC.
+	ClusterServicePeerEnrollProcedure = "/quorate.api.v1.ClusterService/PeerEnroll"
+	// ClusterServicePeerAddProcedure is the fully-qualified name of the ClusterService's PeerAdd RPC.
+	ClusterServicePeerAddProcedure = "/quorate.api.v1.ClusterService/PeerAdd"
+	// ClusterServicePeerSetProcedure is the fully-qualified name of the ClusterService's PeerSet RPC.
+	ClusterServicePeerSetProcedure = "/quorate.api.v1.ClusterService/PeerSet"
+	// ClusterServicePeerRemoveProcedure is the fully-qualified name of the ClusterService's PeerRemove
+	// RPC.
+	ClusterServicePeerRemoveProcedure = "/quorate.api.v1.ClusterService/PeerRemove"
+	// ClusterServicePeerConfirmProcedure is the fully-qualified name of the ClusterService's
+	// PeerConfirm RPC.
+	ClusterServicePeerConfirmProcedure = "/quorate.api.v1.ClusterService/PeerConfirm"
+	// ClusterServiceReplicaListProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaList RPC.
+	ClusterServiceReplicaListProcedure = "/quorate.api.v1.ClusterService/ReplicaList"
+	// ClusterServiceReplicaPointsProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaPoints RPC.
+	ClusterServiceReplicaPointsProcedure = "/quorate.api.v1.ClusterService/ReplicaPoints"
+	// ClusterServiceReplicaEnableProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaEnable RPC.
+	ClusterServiceReplicaEnableProcedure = "/quorate.api.v1.ClusterService/ReplicaEnable"
+	// ClusterServiceReplicaDisableProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaDisable RPC.
+	ClusterServiceReplicaDisableProcedure = "/quorate.api.v1.ClusterService/ReplicaDisable"
+	// ClusterServiceReplicaSyncProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaSync RPC.
+	ClusterServiceReplicaSyncProcedure = "/quorate.api.v1.ClusterService/ReplicaSync"
+	// ClusterServiceReplicaFailoverProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaFailover RPC.
+	ClusterServiceReplicaFailoverProcedure = "/quorate.api.v1.ClusterService/ReplicaFailover"
+	// ClusterServiceReplicaTestProcedure is the fully-qualified name of the ClusterService's
+	// ReplicaTest RPC.
+	ClusterServiceReplicaTestProcedure = "/quorate.api.v1.ClusterService/ReplicaTest"
 	// ClusterServiceCheckpointListProcedure is the fully-qualified name of the ClusterService's
 	// CheckpointList RPC.
 	ClusterServiceCheckpointListProcedure = "/quorate.api.v1.ClusterService/CheckpointList"
@@ -360,6 +397,9 @@ const (
 	// ClusterServiceBackupShowProcedure is the fully-qualified name of the ClusterService's BackupShow
 	// RPC.
 	ClusterServiceBackupShowProcedure = "/quorate.api.v1.ClusterService/BackupShow"
+	// ClusterServiceBackupFetchProcedure is the fully-qualified name of the ClusterService's
+	// BackupFetch RPC.
+	ClusterServiceBackupFetchProcedure = "/quorate.api.v1.ClusterService/BackupFetch"
 	// ClusterServiceBackupRemoveProcedure is the fully-qualified name of the ClusterService's
 	// BackupRemove RPC.
 	ClusterServiceBackupRemoveProcedure = "/quorate.api.v1.ClusterService/BackupRemove"
@@ -1390,6 +1430,8 @@ type ClusterServiceClient interface {
 	// CsvRemove answers when the volume is none of the cluster's any more.
 	CsvRemove(context.Context, *connect.Request[apipb.CsvRemoveRequest]) (*connect.Response[apipb.CsvRemoveResponse], error)
 	CsvSet(context.Context, *connect.Request[apipb.CsvSetRequest]) (*connect.Response[apipb.CsvSetResponse], error)
+	// CsvTraffic tells how much data the nodes have read from the volumes, and written to them.
+	CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error)
 	// CsvGrow takes what a volume's LUN has grown by into the volume.
 	CsvGrow(context.Context, *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error)
 	VmCreate(context.Context, *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error)
@@ -1414,6 +1456,26 @@ type ClusterServiceClient interface {
 	// VmSave answers when the machine is saved and off, if wait is set.
 	VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error)
 	VmDiscardState(context.Context, *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error)
+	// PeerEnroll makes the line with which one other cluster becomes a peer.
+	PeerEnroll(context.Context, *connect.Request[apipb.PeerEnrollRequest]) (*connect.Response[apipb.PeerEnrollResponse], error)
+	// PeerAdd makes this cluster and the one of a line peers.
+	PeerAdd(context.Context, *connect.Request[apipb.PeerAddRequest]) (*connect.Response[apipb.PeerInfo], error)
+	PeerSet(context.Context, *connect.Request[apipb.PeerSetRequest]) (*connect.Response[apipb.PeerInfo], error)
+	PeerRemove(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error)
+	// PeerConfirm lets the machines start that wait for a peer after an outage of this cluster.
+	PeerConfirm(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error)
+	ReplicaList(context.Context, *connect.Request[apipb.ReplicaListRequest]) (*connect.Response[apipb.ReplicaListResponse], error)
+	// ReplicaPoints has the points that this cluster has received of a machine, the oldest first.
+	ReplicaPoints(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaPointsResponse], error)
+	ReplicaEnable(context.Context, *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaDisable answers with the replica as it was.
+	ReplicaDisable(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaSync answers when the peer has stored a new point.
+	ReplicaSync(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaFailover makes this cluster the one that runs a machine.
+	ReplicaFailover(context.Context, *connect.Request[apipb.ReplicaFailoverRequest]) (*connect.ServerStreamForClient[apipb.ReplicaUpdate], error)
+	// ReplicaTest makes another machine of a point, and starts it.
+	ReplicaTest(context.Context, *connect.Request[apipb.ReplicaTestRequest]) (*connect.ServerStreamForClient[apipb.ReplicaUpdate], error)
 	// CheckpointList has the checkpoints of a machine, the oldest first.
 	CheckpointList(context.Context, *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error)
 	// CheckpointCreate answers when the checkpoint is complete.
@@ -1469,7 +1531,7 @@ type ClusterServiceClient interface {
 	BackupTargetList(context.Context, *connect.Request[apipb.BackupTargetListRequest]) (*connect.Response[apipb.BackupTargetListResponse], error)
 	// BackupTargetAdd makes a directory that all nodes share a target, or takes one in with the points that it has.
 	BackupTargetAdd(context.Context, *connect.Request[apipb.BackupTargetAddRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
-	// BackupTargetSet changes a target. Its keys and what protects its points belong to root.
+	// BackupTargetSet changes a target. Its keys, its archive and what protects its points belong to root.
 	BackupTargetSet(context.Context, *connect.Request[apipb.BackupTargetSetRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
 	BackupTargetRemove(context.Context, *connect.Request[apipb.BackupTargetRemoveRequest]) (*connect.Response[apipb.BackupTargetRemoveResponse], error)
 	BackupScheduleList(context.Context, *connect.Request[apipb.BackupScheduleListRequest]) (*connect.Response[apipb.BackupScheduleListResponse], error)
@@ -1485,6 +1547,8 @@ type ClusterServiceClient interface {
 	// BackupList reads the points from the targets, also those of machines that the cluster does not have.
 	BackupList(context.Context, *connect.Request[apipb.BackupListRequest]) (*connect.Response[apipb.BackupListResponse], error)
 	BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error)
+	// BackupFetch copies a point from the archive of a target to the target, which has no points of that machine.
+	BackupFetch(context.Context, *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error)
 	BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error)
 	// BackupVerify reads a point back, on this node. It ends when the caller leaves.
 	BackupVerify(context.Context, *connect.Request[apipb.BackupVerifyRequest]) (*connect.ServerStreamForClient[apipb.BackupUpdate], error)
@@ -1819,6 +1883,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("CsvSet")),
 			connect.WithClientOptions(opts...),
 		),
+		csvTraffic: connect.NewClient[apipb.CsvTrafficRequest, apipb.CsvTrafficResponse](
+			httpClient,
+			baseURL+ClusterServiceCsvTrafficProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CsvTraffic")),
+			connect.WithClientOptions(opts...),
+		),
 		csvGrow: connect.NewClient[apipb.CsvGrowRequest, apipb.CsvGrowResponse](
 			httpClient,
 			baseURL+ClusterServiceCsvGrowProcedure,
@@ -1901,6 +1971,78 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceVmDiscardStateProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("VmDiscardState")),
+			connect.WithClientOptions(opts...),
+		),
+		peerEnroll: connect.NewClient[apipb.PeerEnrollRequest, apipb.PeerEnrollResponse](
+			httpClient,
+			baseURL+ClusterServicePeerEnrollProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PeerEnroll")),
+			connect.WithClientOptions(opts...),
+		),
+		peerAdd: connect.NewClient[apipb.PeerAddRequest, apipb.PeerInfo](
+			httpClient,
+			baseURL+ClusterServicePeerAddProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PeerAdd")),
+			connect.WithClientOptions(opts...),
+		),
+		peerSet: connect.NewClient[apipb.PeerSetRequest, apipb.PeerInfo](
+			httpClient,
+			baseURL+ClusterServicePeerSetProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PeerSet")),
+			connect.WithClientOptions(opts...),
+		),
+		peerRemove: connect.NewClient[apipb.PeerRequest, apipb.PeerInfo](
+			httpClient,
+			baseURL+ClusterServicePeerRemoveProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PeerRemove")),
+			connect.WithClientOptions(opts...),
+		),
+		peerConfirm: connect.NewClient[apipb.PeerRequest, apipb.PeerInfo](
+			httpClient,
+			baseURL+ClusterServicePeerConfirmProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PeerConfirm")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaList: connect.NewClient[apipb.ReplicaListRequest, apipb.ReplicaListResponse](
+			httpClient,
+			baseURL+ClusterServiceReplicaListProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaList")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaPoints: connect.NewClient[apipb.ReplicaRequest, apipb.ReplicaPointsResponse](
+			httpClient,
+			baseURL+ClusterServiceReplicaPointsProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaPoints")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaEnable: connect.NewClient[apipb.ReplicaEnableRequest, apipb.ReplicaInfo](
+			httpClient,
+			baseURL+ClusterServiceReplicaEnableProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaEnable")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaDisable: connect.NewClient[apipb.ReplicaRequest, apipb.ReplicaInfo](
+			httpClient,
+			baseURL+ClusterServiceReplicaDisableProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaDisable")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaSync: connect.NewClient[apipb.ReplicaRequest, apipb.ReplicaInfo](
+			httpClient,
+			baseURL+ClusterServiceReplicaSyncProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaSync")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaFailover: connect.NewClient[apipb.ReplicaFailoverRequest, apipb.ReplicaUpdate](
+			httpClient,
+			baseURL+ClusterServiceReplicaFailoverProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaFailover")),
+			connect.WithClientOptions(opts...),
+		),
+		replicaTest: connect.NewClient[apipb.ReplicaTestRequest, apipb.ReplicaUpdate](
+			httpClient,
+			baseURL+ClusterServiceReplicaTestProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReplicaTest")),
 			connect.WithClientOptions(opts...),
 		),
 		checkpointList: connect.NewClient[apipb.CheckpointListRequest, apipb.CheckpointListResponse](
@@ -2137,6 +2279,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("BackupShow")),
 			connect.WithClientOptions(opts...),
 		),
+		backupFetch: connect.NewClient[apipb.BackupFetchRequest, apipb.BackupFetchResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupFetchProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupFetch")),
+			connect.WithClientOptions(opts...),
+		),
 		backupRemove: connect.NewClient[apipb.BackupRemoveRequest, apipb.BackupPointInfo](
 			httpClient,
 			baseURL+ClusterServiceBackupRemoveProcedure,
@@ -2343,6 +2491,7 @@ type clusterServiceClient struct {
 	csvMaintenance       *connect.Client[apipb.CsvMaintenanceRequest, apipb.CsvMaintenanceResponse]
 	csvRemove            *connect.Client[apipb.CsvRemoveRequest, apipb.CsvRemoveResponse]
 	csvSet               *connect.Client[apipb.CsvSetRequest, apipb.CsvSetResponse]
+	csvTraffic           *connect.Client[apipb.CsvTrafficRequest, apipb.CsvTrafficResponse]
 	csvGrow              *connect.Client[apipb.CsvGrowRequest, apipb.CsvGrowResponse]
 	vmCreate             *connect.Client[apipb.VmCreateRequest, apipb.VmCreateResponse]
 	vmImport             *connect.Client[apipb.VmImportRequest, apipb.VmImportResponse]
@@ -2357,6 +2506,18 @@ type clusterServiceClient struct {
 	vmStop               *connect.Client[apipb.VmStopRequest, apipb.VmStopResponse]
 	vmSave               *connect.Client[apipb.VmSaveRequest, apipb.VmSaveResponse]
 	vmDiscardState       *connect.Client[apipb.VmDiscardStateRequest, apipb.VmDiscardStateResponse]
+	peerEnroll           *connect.Client[apipb.PeerEnrollRequest, apipb.PeerEnrollResponse]
+	peerAdd              *connect.Client[apipb.PeerAddRequest, apipb.PeerInfo]
+	peerSet              *connect.Client[apipb.PeerSetRequest, apipb.PeerInfo]
+	peerRemove           *connect.Client[apipb.PeerRequest, apipb.PeerInfo]
+	peerConfirm          *connect.Client[apipb.PeerRequest, apipb.PeerInfo]
+	replicaList          *connect.Client[apipb.ReplicaListRequest, apipb.ReplicaListResponse]
+	replicaPoints        *connect.Client[apipb.ReplicaRequest, apipb.ReplicaPointsResponse]
+	replicaEnable        *connect.Client[apipb.ReplicaEnableRequest, apipb.ReplicaInfo]
+	replicaDisable       *connect.Client[apipb.ReplicaRequest, apipb.ReplicaInfo]
+	replicaSync          *connect.Client[apipb.ReplicaRequest, apipb.ReplicaInfo]
+	replicaFailover      *connect.Client[apipb.ReplicaFailoverRequest, apipb.ReplicaUpdate]
+	replicaTest          *connect.Client[apipb.ReplicaTestRequest, apipb.ReplicaUpdate]
 	checkpointList       *connect.Client[apipb.CheckpointListRequest, apipb.CheckpointListResponse]
 	checkpointCreate     *connect.Client[apipb.CheckpointCreateRequest, apipb.CheckpointInfo]
 	checkpointRevert     *connect.Client[apipb.CheckpointRevertRequest, apipb.CheckpointRevertResponse]
@@ -2396,6 +2557,7 @@ type clusterServiceClient struct {
 	backupCancel         *connect.Client[apipb.BackupCancelRequest, apipb.BackupCancelResponse]
 	backupList           *connect.Client[apipb.BackupListRequest, apipb.BackupListResponse]
 	backupShow           *connect.Client[apipb.BackupShowRequest, apipb.BackupPointInfo]
+	backupFetch          *connect.Client[apipb.BackupFetchRequest, apipb.BackupFetchResponse]
 	backupRemove         *connect.Client[apipb.BackupRemoveRequest, apipb.BackupPointInfo]
 	backupVerify         *connect.Client[apipb.BackupVerifyRequest, apipb.BackupUpdate]
 	backupRestore        *connect.Client[apipb.BackupRestoreRequest, apipb.BackupUpdate]
@@ -2649,6 +2811,11 @@ func (c *clusterServiceClient) CsvSet(ctx context.Context, req *connect.Request[
 	return c.csvSet.CallUnary(ctx, req)
 }
 
+// CsvTraffic calls quorate.api.v1.ClusterService.CsvTraffic.
+func (c *clusterServiceClient) CsvTraffic(ctx context.Context, req *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error) {
+	return c.csvTraffic.CallUnary(ctx, req)
+}
+
 // CsvGrow calls quorate.api.v1.ClusterService.CsvGrow.
 func (c *clusterServiceClient) CsvGrow(ctx context.Context, req *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error) {
 	return c.csvGrow.CallUnary(ctx, req)
@@ -2717,6 +2884,66 @@ func (c *clusterServiceClient) VmSave(ctx context.Context, req *connect.Request[
 // VmDiscardState calls quorate.api.v1.ClusterService.VmDiscardState.
 func (c *clusterServiceClient) VmDiscardState(ctx context.Context, req *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error) {
 	return c.vmDiscardState.CallUnary(ctx, req)
+}
+
+// PeerEnroll calls quorate.api.v1.ClusterService.PeerEnroll.
+func (c *clusterServiceClient) PeerEnroll(ctx context.Context, req *connect.Request[apipb.PeerEnrollRequest]) (*connect.Response[apipb.PeerEnrollResponse], error) {
+	return c.peerEnroll.CallUnary(ctx, req)
+}
+
+// PeerAdd calls quorate.api.v1.ClusterService.PeerAdd.
+func (c *clusterServiceClient) PeerAdd(ctx context.Context, req *connect.Request[apipb.PeerAddRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return c.peerAdd.CallUnary(ctx, req)
+}
+
+// PeerSet calls quorate.api.v1.ClusterService.PeerSet.
+func (c *clusterServiceClient) PeerSet(ctx context.Context, req *connect.Request[apipb.PeerSetRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return c.peerSet.CallUnary(ctx, req)
+}
+
+// PeerRemove calls quorate.api.v1.ClusterService.PeerRemove.
+func (c *clusterServiceClient) PeerRemove(ctx context.Context, req *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return c.peerRemove.CallUnary(ctx, req)
+}
+
+// PeerConfirm calls quorate.api.v1.ClusterService.PeerConfirm.
+func (c *clusterServiceClient) PeerConfirm(ctx context.Context, req *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return c.peerConfirm.CallUnary(ctx, req)
+}
+
+// ReplicaList calls quorate.api.v1.ClusterService.ReplicaList.
+func (c *clusterServiceClient) ReplicaList(ctx context.Context, req *connect.Request[apipb.ReplicaListRequest]) (*connect.Response[apipb.ReplicaListResponse], error) {
+	return c.replicaList.CallUnary(ctx, req)
+}
+
+// ReplicaPoints calls quorate.api.v1.ClusterService.ReplicaPoints.
+func (c *clusterServiceClient) ReplicaPoints(ctx context.Context, req *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaPointsResponse], error) {
+	return c.replicaPoints.CallUnary(ctx, req)
+}
+
+// ReplicaEnable calls quorate.api.v1.ClusterService.ReplicaEnable.
+func (c *clusterServiceClient) ReplicaEnable(ctx context.Context, req *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return c.replicaEnable.CallUnary(ctx, req)
+}
+
+// ReplicaDisable calls quorate.api.v1.ClusterService.ReplicaDisable.
+func (c *clusterServiceClient) ReplicaDisable(ctx context.Context, req *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return c.replicaDisable.CallUnary(ctx, req)
+}
+
+// ReplicaSync calls quorate.api.v1.ClusterService.ReplicaSync.
+func (c *clusterServiceClient) ReplicaSync(ctx context.Context, req *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return c.replicaSync.CallUnary(ctx, req)
+}
+
+// ReplicaFailover calls quorate.api.v1.ClusterService.ReplicaFailover.
+func (c *clusterServiceClient) ReplicaFailover(ctx context.Context, req *connect.Request[apipb.ReplicaFailoverRequest]) (*connect.ServerStreamForClient[apipb.ReplicaUpdate], error) {
+	return c.replicaFailover.CallServerStream(ctx, req)
+}
+
+// ReplicaTest calls quorate.api.v1.ClusterService.ReplicaTest.
+func (c *clusterServiceClient) ReplicaTest(ctx context.Context, req *connect.Request[apipb.ReplicaTestRequest]) (*connect.ServerStreamForClient[apipb.ReplicaUpdate], error) {
+	return c.replicaTest.CallServerStream(ctx, req)
 }
 
 // CheckpointList calls quorate.api.v1.ClusterService.CheckpointList.
@@ -2912,6 +3139,11 @@ func (c *clusterServiceClient) BackupList(ctx context.Context, req *connect.Requ
 // BackupShow calls quorate.api.v1.ClusterService.BackupShow.
 func (c *clusterServiceClient) BackupShow(ctx context.Context, req *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
 	return c.backupShow.CallUnary(ctx, req)
+}
+
+// BackupFetch calls quorate.api.v1.ClusterService.BackupFetch.
+func (c *clusterServiceClient) BackupFetch(ctx context.Context, req *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error) {
+	return c.backupFetch.CallUnary(ctx, req)
 }
 
 // BackupRemove calls quorate.api.v1.ClusterService.BackupRemove.
@@ -3125,6 +3357,8 @@ type ClusterServiceHandler interface {
 	// CsvRemove answers when the volume is none of the cluster's any more.
 	CsvRemove(context.Context, *connect.Request[apipb.CsvRemoveRequest]) (*connect.Response[apipb.CsvRemoveResponse], error)
 	CsvSet(context.Context, *connect.Request[apipb.CsvSetRequest]) (*connect.Response[apipb.CsvSetResponse], error)
+	// CsvTraffic tells how much data the nodes have read from the volumes, and written to them.
+	CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error)
 	// CsvGrow takes what a volume's LUN has grown by into the volume.
 	CsvGrow(context.Context, *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error)
 	VmCreate(context.Context, *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error)
@@ -3149,6 +3383,26 @@ type ClusterServiceHandler interface {
 	// VmSave answers when the machine is saved and off, if wait is set.
 	VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error)
 	VmDiscardState(context.Context, *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error)
+	// PeerEnroll makes the line with which one other cluster becomes a peer.
+	PeerEnroll(context.Context, *connect.Request[apipb.PeerEnrollRequest]) (*connect.Response[apipb.PeerEnrollResponse], error)
+	// PeerAdd makes this cluster and the one of a line peers.
+	PeerAdd(context.Context, *connect.Request[apipb.PeerAddRequest]) (*connect.Response[apipb.PeerInfo], error)
+	PeerSet(context.Context, *connect.Request[apipb.PeerSetRequest]) (*connect.Response[apipb.PeerInfo], error)
+	PeerRemove(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error)
+	// PeerConfirm lets the machines start that wait for a peer after an outage of this cluster.
+	PeerConfirm(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error)
+	ReplicaList(context.Context, *connect.Request[apipb.ReplicaListRequest]) (*connect.Response[apipb.ReplicaListResponse], error)
+	// ReplicaPoints has the points that this cluster has received of a machine, the oldest first.
+	ReplicaPoints(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaPointsResponse], error)
+	ReplicaEnable(context.Context, *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaDisable answers with the replica as it was.
+	ReplicaDisable(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaSync answers when the peer has stored a new point.
+	ReplicaSync(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error)
+	// ReplicaFailover makes this cluster the one that runs a machine.
+	ReplicaFailover(context.Context, *connect.Request[apipb.ReplicaFailoverRequest], *connect.ServerStream[apipb.ReplicaUpdate]) error
+	// ReplicaTest makes another machine of a point, and starts it.
+	ReplicaTest(context.Context, *connect.Request[apipb.ReplicaTestRequest], *connect.ServerStream[apipb.ReplicaUpdate]) error
 	// CheckpointList has the checkpoints of a machine, the oldest first.
 	CheckpointList(context.Context, *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error)
 	// CheckpointCreate answers when the checkpoint is complete.
@@ -3204,7 +3458,7 @@ type ClusterServiceHandler interface {
 	BackupTargetList(context.Context, *connect.Request[apipb.BackupTargetListRequest]) (*connect.Response[apipb.BackupTargetListResponse], error)
 	// BackupTargetAdd makes a directory that all nodes share a target, or takes one in with the points that it has.
 	BackupTargetAdd(context.Context, *connect.Request[apipb.BackupTargetAddRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
-	// BackupTargetSet changes a target. Its keys and what protects its points belong to root.
+	// BackupTargetSet changes a target. Its keys, its archive and what protects its points belong to root.
 	BackupTargetSet(context.Context, *connect.Request[apipb.BackupTargetSetRequest]) (*connect.Response[apipb.BackupTargetInfo], error)
 	BackupTargetRemove(context.Context, *connect.Request[apipb.BackupTargetRemoveRequest]) (*connect.Response[apipb.BackupTargetRemoveResponse], error)
 	BackupScheduleList(context.Context, *connect.Request[apipb.BackupScheduleListRequest]) (*connect.Response[apipb.BackupScheduleListResponse], error)
@@ -3220,6 +3474,8 @@ type ClusterServiceHandler interface {
 	// BackupList reads the points from the targets, also those of machines that the cluster does not have.
 	BackupList(context.Context, *connect.Request[apipb.BackupListRequest]) (*connect.Response[apipb.BackupListResponse], error)
 	BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error)
+	// BackupFetch copies a point from the archive of a target to the target, which has no points of that machine.
+	BackupFetch(context.Context, *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error)
 	BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error)
 	// BackupVerify reads a point back, on this node. It ends when the caller leaves.
 	BackupVerify(context.Context, *connect.Request[apipb.BackupVerifyRequest], *connect.ServerStream[apipb.BackupUpdate]) error
@@ -3550,6 +3806,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("CsvSet")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceCsvTrafficHandler := connect.NewUnaryHandler(
+		ClusterServiceCsvTrafficProcedure,
+		svc.CsvTraffic,
+		connect.WithSchema(clusterServiceMethods.ByName("CsvTraffic")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceCsvGrowHandler := connect.NewUnaryHandler(
 		ClusterServiceCsvGrowProcedure,
 		svc.CsvGrow,
@@ -3632,6 +3894,78 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceVmDiscardStateProcedure,
 		svc.VmDiscardState,
 		connect.WithSchema(clusterServiceMethods.ByName("VmDiscardState")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePeerEnrollHandler := connect.NewUnaryHandler(
+		ClusterServicePeerEnrollProcedure,
+		svc.PeerEnroll,
+		connect.WithSchema(clusterServiceMethods.ByName("PeerEnroll")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePeerAddHandler := connect.NewUnaryHandler(
+		ClusterServicePeerAddProcedure,
+		svc.PeerAdd,
+		connect.WithSchema(clusterServiceMethods.ByName("PeerAdd")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePeerSetHandler := connect.NewUnaryHandler(
+		ClusterServicePeerSetProcedure,
+		svc.PeerSet,
+		connect.WithSchema(clusterServiceMethods.ByName("PeerSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePeerRemoveHandler := connect.NewUnaryHandler(
+		ClusterServicePeerRemoveProcedure,
+		svc.PeerRemove,
+		connect.WithSchema(clusterServiceMethods.ByName("PeerRemove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePeerConfirmHandler := connect.NewUnaryHandler(
+		ClusterServicePeerConfirmProcedure,
+		svc.PeerConfirm,
+		connect.WithSchema(clusterServiceMethods.ByName("PeerConfirm")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaListHandler := connect.NewUnaryHandler(
+		ClusterServiceReplicaListProcedure,
+		svc.ReplicaList,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaPointsHandler := connect.NewUnaryHandler(
+		ClusterServiceReplicaPointsProcedure,
+		svc.ReplicaPoints,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaPoints")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaEnableHandler := connect.NewUnaryHandler(
+		ClusterServiceReplicaEnableProcedure,
+		svc.ReplicaEnable,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaEnable")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaDisableHandler := connect.NewUnaryHandler(
+		ClusterServiceReplicaDisableProcedure,
+		svc.ReplicaDisable,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaDisable")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaSyncHandler := connect.NewUnaryHandler(
+		ClusterServiceReplicaSyncProcedure,
+		svc.ReplicaSync,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaSync")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaFailoverHandler := connect.NewServerStreamHandler(
+		ClusterServiceReplicaFailoverProcedure,
+		svc.ReplicaFailover,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaFailover")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReplicaTestHandler := connect.NewServerStreamHandler(
+		ClusterServiceReplicaTestProcedure,
+		svc.ReplicaTest,
+		connect.WithSchema(clusterServiceMethods.ByName("ReplicaTest")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceCheckpointListHandler := connect.NewUnaryHandler(
@@ -3866,6 +4200,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceBackupShowProcedure,
 		svc.BackupShow,
 		connect.WithSchema(clusterServiceMethods.ByName("BackupShow")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupFetchHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupFetchProcedure,
+		svc.BackupFetch,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupFetch")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceBackupRemoveHandler := connect.NewUnaryHandler(
@@ -4116,6 +4456,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceCsvRemoveHandler.ServeHTTP(w, r)
 		case ClusterServiceCsvSetProcedure:
 			clusterServiceCsvSetHandler.ServeHTTP(w, r)
+		case ClusterServiceCsvTrafficProcedure:
+			clusterServiceCsvTrafficHandler.ServeHTTP(w, r)
 		case ClusterServiceCsvGrowProcedure:
 			clusterServiceCsvGrowHandler.ServeHTTP(w, r)
 		case ClusterServiceVmCreateProcedure:
@@ -4144,6 +4486,30 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceVmSaveHandler.ServeHTTP(w, r)
 		case ClusterServiceVmDiscardStateProcedure:
 			clusterServiceVmDiscardStateHandler.ServeHTTP(w, r)
+		case ClusterServicePeerEnrollProcedure:
+			clusterServicePeerEnrollHandler.ServeHTTP(w, r)
+		case ClusterServicePeerAddProcedure:
+			clusterServicePeerAddHandler.ServeHTTP(w, r)
+		case ClusterServicePeerSetProcedure:
+			clusterServicePeerSetHandler.ServeHTTP(w, r)
+		case ClusterServicePeerRemoveProcedure:
+			clusterServicePeerRemoveHandler.ServeHTTP(w, r)
+		case ClusterServicePeerConfirmProcedure:
+			clusterServicePeerConfirmHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaListProcedure:
+			clusterServiceReplicaListHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaPointsProcedure:
+			clusterServiceReplicaPointsHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaEnableProcedure:
+			clusterServiceReplicaEnableHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaDisableProcedure:
+			clusterServiceReplicaDisableHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaSyncProcedure:
+			clusterServiceReplicaSyncHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaFailoverProcedure:
+			clusterServiceReplicaFailoverHandler.ServeHTTP(w, r)
+		case ClusterServiceReplicaTestProcedure:
+			clusterServiceReplicaTestHandler.ServeHTTP(w, r)
 		case ClusterServiceCheckpointListProcedure:
 			clusterServiceCheckpointListHandler.ServeHTTP(w, r)
 		case ClusterServiceCheckpointCreateProcedure:
@@ -4222,6 +4588,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceBackupListHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupShowProcedure:
 			clusterServiceBackupShowHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupFetchProcedure:
+			clusterServiceBackupFetchHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupRemoveProcedure:
 			clusterServiceBackupRemoveHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupVerifyProcedure:
@@ -4463,6 +4831,10 @@ func (UnimplementedClusterServiceHandler) CsvSet(context.Context, *connect.Reque
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CsvSet is not implemented"))
 }
 
+func (UnimplementedClusterServiceHandler) CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CsvTraffic is not implemented"))
+}
+
 func (UnimplementedClusterServiceHandler) CsvGrow(context.Context, *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CsvGrow is not implemented"))
 }
@@ -4517,6 +4889,54 @@ func (UnimplementedClusterServiceHandler) VmSave(context.Context, *connect.Reque
 
 func (UnimplementedClusterServiceHandler) VmDiscardState(context.Context, *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.VmDiscardState is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PeerEnroll(context.Context, *connect.Request[apipb.PeerEnrollRequest]) (*connect.Response[apipb.PeerEnrollResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.PeerEnroll is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PeerAdd(context.Context, *connect.Request[apipb.PeerAddRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.PeerAdd is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PeerSet(context.Context, *connect.Request[apipb.PeerSetRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.PeerSet is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PeerRemove(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.PeerRemove is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PeerConfirm(context.Context, *connect.Request[apipb.PeerRequest]) (*connect.Response[apipb.PeerInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.PeerConfirm is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaList(context.Context, *connect.Request[apipb.ReplicaListRequest]) (*connect.Response[apipb.ReplicaListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaList is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaPoints(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaPointsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaPoints is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaEnable(context.Context, *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaEnable is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaDisable(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaDisable is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaSync(context.Context, *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaSync is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaFailover(context.Context, *connect.Request[apipb.ReplicaFailoverRequest], *connect.ServerStream[apipb.ReplicaUpdate]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaFailover is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReplicaTest(context.Context, *connect.Request[apipb.ReplicaTestRequest], *connect.ServerStream[apipb.ReplicaUpdate]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ReplicaTest is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) CheckpointList(context.Context, *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error) {
@@ -4673,6 +5093,10 @@ func (UnimplementedClusterServiceHandler) BackupList(context.Context, *connect.R
 
 func (UnimplementedClusterServiceHandler) BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupShow is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupFetch(context.Context, *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupFetch is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
