@@ -208,72 +208,15 @@ func (h *Holdings) needingOwner(s *pb.State) []*pb.Group {
 
 // changes returns the groups that a command may change. all: it may change any group.
 func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
+	if name, is := onlyGroup(c); is {
+		return []string{name}, false
+	}
 	switch k := c.Kind.(type) {
-	case *pb.Command_GroupAdd:
-		return []string{k.GroupAdd.GetGroup().GetName()}, false
-	case *pb.Command_GroupRemove:
-		return []string{k.GroupRemove.Name}, false
-	case *pb.Command_GroupDesire:
-		return []string{k.GroupDesire.Name}, false
-	case *pb.Command_GroupAssign:
-		return []string{k.GroupAssign.Name}, false
-	case *pb.Command_GroupReport:
-		return []string{k.GroupReport.Name}, false
-	case *pb.Command_GroupSave:
-		return []string{k.GroupSave.Name}, false
-	case *pb.Command_GroupSaved:
-		return []string{k.GroupSaved.Name}, false
-	case *pb.Command_GroupSaveEnd:
-		return []string{k.GroupSaveEnd.Name}, false
-	case *pb.Command_GroupResume:
-		return []string{k.GroupResume.Name}, false
-	case *pb.Command_GroupDiscard:
-		return []string{k.GroupDiscard.Name}, false
-	case *pb.Command_GroupPolicySet:
-		return []string{k.GroupPolicySet.Name}, false
-	case *pb.Command_ResourceSet:
-		return []string{k.ResourceSet.Group}, false
-	case *pb.Command_ResourceRemove:
-		return []string{k.ResourceRemove.Group}, false
-	case *pb.Command_GroupMove:
-		return []string{k.GroupMove.Name}, false
-	case *pb.Command_MigrationStart:
-		return []string{k.MigrationStart.Group}, false
-	case *pb.Command_MigrationBegin:
-		return []string{k.MigrationBegin.Group}, false
-	case *pb.Command_MigrationSwitch:
-		return []string{k.MigrationSwitch.Group}, false
-	case *pb.Command_MigrationEnd:
-		return []string{k.MigrationEnd.Group}, false
-	case *pb.Command_MigrationCancel:
-		return []string{k.MigrationCancel.Group}, false
-	case *pb.Command_StorageMoveStart:
-		return []string{k.StorageMoveStart.Group}, false
-	case *pb.Command_StorageMoveBegin:
-		return []string{k.StorageMoveBegin.Group}, false
-	case *pb.Command_StorageMoveSwitch:
-		return []string{k.StorageMoveSwitch.Group}, false
-	case *pb.Command_StorageMoveFail:
-		return []string{k.StorageMoveFail.Group}, false
-	case *pb.Command_StorageMoveEnd:
-		return []string{k.StorageMoveEnd.Group}, false
-	case *pb.Command_CheckpointCreate: // which interrupts a backup, as the next two do
-		return []string{k.CheckpointCreate.Group}, false
-	case *pb.Command_CheckpointDelete:
-		return []string{k.CheckpointDelete.Group}, false
-	case *pb.Command_CheckpointsAdopt:
-		return []string{k.CheckpointsAdopt.Group}, false
-	case *pb.Command_CheckpointRevert: // which stops the machine
-		return []string{k.CheckpointRevert.Group}, false
-	case *pb.Command_CheckpointsStep: // which may start it
-		return []string{k.CheckpointsStep.Group}, false
 	case *pb.Command_CheckpointsBegin, *pb.Command_CheckpointsEnd, *pb.Command_CheckpointsWarn,
 		*pb.Command_BackupBegin, *pb.Command_BackupEnd, *pb.Command_BackupRun, *pb.Command_BackupSlot:
 		return nil, false
 	case *pb.Command_SiteAlive, *pb.Command_ReplicaDue, *pb.Command_ReplicaLate, *pb.Command_ReplicaReceive:
 		return nil, false
-	case *pb.Command_DrainHold:
-		return []string{k.DrainHold.Group}, false
 	case *pb.Command_NodeUp: // which turns off groups with the priority no-auto-start
 		for _, g := range h.of(k.NodeUp.Node).groups {
 			names = append(names, g.Name)
@@ -290,6 +233,73 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return nil, false
 	}
 	return nil, true
+}
+
+// onlyGroup returns the group that a command names, if it changes no other.
+func onlyGroup(c *pb.Command) (name string, is bool) {
+	switch k := c.Kind.(type) {
+	case *pb.Command_GroupAdd:
+		return k.GroupAdd.GetGroup().GetName(), true
+	case *pb.Command_GroupRemove:
+		return k.GroupRemove.Name, true
+	case *pb.Command_GroupDesire:
+		return k.GroupDesire.Name, true
+	case *pb.Command_GroupAssign:
+		return k.GroupAssign.Name, true
+	case *pb.Command_GroupReport:
+		return k.GroupReport.Name, true
+	case *pb.Command_GroupSave:
+		return k.GroupSave.Name, true
+	case *pb.Command_GroupSaved:
+		return k.GroupSaved.Name, true
+	case *pb.Command_GroupSaveEnd:
+		return k.GroupSaveEnd.Name, true
+	case *pb.Command_GroupResume:
+		return k.GroupResume.Name, true
+	case *pb.Command_GroupDiscard:
+		return k.GroupDiscard.Name, true
+	case *pb.Command_GroupPolicySet:
+		return k.GroupPolicySet.Name, true
+	case *pb.Command_ResourceSet:
+		return k.ResourceSet.Group, true
+	case *pb.Command_ResourceRemove:
+		return k.ResourceRemove.Group, true
+	case *pb.Command_GroupMove:
+		return k.GroupMove.Name, true
+	case *pb.Command_MigrationStart:
+		return k.MigrationStart.Group, true
+	case *pb.Command_MigrationBegin:
+		return k.MigrationBegin.Group, true
+	case *pb.Command_MigrationSwitch:
+		return k.MigrationSwitch.Group, true
+	case *pb.Command_MigrationEnd:
+		return k.MigrationEnd.Group, true
+	case *pb.Command_MigrationCancel:
+		return k.MigrationCancel.Group, true
+	case *pb.Command_StorageMoveStart:
+		return k.StorageMoveStart.Group, true
+	case *pb.Command_StorageMoveBegin:
+		return k.StorageMoveBegin.Group, true
+	case *pb.Command_StorageMoveSwitch:
+		return k.StorageMoveSwitch.Group, true
+	case *pb.Command_StorageMoveFail:
+		return k.StorageMoveFail.Group, true
+	case *pb.Command_StorageMoveEnd:
+		return k.StorageMoveEnd.Group, true
+	case *pb.Command_CheckpointCreate: // which interrupts a backup, as the next two do
+		return k.CheckpointCreate.Group, true
+	case *pb.Command_CheckpointDelete:
+		return k.CheckpointDelete.Group, true
+	case *pb.Command_CheckpointsAdopt:
+		return k.CheckpointsAdopt.Group, true
+	case *pb.Command_CheckpointRevert: // which stops the machine
+		return k.CheckpointRevert.Group, true
+	case *pb.Command_CheckpointsStep: // which may start it
+		return k.CheckpointsStep.Group, true
+	case *pb.Command_DrainHold:
+		return k.DrainHold.Group, true
+	}
+	return "", false
 }
 
 // Check returns an error if the index differs from the state. It reads all groups.

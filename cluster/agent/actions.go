@@ -67,6 +67,23 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 			_, err := a.Keeper.DropAddress(ctx, connect.NewRequest(&keeperpb.DropAddressRequest{Address: act.Address}))
 			return err
 		})
+	case cluster.RunUpdate:
+		return a.runUpdate(ctx, act)
+	case cluster.Report:
+		if act.Command.GetNodeUp() != nil {
+			if err := a.stopBefore(ctx); err != nil {
+				return err
+			}
+		}
+		_, err := a.Propose(ctx, act.Command)
+		return err
+	}
+	return a.doForMachine(ctx, act)
+}
+
+// doForMachine is do for the actions that concern one machine or group.
+func (a *Agent) doForMachine(ctx context.Context, act cluster.Action) error {
+	switch act := act.(type) {
 	case cluster.StartMachine:
 		return a.startMachine(ctx, act)
 	case cluster.SaveMachine:
@@ -99,16 +116,6 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 		return a.answerWatch(ctx, act)
 	case cluster.CancelMove:
 		return a.Moves.cancel(ctx, act.Group)
-	case cluster.RunUpdate:
-		return a.runUpdate(ctx, act)
-	case cluster.Report:
-		if act.Command.GetNodeUp() != nil {
-			if err := a.stopBefore(ctx); err != nil {
-				return err
-			}
-		}
-		_, err := a.Propose(ctx, act.Command)
-		return err
 	}
 	return fmt.Errorf("nothing knows how to %T", act)
 }
