@@ -25,6 +25,7 @@ type act struct {
 	First   bool     // the one that is most likely wanted
 	Choices []string // nodes, of which the user chooses one for To
 	Loses   string   // what is lost by it, which the user has to confirm
+	Same    string   // its command, if that is not made of On and To
 }
 
 func groupStanding(g *apipb.GroupInfo) string {
@@ -50,12 +51,20 @@ func ofVolume(s *apipb.StatusResponse, name string) string {
 	return ""
 }
 
+// ofAny is for buttons that fit however the cluster stands.
+func ofAny(*apipb.StatusResponse, string) string { return "" }
+
+var errButton = fault("this button is unknown: reload the page")
+
 func groupAct(g *apipb.GroupInfo, name, says string) act {
 	return act{Name: name, On: g.Name, Was: groupStanding(g), Says: says}
 }
 
 // Command is what does the same in a terminal.
 func (a act) Command() string {
+	if a.Same != "" {
+		return a.Same
+	}
 	text := command(acts[a.Name].command, shell.Quote(a.On))
 	if len(a.Choices) > 0 {
 		return text + " --to NODE"
@@ -97,6 +106,10 @@ var acts = map[string]struct {
 		_, err := api.MigrationCancel(ctx, connect.NewRequest(&apipb.MigrationCancelRequest{Vm: on}))
 		return err
 	}},
+	"backup":            {"backup run", "A backup of %s was queued.", ofAny, backUp},
+	"backup-cancel":     {"backup cancel", "The backup of %s was cancelled.", ofAny, cancelBackup},
+	"checkpoint-revert": {"checkpoint revert", "%s has gone back to the checkpoint.", ofGroup, revertCheckpoint},
+	"checkpoint-delete": {"checkpoint delete", "The checkpoint of %s was deleted.", ofGroup, deleteCheckpoint},
 	"clear": {"node quarantine clear", "The quarantine of %s was ended.", ofNode, func(ctx context.Context, api service, on, _ string) error {
 		_, err := api.QuarantineClear(ctx, connect.NewRequest(&apipb.QuarantineClearRequest{Node: on}))
 		return err
@@ -138,7 +151,7 @@ func (c *Console) do(w http.ResponseWriter, r *http.Request, u user) {
 	}
 	a := act{Name: r.PostFormValue("act"), On: r.PostFormValue("on"), To: r.PostFormValue("to"), Was: r.PostFormValue("was")}
 	if _, is := acts[a.Name]; !is || a.On == "" {
-		http.Error(w, "this button is unknown: reload the page", http.StatusBadRequest)
+		http.Error(w, plain(langOf(r), errButton), http.StatusBadRequest)
 		return
 	}
 	// The requests of a double click get one answer. The browser drops the first one, which must not end it.

@@ -57,6 +57,13 @@ func TestPagesAreAccessible(t *testing.T) {
 		b.Open(s.URL + path)
 		b.Accessible(axe)
 	}
+	b.Open(s.URL + "/machine?name=vWS08-SQL01")
+	b.Press("Go back")
+	b.Accessible(axe)
+	b.Open(s.URL + "/machine?name=vWS08-DC01")
+	b.Press("Restore in place")
+	b.Sees("is lost")
+	b.Accessible(axe)
 	b.Open(s.URL + "/wizard?do=validate")
 	b.Press("Next")
 	b.Accessible(axe)

@@ -56,6 +56,7 @@ type Config struct {
 type Console struct {
 	Config
 	contents contents
+	backups  backups
 	codes    codes
 	ended    ended
 	jobs     jobs

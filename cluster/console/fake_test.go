@@ -38,6 +38,8 @@ type fake struct {
 	large    int          // how many more nodes there are, with 4,000 machines
 	// changes are made to each status; guarded by mu.
 	changes []func(*apipb.StatusResponse)
+	// hangs keeps the backup target "far" from answering until it is closed; nil: there is no such target.
+	hangs chan struct{}
 	// withCertificate is who shows a certificate.
 	withCertificate access.Caller
 }

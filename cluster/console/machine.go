@@ -85,7 +85,14 @@ type machineView struct {
 	Events []*apipb.Event
 	Move   *moveView
 	Charts []chart
+	// These are nil without quorum.
+	Checkpoints *checkpointsView
+	Backups     *backupsView
+	Replica     *apipb.ReplicaInfo // nil: it has none
 }
+
+// LagSeconds is that of the replica.
+func (v *machineView) LagSeconds() int64 { return v.Replica.GetLagMs() / 1000 }
 
 func machine(a asked) (err error) {
 	name := a.q.Get("name")
@@ -122,6 +129,12 @@ func machine(a asked) (err error) {
 		v.Move, err = moveOf(a, g.Name)
 	}
 	v.Charts = a.console.records.charts(a.page, "vm/"+g.Name, uint64(g.Cpus), g.MemoryMib)
+	if !a.Status.Stale {
+		v.Checkpoints, v.Backups = checkpointsOf(a, g), backupsOf(a, g)
+	}
+	if i := slices.IndexFunc(a.Status.Replicas, func(r *apipb.ReplicaInfo) bool { return r.Machine == g.Name }); i >= 0 {
+		v.Replica = a.Status.Replicas[i]
+	}
 	return err
 }
 

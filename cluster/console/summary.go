@@ -18,6 +18,7 @@ type summaryView struct {
 	Volumes []volumeRow
 	Events  []*apipb.Event
 	Moves   []*moveView
+	Backups *backupSummary
 }
 
 // The summary lists so many machines that are off, moves and events.
@@ -63,6 +64,7 @@ func summary(a asked) error {
 	if all, err := a.latest(func(*apipb.Event) bool { return true }); err == nil {
 		v.Events = all[:min(maxLatest, len(all))]
 	}
+	v.Backups = summarizeBackups(a)
 	if moving && !a.Status.Stale {
 		ctx, cancel := context.WithTimeout(a.ctx, movesTime)
 		defer cancel()

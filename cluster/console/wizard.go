@@ -28,7 +28,7 @@ type wizard struct {
 // field is a question.
 type field struct {
 	Name, Label, Hint, Value string
-	Kind                     string // text, lines, choice, several or tick
+	Kind                     string // text, lines, choice, several, tick, or hidden: how something stands when the questions are shown
 	Options                  []option
 	Must                     bool
 }
@@ -38,6 +38,7 @@ type option struct{ Value, Text, Hint string }
 // plan is what will be done.
 type plan struct {
 	Title   string
+	PointMs int64 // the time of the backup that it is about; 0: none
 	Facts   []fact
 	Warning string
 	Command string
@@ -145,7 +146,7 @@ func (z wizard) step(a asked, v *wizardView, in input, answered bool) (err error
 		return err
 	}
 	for i := range v.Fields {
-		if f := &v.Fields[i]; in.all(f.Name) != nil {
+		if f := &v.Fields[i]; in.all(f.Name) != nil && f.Kind != "hidden" {
 			f.Value = in.get(f.Name)
 		} else if (answered || in.get("step") == "change") && f.Kind == "tick" {
 			f.Value = ""

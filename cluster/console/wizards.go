@@ -25,6 +25,11 @@ func wizards() map[string]wizard {
 		"network":  setNetwork,
 		"node":     addNode,
 		"validate": validateCluster,
+
+		"checkpoint":   newCheckpoint,
+		"verify":       verifyPoint,
+		"restore":      restoreInPlace,
+		"restore-copy": restoreCopy,
 	}
 }
 

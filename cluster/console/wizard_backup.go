@@ -1,0 +1,225 @@
+package console
+
+import (
+	"context"
+	"fmt"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	"quorate/internal/quantity"
+	"quorate/internal/shell"
+)
+
+// pointFields name a point. The buttons beside a point send them, and so lead straight to the question.
+func pointFields() []field {
+	return []field{
+		{Name: "name", Label: "Machine", Kind: "text", Must: true},
+		{Name: "point", Label: "Point", Kind: "text", Must: true},
+		{Name: "target", Label: "Backup target", Kind: "text", Must: true},
+	}
+}
+
+func (in input) point() *apipb.BackupChoice {
+	return &apipb.BackupChoice{Machine: in.get("name"), Point: in.get("point"), Target: in.get("target")}
+}
+
+// pointPlan has what all plans say of a point.
+func pointPlan(a asked, in input) (*apipb.BackupPointInfo, plan, error) {
+	p, err := message(a.api.BackupShow(a.ctx, connect.NewRequest(&apipb.BackupShowRequest{Point: in.point()})))
+	if err != nil {
+		return nil, plan{}, err
+	}
+	return p, plan{PointMs: p.AtMs, Facts: []fact{{a.T("Point"), p.Id}, {a.T("Backup target"), p.Target}, {a.T("Disks"), quantity.Text(p.Size)}}}, nil
+}
+
+// followPoint tells how far a point is read, and returns the last update.
+func followPoint(stream *connect.ServerStreamForClient[apipb.BackupUpdate], tell func(phrase)) (*apipb.BackupUpdate, error) {
+	defer stream.Close()
+	for stream.Receive() {
+		u := stream.Msg()
+		if u.Done {
+			return u, nil
+		}
+		tell(say("%s of %s are read.", quantity.Text(u.Read), quantity.Text(u.Total)))
+	}
+	if err := stream.Err(); err != nil {
+		return nil, err
+	}
+	return nil, fault("the task has ended without a result")
+}
+
+var verifyPoint = wizard{
+	title: "Verify a backup", intro: "All that the point needs is read back and compared with its checksums. The machine is not touched.", operators: true,
+	fields: func(asked, input) ([]field, error) { return pointFields(), nil },
+	check: func(a asked, in input) (plan, error) {
+		point, p, err := pointPlan(a, in)
+		if err == nil {
+			p.Title, p.Command = a.T("Verify this backup of %s?", point.Machine), pointCommand("verify", point)
+		}
+		return p, err
+	},
+	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
+		stream, err := api.BackupVerify(ctx, connect.NewRequest(&apipb.BackupVerifyRequest{Point: in.point()}))
+		if err == nil {
+			_, err = followPoint(stream, tell)
+		}
+		return outcome{Text: say("The backup of %s is intact.", in.get("name")), Made: in.get("name")}, err
+	},
+}
+
+func restore(ctx context.Context, api service, r *apipb.BackupRestoreRequest, tell func(phrase)) (*apipb.BackupUpdate, error) {
+	stream, err := api.BackupRestore(ctx, connect.NewRequest(r))
+	if err != nil {
+		return nil, err
+	}
+	return followPoint(stream, tell)
+}
+
+// checkRestore finds what a restore would refuse.
+func checkRestore(a asked, point *apipb.BackupPointInfo, r *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
+	if point.Encrypted { // a form would have the private key in pages and addresses
+		return nil, fault("this point is encrypted: restore it with `clusterctl backup restore --key-file`")
+	}
+	r.Check = true
+	return restore(a.ctx, a.api, r, func(phrase) {})
+}
+
+// copyName returns a name for a copy of a machine that no machine of the cluster has.
+func copyName(s *apipb.StatusResponse, machine string) string {
+	const kept = 40 // characters, which leaves room for the ending
+	base := string([]rune(machine)[:min(kept, len([]rune(machine)))]) + "-restored"
+	name := base
+	for n := 2; groupNamed(s, name) != nil; n++ {
+		name = fmt.Sprint(base, "-", n)
+	}
+	return name
+}
+
+// CopyName is copyName for templates.
+func (p page) CopyName(machine string) string { return copyName(p.Status, machine) }
+
+var restoreCopy = wizard{
+	title: "Restore as a new machine", intro: "The new machine gets a UUID and network addresses of its own, and is off.",
+	fields: func(a asked, in input) ([]field, error) {
+		volumes := append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)
+		return append(pointFields(),
+			field{Name: "as", Label: "Name of the new machine", Kind: "text", Must: true, Value: copyName(a.Status, in.get("name"))},
+			choose(field{Name: "volume", Label: "Volume"}, volumes...)), nil
+	},
+	check: func(a asked, in input) (plan, error) {
+		point, p, err := pointPlan(a, in)
+		if err != nil {
+			return p, err
+		}
+		to, err := checkRestore(a, point, &apipb.BackupRestoreRequest{Point: in.point(), NewName: in.get("as"), Volume: in.get("volume")})
+		if err != nil {
+			return p, err
+		}
+		p.Title = a.T("Restore %s as the new machine %s?", point.Machine, to.Name)
+		p.Facts = append(p.Facts, fact{a.T("Volume"), to.Volume}, fact{a.T("What is lost"), a.T("Nothing: %s stays as it is.", point.Machine)})
+		p.Command = pointCommand("restore", point, flagged("--as", to.Name, "--to", in.get("volume"))...)
+		return p, nil
+	},
+	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
+		to, err := restore(ctx, api, &apipb.BackupRestoreRequest{Point: in.point(), NewName: in.get("as"), Volume: in.get("volume")}, tell)
+		return restored(to), err
+	},
+}
+
+func restored(to *apipb.BackupUpdate) outcome {
+	if to.GetWarning() != "" {
+		return outcome{Text: say("%s was restored, but: %s", to.Name, to.Warning), Made: to.Name}
+	}
+	return outcome{Text: say("%s was restored, and is off.", to.GetName()), Made: to.GetName()}
+}
+
+var restoreInPlace = wizard{
+	title: "Restore a machine", intro: "Its disks and settings are replaced with those of the point.",
+	fields: func(a asked, in input) ([]field, error) {
+		return append(pointFields(), field{Name: "was", Kind: "hidden", Value: ofGroup(a.Status, in.get("name"))}), nil
+	},
+	check: checkReplace,
+	do:    replace,
+}
+
+func checkReplace(a asked, in input) (plan, error) {
+	g := groupNamed(a.Status, in.get("name"))
+	if g == nil {
+		return plan{}, fault("there is no machine %q", in.get("name"))
+	}
+	if groupStanding(g) != in.get("was") {
+		return plan{}, fault("%s has changed since the button was shown, so nothing more was done.", g.Name)
+	}
+	if err := replaceable(a, g); err != nil {
+		return plan{}, err
+	}
+	point, p, err := pointPlan(a, in)
+	if err != nil {
+		return p, err
+	}
+	if point.Damage != "" {
+		return p, fault("this point is damaged: %s. Choose another one", point.Damage)
+	}
+	p.Title, p.Command = a.T("Restore %s from this backup?", g.Name), pointCommand("restore", point, "--replace")
+	p.Warning = a.T("All that %s wrote since this point is lost, and so are later changes of its settings.", g.Name)
+	request := &apipb.BackupRestoreRequest{Point: in.point(), Replace: true}
+	if !isOff(g) {
+		p.Warning += " " + a.T("Its power is cut, and it starts again.")
+		p.Command = command("vm stop --hard", shell.Quote(g.Name)) + "\n" + p.Command + "\n" + command("vm start", shell.Quote(g.Name))
+		// The API checks no replacement of a machine that runs. That of a copy finds a point that cannot be used.
+		request.NewName, request.Volume = copyName(a.Status, g.Name), g.Volume
+	}
+	_, err = checkRestore(a, point, request)
+	return p, err
+}
+
+// replaceable refuses what the API would refuse only when the machine has been switched off.
+func replaceable(a asked, g *apipb.GroupInfo) error {
+	list, err := listCheckpoints(a.ctx, a.api, g.Name)
+	if err != nil {
+		return err
+	}
+	jobs, err := a.backupJobs(g.Name)
+	switch {
+	case err != nil:
+		return err
+	case len(list.Checkpoints) > 0 || list.Merging:
+		return fault("%s has checkpoints, which do not fit other disks: delete them first, or restore it as a new machine", g.Name)
+	case g.StorageTo != "" || g.MigratingTo != "":
+		return fault("%s is being moved: wait for that", g.Name)
+	case len(a.underWay(jobs)) > 0:
+		return fault("%s is being backed up: wait for that, or cancel the backup", g.Name)
+	}
+	return nil
+}
+
+// replace switches a machine off, restores it, and starts it if it ran.
+func replace(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
+	s, err := message(api.Status(ctx, connect.NewRequest(&apipb.StatusRequest{})))
+	if err != nil {
+		return outcome{}, err
+	}
+	g := groupNamed(s, in.get("name"))
+	if g == nil {
+		return outcome{}, fault("there is no machine %q", in.get("name"))
+	}
+	ran := !isOff(g)
+	if ran {
+		if _, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: g.Name, Hard: true, Wait: true})); err != nil {
+			return outcome{}, err
+		}
+	}
+	to, err := restore(ctx, api, &apipb.BackupRestoreRequest{Point: in.point(), Replace: true}, tell)
+	if err != nil && ran {
+		return outcome{}, fault("%s is switched off, and was not restored: %s", g.Name, err)
+	}
+	if err != nil || !ran {
+		return restored(to), err
+	}
+	tell(say("%s starts.", g.Name))
+	if err := start(ctx, api, g.Name, ""); err != nil {
+		return outcome{}, fault("%s was restored, but does not start: %s", g.Name, err)
+	}
+	return outcome{Text: say("%s was restored, and was told to start.", g.Name), Made: g.Name}, nil
+}
