@@ -145,6 +145,12 @@ func TestPictures(t *testing.T) {
 	b.Press("anna")
 	b.Press("Русский")
 	shots("russian-", s.URL, "/", "/machine?name=vWS08-SQL01", "/storage", "/events", "/wizard?do=machine")
+	b.Open(s.URL + "/machine?name=vWS08-SQL01")
+	b.Press("Вернуться")
+	b.Shots("russian-go-back")
+	b.Open(s.URL + "/machine?name=vWS08-DC01")
+	b.Press("Восстановить на месте")
+	b.Shots("russian-restore")
 }
 
 // recordADay gives a console the figures of a day.

@@ -310,7 +310,7 @@ var russian = map[string]string{
 	"Restore a machine":                 "Восстановить машину",
 	"Restore as a new machine":          "Восстановить как новую машину",
 	"Restore as new":                    "Восстановить как новую",
-	"Restore in place":                  "Восстановить",
+	"Restore in place":                  "Восстановить на месте",
 	"Result":                            "Итог",
 	"Resume":                            "Вернуть в работу",
 	"Resume %s?":                        "Вернуть %s в работу?",

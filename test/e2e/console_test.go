@@ -47,6 +47,8 @@ func TestWebConsole(t *testing.T) {
 	c.wizard("Networks", "Configure a network", map[string]string{"Network": "192.168.100.", "Name": "Clients"}, "was changed")
 	c.buttons()
 	c.everyPage()
+	c.checkpoints("shop")
+	c.backups("shop", t.TempDir())
 	c.drainedAndBack()
 	c.powerCut()
 	readerFindsNothingToPress(t, s)
@@ -73,16 +75,21 @@ func (c webConsole) wizard(from, name string, fill map[string]string, ends strin
 	c.b.Press("Next")
 	c.b.Press("The same as commands")
 	c.b.Shots(shot + "-2")
+	c.commandsWork(name)
+	c.b.Press("Do it")
+	c.b.Sees(ends)
+	c.b.Shots(shot + "-3")
+	c.s.Tell("%s: %s", name, ends)
+}
+
+// commandsWork checks those that a wizard shows.
+func (c webConsole) commandsWork(name string) {
 	// With --help, clusterctl does nothing, and still refuses a flag or a value that it does not know.
 	for line := range strings.Lines(c.b.Run(`document.querySelector("pre").textContent`)) {
 		if out, code := c.s.Sh("s1", strings.TrimSpace(line)+" --help"); code != 0 {
 			c.s.Fatalf("%s shows a command that does not work: %s\n%s", name, line, out)
 		}
 	}
-	c.b.Press("Do it")
-	c.b.Sees(ends)
-	c.b.Shots(shot + "-3")
-	c.s.Tell("%s: %s", name, ends)
 }
 
 // buttons presses those that no wizard has to do with.
@@ -282,6 +289,11 @@ func readerFindsNothingToPress(t *testing.T, s *stage.Stage) {
 		b.Until("see "+page, `!document.title.includes("cannot be shown") && document.querySelector(".who").textContent.includes("rita")`)
 		b.Until("find nothing to press on "+page, `!document.querySelector('main form[method=post], main a.button')`)
 	}
+	b.Press("Machines")
+	b.Press("shop")
+	b.Sees("before the update")
+	b.Sees("verified:")
+	b.Until("find nothing to press beside checkpoints and backups", `!document.querySelector("main button, main a.button")`)
 	s.Tell("a reader finds nothing to press")
 }
 

@@ -1,0 +1,95 @@
+package e2e
+
+import "strings"
+
+// The machine of these steps is off at first, and has an empty disk, whose file the test reads and writes.
+
+// mark writes a word to the beginning of a machine's disk. The machine has no checkpoints.
+func (c webConsole) mark(machine, word string) {
+	if out, code := c.s.Sh("s1", "printf "+word+" | dd conv=notrunc,fsync of="+diskOf(machine)); code != 0 {
+		c.s.Fatalf("%s", out)
+	}
+}
+
+func diskOf(machine string) string { return "/ClusterStorage/Volume1/" + machine + "/disk0.raw" }
+
+func (c webConsole) hasMark(machine, word string) {
+	if out, _ := c.s.Sh("s1", "head -c 16 "+diskOf(machine)); !strings.HasPrefix(out, word) {
+		c.s.Fatalf("the disk of %s begins with %q, not with %q", machine, out, word)
+	}
+}
+
+// checkpoints makes two, goes back to the first one while the machine runs, and deletes both.
+func (c webConsole) checkpoints(machine string) {
+	b := c.b
+	b.Press("Machines")
+	c.wizard(machine, "Make a checkpoint", map[string]string{"Name": "first"}, machine+" has the checkpoint first now.")
+	c.s.Must("s1", "checkpoint", "create", machine, "--name", "second")
+	b.Press(machine)
+	b.Press("Start")
+	b.Sees(machine + " runs on")
+	const current = `[...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.innerText.includes("written since"))?.querySelector("strong").textContent`
+	b.Until("see the second one as the current one", current+` === "second"`)
+	b.Run(`document.querySelector("[data-name=checkpoints] li:last-child button").click(); ""`)
+	b.Sees("Take " + machine + " back to the checkpoint first?")
+	b.Shots("checkpoint-question")
+	b.Press("Do it")
+	b.Sees(machine + " has gone back to the checkpoint.")
+	b.Until("see the first one as the current one", current+` === "first"`)
+	b.Sees(machine + " runs on")
+	c.s.Must("s1", "vm", "stop", "--hard", machine)
+	b.Sees(machine + " is off.")
+	for _, name := range []string{"second", "first"} {
+		b.Press("Delete…")
+		b.Sees("Delete the checkpoint " + name + "?")
+		b.Press("Do it")
+		b.Sees("The checkpoint of " + machine + " was deleted.")
+	}
+	b.Until("see that they are merged", `document.querySelector("[data-name=checkpoints] ul").innerText.trim() === "There are none."`)
+	c.s.Tell("%s went back to a checkpoint, and its checkpoints were merged", machine)
+}
+
+// backups makes and verifies a point, and restores it as a new machine and in place. It leaves a checkpoint.
+func (c webConsole) backups(machine, target string) {
+	b := c.b
+	b.Sees("clusterctl backup target add")
+	b.Press("Summary")
+	b.Sees(machine + " has no backup")
+	c.s.Must("s1", "backup", "target", "add", target)
+	c.mark(machine, "earlier")
+	b.Press(machine)
+	b.Press("Back up now")
+	b.Sees("not verified")
+	c.mark(machine, "spoilt")
+
+	c.confirm("Verify…", "Verify this backup of "+machine+"?", "The backup of "+machine+" is intact.")
+	b.Press(machine)
+	b.Sees("verified:")
+	c.confirm("Restore as new…", "Nothing: "+machine+" stays as it is.", machine+"-restored was restored, and is off.")
+	c.hasMark(machine+"-restored", "earlier")
+	c.hasMark(machine, "spoilt")
+
+	b.Press("Machines")
+	b.Press(machine)
+	b.Press("Start")
+	b.Sees(machine + " runs on")
+	c.confirm("Restore in place…", "Its power is cut", machine+" was restored, and was told to start.")
+	b.Press(machine)
+	b.Sees(machine + " runs on")
+	c.s.Must("s1", "vm", "stop", "--hard", machine)
+	c.hasMark(machine, "earlier")
+	c.s.Must("s1", "checkpoint", "create", machine, "--name", "before the update")
+	b.Sees("before the update")
+	b.Shots("machine-protected")
+	c.s.Tell("%s was backed up, verified, and restored beside itself and in place", machine)
+}
+
+// confirm presses a button that leads straight to the question of a wizard, and answers it.
+func (c webConsole) confirm(button, asks, ends string) {
+	c.b.Press(button)
+	c.b.Sees(asks)
+	c.b.Shots("wizard-" + c.b.Run(`document.querySelector("[name=do]").value`))
+	c.commandsWork(button)
+	c.b.Press("Do it")
+	c.b.Sees(ends)
+}
