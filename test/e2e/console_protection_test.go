@@ -19,6 +19,16 @@ func (c webConsole) hasMark(machine, word string) {
 	}
 }
 
+// pressBeside presses a button of one checkpoint. The row of another one may be there for a moment after it was deleted.
+func (c webConsole) pressBeside(checkpoint, button string) {
+	c.b.Until("press "+button+" beside "+checkpoint, `(() => {
+  const row = [...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.querySelector("strong")?.textContent === "`+checkpoint+`")
+  const e = [...row?.querySelectorAll("button") ?? []].find(e => e.textContent === "`+button+`")
+  e?.click()
+  return e
+})()`)
+}
+
 // checkpoints makes two, goes back to the first one while the machine runs, and deletes both.
 func (c webConsole) checkpoints(machine string) {
 	b := c.b
@@ -30,7 +40,7 @@ func (c webConsole) checkpoints(machine string) {
 	b.Sees(machine + " runs on")
 	const current = `[...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.innerText.includes("written since"))?.querySelector("strong").textContent`
 	b.Until("see the second one as the current one", current+` === "second"`)
-	b.Run(`document.querySelector("[data-name=checkpoints] li:last-child button").click(); ""`)
+	c.pressBeside("first", "Go back…")
 	b.Sees("Take " + machine + " back to the checkpoint first?")
 	b.Shots("checkpoint-question")
 	b.Press("Do it")
@@ -40,7 +50,7 @@ func (c webConsole) checkpoints(machine string) {
 	c.s.Must("s1", "vm", "stop", "--hard", machine)
 	b.Sees(machine + " is off.")
 	for _, name := range []string{"second", "first"} {
-		b.Press("Delete…")
+		c.pressBeside(name, "Delete…")
 		b.Sees("Delete the checkpoint " + name + "?")
 		b.Press("Do it")
 		b.Sees("The checkpoint of " + machine + " was deleted.")
