@@ -247,6 +247,29 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return []string{k.MigrationEnd.Group}, false
 	case *pb.Command_MigrationCancel:
 		return []string{k.MigrationCancel.Group}, false
+	case *pb.Command_DrainHold:
+		return []string{k.DrainHold.Group}, false
+	case *pb.Command_NodeUp: // which turns off groups with the priority no-auto-start
+		for _, g := range h.of(k.NodeUp.Node).groups {
+			names = append(names, g.Name)
+		}
+		return names, false
+	case *pb.Command_NodeDown, *pb.Command_PowerCut: // which end migrations
+		return slices.Sorted(maps.Keys(h.moving)), false
+	case *pb.Command_FenceProof, *pb.Command_NodeReport, *pb.Command_PathsReport, *pb.Command_ProfileReport,
+		*pb.Command_VolumeAssign, *pb.Command_VolumeReport, *pb.Command_WitnessHosted, *pb.Command_Note,
+		*pb.Command_NodeDrained, *pb.Command_DrainWaits, *pb.Command_NodeReturned, *pb.Command_Disarm, *pb.Command_DisarmLeft, *pb.Command_Arm, *pb.Command_NodeHeld,
+		*pb.Command_AffinitySet, *pb.Command_AffinityRemove, *pb.Command_PlacementSet, *pb.Command_RoomReport, *pb.Command_QuarantineEnd,
+		*pb.Command_PowerSet, *pb.Command_PowerRestored, *pb.Command_PowerFailed,
+		*pb.Command_BalanceSet, *pb.Command_NodeClassify, *pb.Command_UpdateBegun, *pb.Command_UpdateRan, *pb.Command_UpdateEnd:
+		return nil, false
+	}
+	return changesOfDisks(c)
+}
+
+// changesOfDisks is changes for the commands about the disks of machines, and for all that it does not know.
+func changesOfDisks(c *pb.Command) (names []string, all bool) {
+	switch k := c.Kind.(type) {
 	case *pb.Command_StorageMoveStart:
 		return []string{k.StorageMoveStart.Group}, false
 	case *pb.Command_StorageMoveBegin:
@@ -270,21 +293,7 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 	case *pb.Command_CheckpointsBegin, *pb.Command_CheckpointsEnd, *pb.Command_CheckpointsWarn,
 		*pb.Command_BackupBegin, *pb.Command_BackupEnd, *pb.Command_BackupRun, *pb.Command_BackupSlot:
 		return nil, false
-	case *pb.Command_DrainHold:
-		return []string{k.DrainHold.Group}, false
-	case *pb.Command_NodeUp: // which turns off groups with the priority no-auto-start
-		for _, g := range h.of(k.NodeUp.Node).groups {
-			names = append(names, g.Name)
-		}
-		return names, false
-	case *pb.Command_NodeDown, *pb.Command_PowerCut: // which end migrations
-		return slices.Sorted(maps.Keys(h.moving)), false
-	case *pb.Command_FenceProof, *pb.Command_NodeReport, *pb.Command_PathsReport, *pb.Command_ProfileReport,
-		*pb.Command_VolumeAssign, *pb.Command_VolumeReport, *pb.Command_WitnessHosted, *pb.Command_Note,
-		*pb.Command_NodeDrained, *pb.Command_DrainWaits, *pb.Command_NodeReturned, *pb.Command_Disarm, *pb.Command_DisarmLeft, *pb.Command_Arm, *pb.Command_NodeHeld,
-		*pb.Command_AffinitySet, *pb.Command_AffinityRemove, *pb.Command_PlacementSet, *pb.Command_RoomReport, *pb.Command_QuarantineEnd,
-		*pb.Command_PowerSet, *pb.Command_PowerRestored, *pb.Command_PowerFailed,
-		*pb.Command_BalanceSet, *pb.Command_NodeClassify, *pb.Command_UpdateBegun, *pb.Command_UpdateRan, *pb.Command_UpdateEnd:
+	case *pb.Command_SiteAlive, *pb.Command_ReplicaDue, *pb.Command_ReplicaLate, *pb.Command_ReplicaReceive:
 		return nil, false
 	}
 	return nil, true

@@ -83,18 +83,6 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 		return a.Moves.recover(ctx, act)
 	case cluster.MoveMachine:
 		return a.Moves.run(ctx, act)
-	case cluster.MoveStorage:
-		return a.Storage.move(ctx, act)
-	case cluster.CleanStorage:
-		return a.Storage.clean(ctx, act)
-	case cluster.RunBackup:
-		return a.Backups.Run(ctx, act)
-	case cluster.CleanBackup:
-		return a.Backups.Clean(ctx, act)
-	case cluster.TendCheckpoints:
-		return a.Checkpoints.Tend(ctx, act)
-	case cluster.WatchCheckpoints:
-		return a.Checkpoints.Watch(ctx, act)
 	case cluster.AnswerWatch:
 		return a.answerWatch(ctx, act)
 	case cluster.CancelMove:
@@ -109,6 +97,25 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 		}
 		_, err := a.Propose(ctx, act.Command)
 		return err
+	}
+	return a.doWithDisks(ctx, act)
+}
+
+// doWithDisks is do for the actions on the disks of a machine.
+func (a *Agent) doWithDisks(ctx context.Context, act cluster.Action) error {
+	switch act := act.(type) {
+	case cluster.MoveStorage:
+		return a.Storage.move(ctx, act)
+	case cluster.CleanStorage:
+		return a.Storage.clean(ctx, act)
+	case cluster.RunBackup:
+		return a.Backups.Run(ctx, act)
+	case cluster.CleanBackup:
+		return a.Backups.Clean(ctx, act)
+	case cluster.TendCheckpoints:
+		return a.Checkpoints.Tend(ctx, act)
+	case cluster.WatchCheckpoints:
+		return a.Checkpoints.Watch(ctx, act)
 	}
 	return fmt.Errorf("nothing knows how to %T", act)
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/sitelink"
+	"quorate/cluster/sitelink/sitepb"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/protection/store"
@@ -48,10 +50,6 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	if t.Archive != nil {
 		r.FullAfter = archivedChain
 	}
-	st, err := s.Open(ctx, t, 0)
-	if err != nil {
-		return nil, err
-	}
 	mc := s.Machine(job.Machine)
 	if mc == nil && !job.Off {
 		return nil, ErrEnded
@@ -65,14 +63,28 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	if !job.Off {
 		source = running(mc, t.Name, files.small)
 	}
-	point, err := st.Write(ctx, r, source)
-	switch {
-	case err == nil, errors.Is(err, store.ErrExists):
-		return Summary(point), nil
-	case !job.Off && mc.Gone():
+	point, err := s.deliver(ctx, job, r, source)
+	if err != nil && !job.Off && mc.Gone() {
 		return nil, ErrEnded
 	}
-	return nil, err
+	return point, err
+}
+
+// deliver stores a snapshot in the job's target, or sends it to its peer.
+func (s Server) deliver(ctx context.Context, job Job, r store.Request, source protection.Source) (*pb.BackupPoint, error) {
+	if job.Peer != nil {
+		offer := &sitepb.Offer{Point: job.Point, Machine: job.Standing}
+		return sitelink.Sending{Peer: job.Peer, Offer: offer, Confirm: job.Confirm, Progress: job.Progress}.Send(ctx, source)
+	}
+	st, err := s.Open(ctx, job.Target, 0)
+	if err != nil {
+		return nil, err
+	}
+	point, err := st.Write(ctx, r, source)
+	if err != nil && !errors.Is(err, store.ErrExists) {
+		return nil, err
+	}
+	return Summary(point), nil
 }
 
 // running is the source of a running machine, with the disks that it has now.
