@@ -120,20 +120,19 @@ func volumeFor(m *member.Member, named string, machines ...string) (volume strin
 
 // Replaceable refuses to replace the files of a machine that the cluster has.
 func Replaceable(g *pb.Group, volume string) error {
-	name := shell.Quote(g.Name)
 	switch {
 	case g.Type != cluster.TypeVM:
 		return refused("%s is a group, not a machine: restore under another name with --as", g.Name)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
-		return refused("%s is not off: stop it first with `clusterctl vm stop %s`, or restore under another name with --as", g.Name, name)
+		return refused("%s is not off: stop it first with `clusterctl vm stop %s`, or restore under another name with --as", g.Name, shell.Quote(g.Name))
 	case g.Saved != nil:
-		return refused("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`", g.Name, name)
+		return refused("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`", g.Name, shell.Quote(g.Name))
 	case g.StorageMove != nil && g.StorageMove.Step != pb.StorageStep_STORAGE_STEP_ENDED:
 		return refused("%s is being moved to another volume: wait for that", g.Name)
 	case len(g.Checkpoints.GetList()) > 0 || g.Checkpoints.GetRequest() != nil || g.Checkpoints.GetWork() != 0 || cluster.CheckpointsUnsettled(g):
-		return refused("%s has checkpoints, which do not fit other disks: delete them first (see `clusterctl checkpoint list %s`), or restore under another name with --as", g.Name, name)
+		return refused("%s has checkpoints, which do not fit other disks: delete them first (see `clusterctl checkpoint list %s`), or restore under another name with --as", g.Name, shell.Quote(g.Name))
 	case cluster.CaptureOpen(g):
-		return refused("%s is being backed up: wait for that, or end it with `clusterctl backup cancel %s`", g.Name, name)
+		return refused("%s is being backed up: wait for that, or end it with `clusterctl backup cancel %s`", g.Name, shell.Quote(g.Name))
 	case g.Volume != volume:
 		return refused("%s is on %s, and is replaced there: leave --to out, and move it afterwards with `clusterctl vm move-storage`", g.Name, g.Volume)
 	}
