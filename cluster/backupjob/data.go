@@ -50,6 +50,10 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	if t.Archive != nil {
 		r.FullAfter = archivedChain
 	}
+	deliver, err := s.destination(ctx, job, r)
+	if err != nil {
+		return nil, err
+	}
 	mc := s.Machine(job.Machine)
 	if mc == nil && !job.Off {
 		return nil, ErrEnded
@@ -63,28 +67,31 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	if !job.Off {
 		source = running(mc, t.Name, files.small)
 	}
-	point, err := s.deliver(ctx, job, r, source)
+	point, err := deliver(source)
 	if err != nil && !job.Off && mc.Gone() {
 		return nil, ErrEnded
 	}
 	return point, err
 }
 
-// deliver stores a snapshot in the job's target, or sends it to its peer.
-func (s Server) deliver(ctx context.Context, job Job, r store.Request, source protection.Source) (*pb.BackupPoint, error) {
+// destination returns the function that stores a snapshot in the job's target, or sends it to the job's peer.
+func (s Server) destination(ctx context.Context, job Job, r store.Request) (func(protection.Source) (*pb.BackupPoint, error), error) {
 	if job.Peer != nil {
 		offer := &sitepb.Offer{Point: job.Point, Machine: job.Standing}
-		return sitelink.Sending{Peer: job.Peer, Offer: offer, Confirm: job.Confirm, Progress: job.Progress}.Send(ctx, source)
+		sending := sitelink.Sending{Peer: job.Peer, Offer: offer, Confirm: job.Confirm, Progress: job.Progress}
+		return func(source protection.Source) (*pb.BackupPoint, error) { return sending.Send(ctx, source) }, nil
 	}
 	st, err := s.Open(ctx, job.Target, 0)
 	if err != nil {
 		return nil, err
 	}
-	point, err := st.Write(ctx, r, source)
-	if err != nil && !errors.Is(err, store.ErrExists) {
-		return nil, err
-	}
-	return Summary(point), nil
+	return func(source protection.Source) (*pb.BackupPoint, error) {
+		point, err := st.Write(ctx, r, source)
+		if err != nil && !errors.Is(err, store.ErrExists) {
+			return nil, err
+		}
+		return Summary(point), nil
+	}, nil
 }
 
 // running is the source of a running machine, with the disks that it has now.

@@ -12,14 +12,15 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/input"
 	cdplog "github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -32,6 +33,7 @@ const Patience = 2 * time.Minute
 type Browser struct {
 	t   testing.TB
 	ctx context.Context
+	own view
 }
 
 // Options are those of a browser.
@@ -79,7 +81,7 @@ func Start(t testing.TB, o Options) *Browser {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	return &Browser{t, ctx}
+	return &Browser{t, ctx, view{o.Width, o.Height, "light"}}
 }
 
 func allowed(hosts []string, host string) bool {
@@ -137,7 +139,7 @@ func (b *Browser) Press(text string) {
 	b.Until("press "+text, `document.readyState == "complete" && (() => {
   const e = [...document.querySelectorAll("button, a, summary")].find(e => e.checkVisibility() && e.textContent.trim().startsWith(`+quoted(text)+`))
   if (!e) return false
-  window.left = !(e.href || e.form)
+  window.left = !(e.href || e.form && e.type === "submit")
   e.click()
   return true
 })()`)
@@ -191,21 +193,6 @@ func (b *Browser) Run(script string) string {
 	return text
 }
 
-// Shot writes a picture of the page into the folder that the variable SHOTS names, if it is set.
-func (b *Browser) Shot(name string) {
-	dir := os.Getenv("SHOTS")
-	if dir == "" {
-		return
-	}
-	png, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, name+".png"), png, 0o600)
-	}
-	if err != nil {
-		b.t.Error(err)
-	}
-}
-
 func quoted(text string) string {
 	b, err := json.Marshal(text)
 	if err != nil {
@@ -222,4 +209,29 @@ func (b *Browser) Number(expression string) float64 {
 		b.t.Fatalf("%s: %v", expression, err)
 	}
 	return n
+}
+
+// ProcessorTime returns for how long the main thread of the page has a processor while a function runs. Unlike the
+// time on a clock, that hardly depends on what else the machine does.
+func (b *Browser) ProcessorTime(while func()) time.Duration {
+	b.t.Helper()
+	if _, err := chromedp.Call(b.ctx, performance.Enable, performance.EnableParams{}); err != nil {
+		b.t.Fatal(err)
+	}
+	seconds := func() float64 {
+		res, err := chromedp.Call(b.ctx, performance.GetMetrics, cdp.Empty{})
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		for _, m := range res.Metrics {
+			if m.Name == "ThreadTime" {
+				return m.Value
+			}
+		}
+		b.t.Fatal("Chromium does not tell its ThreadTime")
+		return 0
+	}
+	before := seconds()
+	while()
+	return time.Duration((seconds() - before) * float64(time.Second))
 }

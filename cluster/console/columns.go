@@ -1,0 +1,82 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"quorate/cluster/api/apipb"
+)
+
+// maxRows is how high a node's column is at most, in rows of the style sheet (classes g1 to g24).
+const maxRows = 24
+
+// column is a node with its machines: as high as its memory.
+type column struct {
+	*apipb.NodeInfo
+	Sign       string // empty: it is up
+	Away       bool   // it takes no machines
+	Unheard    bool   // it was up when there last was a quorum, and is not heard now
+	Used, Free uint64 // MiB
+	Rows       int    // of what is free
+	Tiles      []tile
+	More       int // machines for which there is no room in the picture
+}
+
+// tile is a machine: as high as its memory.
+type tile struct {
+	*apipb.GroupInfo
+	Rows  int
+	Class string // is-busy, is-risk or is-bad; empty: it runs
+	Sign  string
+}
+
+// columns puts the machines where they run.
+func columns(s *apipb.StatusResponse) (out []column) {
+	most := uint64(1)
+	for _, n := range s.Nodes {
+		most = max(most, n.MemoryMib)
+	}
+	unit := max(1024, (most+maxRows-1)/maxRows) // MiB of a row
+	for _, n := range s.Nodes {
+		c := column{NodeInfo: n, Sign: signOf(n.State)}
+		if n.State == "up" && unheard(s, n.Name) {
+			c.Unheard, c.Sign = true, "bad"
+		}
+		c.Away = c.Sign == "bad" || n.Drain != nil
+		left := max(1, int((n.MemoryMib+unit-1)/unit))
+		for _, g := range s.Groups {
+			if !isMachine(g) || g.Owner != n.Name || isOff(g) {
+				continue
+			}
+			c.Used += g.MemoryMib
+			t := tile{GroupInfo: g, Rows: max(1, int((g.MemoryMib+unit/2)/unit)), Sign: signOf(g.State)}
+			if t.Sign != "" {
+				t.Class = "is-" + t.Sign
+			}
+			if g.MigratingTo != "" {
+				t.Class, t.Sign = "is-busy", "busy"
+			}
+			c.Tiles = append(c.Tiles, t)
+		}
+		slices.SortStableFunc(c.Tiles, func(a, b tile) int { return cmp.Or(cmp.Compare(b.Rows, a.Rows), strings.Compare(a.Name, b.Name)) })
+		for i, t := range c.Tiles {
+			if left -= t.Rows; left < 0 {
+				c.More, c.Tiles = len(c.Tiles)-i, c.Tiles[:i]
+				left = 0
+				break
+			}
+		}
+		c.Rows = left
+		if n.MemoryMib > c.Used {
+			c.Free = n.MemoryMib - c.Used
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+// unheard tells whether a node is missing while there is no quorum that could declare it down.
+func unheard(s *apipb.StatusResponse, node string) bool {
+	return s.Stale && slices.ContainsFunc(s.Quorum.GetVotes(), func(v *apipb.Vote) bool { return v.Name == node && !v.Here })
+}
