@@ -172,7 +172,7 @@ func afterHearing(r *pb.Replica, theirs *pb.ReplicaStanding) *pb.Replica {
 	r = proto.CloneOf(r)
 	theyOwn := theirs != nil && theirs.Role != standby
 	switch {
-	case r.Role == ended && !(theyOwn && theirs.Generation < r.Generation): // otherwise they must still learn of it
+	case r.Role == ended && (!theyOwn || theirs.Generation >= r.Generation): // otherwise they must still learn of it
 		return nil
 	case Sends(r) && theyOwn && theirs.Generation > r.Generation:
 		r.Role, r.LocalNewest, r.Final, r.Point, r.Fault, r.Off = standby, true, false, nil, "", false

@@ -118,7 +118,7 @@ func TestSitesAgreeOnWhoRunsAMachine(t *testing.T) {
 				}
 			case do/2 == 3:
 				s.hear(other)
-				if a.mayStart() && b.mayStart() && !(a.replica().Conflict && b.replica().Conflict) {
+				if a.mayStart() && b.mayStart() && (!a.replica().Conflict || !b.replica().Conflict) {
 					r.Fatalf("it starts at both sites: %v and %v", a.replica(), b.replica())
 				}
 				if s.replica().Role == primary && !s.mayStart() {
