@@ -101,15 +101,19 @@ func TestBackupAndRestore(t *testing.T) {
 	s.Must("s1", "vm", "delete", "copy", "--yes")
 	s.Must("s1", "vm", "start", stage.Machine)
 	s.Healthy()
+	damageIsFound(s, filepath.Join(nas, stage.Machine, p[0].ID))
+}
 
-	damaged, _ := filepath.Glob(filepath.Join(nas, stage.Machine, p[0].ID, "*.qcow2"))
+// damageIsFound cuts an image of the first point short.
+func damageIsFound(s *stage.Stage, point string) {
+	damaged, _ := filepath.Glob(filepath.Join(point, "*.qcow2"))
 	s.Check(os.Truncate(damaged[0], 1<<20))
 	fails(s, 1, "damaged", "backup", "verify", stage.Machine, "--target", "nas")
 	if out := s.Must("s1", "status"); !strings.Contains(out, "its latest point is damaged") {
-		t.Errorf("the status does not tell of the damage:\n%s", out)
+		s.Fatalf("the status does not tell of the damage:\n%s", out)
 	}
 	if out := s.Must("s1", "backup", "run", stage.Machine, "--target", "nas"); !strings.Contains(out, ": full, ") {
-		t.Errorf("after damage: %s", out)
+		s.Fatalf("after damage: %s", out)
 	}
 }
 
