@@ -2,6 +2,7 @@ package account
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 )
@@ -13,8 +14,8 @@ func TestEachMachineGetsAUserOfItsOwn(t *testing.T) {
 	if again, _ := Pick("/run/quorate/machines/sql01", taken); err != nil || again != first || !IsMachine(first) {
 		t.Fatalf("%d, then %d, %v", first, again, err)
 	}
-	for range userCount {
-		user, err := Pick("/run/quorate/machines/sql01", taken)
+	for i := range userCount {
+		user, err := Pick(fmt.Sprint("/run/quorate/machines/sql", i), taken)
 		if err != nil || taken[user] || !IsMachine(user) {
 			t.Fatalf("after %d machines: %d (taken: %v), %v", len(taken), user, taken[user], err)
 		}
