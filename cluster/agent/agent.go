@@ -140,6 +140,9 @@ type Agent struct {
 	resumes map[string]retry
 	// unreached are the volumes whose LUNs did not answer when they were to be attached.
 	unreached map[string]string
+
+	// cuts has by node the *pb.FenceProof of a cut of its power that the database has not taken.
+	cuts sync.Map
 }
 
 // New makes an agent that does nothing before Start. It ends with ctx.
