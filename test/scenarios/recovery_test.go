@@ -54,6 +54,7 @@ func nodesLost(s *stage.Stage) {
 	}
 	for _, n := range []string{"s1", "s2"} {
 		s.Start(n)
+		s.Answers(n)
 	}
 	s.Must("s1", "cluster", "restore", file, "--node", "s1", "--node", "s2", "--force")
 	s.Healthy()
