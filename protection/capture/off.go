@@ -51,11 +51,10 @@ const writerLock = 101
 // It takes no lock, so the machine can start meanwhile: then reads fail with ErrInUse.
 //
 // A guest that has taken over its QEMU may have written any image. So a QEMU without a machine reads
-// them, isolated like a machine: as a user without any rights, and without a network. program is
-// that QEMU.
-func Off(program string, disks []OffDisk, files map[string][]byte) protection.Source {
+// them, isolated like a machine: as a user without any rights, and without a network.
+func Off(disks []OffDisk, files map[string][]byte) protection.Source {
 	return func(ctx context.Context, _ protection.Base) (protection.Snapshot, error) {
-		s := &off{program: program, moment: protection.Moment{Time: time.Now(), Consistency: protection.Off, Files: files}}
+		s := &off{moment: protection.Moment{Time: time.Now(), Consistency: protection.Off, Files: files}}
 		if err := s.open(ctx, disks); err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandsTimeout)
 			defer cancel()
@@ -67,9 +66,8 @@ func Off(program string, disks []OffDisk, files map[string][]byte) protection.So
 
 // off is a snapshot of a machine that is off.
 type off struct {
-	program string
-	moment  protection.Moment
-	disks   []*disk
+	moment protection.Moment
+	disks  []*disk
 	// q stays connected, because QEMU closes the sets of descriptors without a monitor.
 	q     *qmp.Monitor
 	kill  context.CancelFunc
@@ -164,7 +162,7 @@ func (s *off) start(ctx context.Context) error {
 	defer remove()
 	var lives context.Context
 	lives, s.kill = context.WithCancel(context.Background())
-	cmd := exec.CommandContext(lives, s.program, "-machine", "none", "-nodefaults", "-no-user-config", "-display", "none",
+	cmd := exec.CommandContext(lives, "qemu-system-x86_64", "-machine", "none", "-nodefaults", "-no-user-config", "-display", "none",
 		"-name", "quorate-backup", "-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
 		"-chardev", "socket,id=qmp,fd=3,server=on,wait=off", "-mon", "chardev=qmp,mode=control")
 	user, said := firstReader+rand.Uint32N(readerCount), &firstWords{}
