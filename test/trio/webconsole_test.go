@@ -2,10 +2,12 @@ package trio
 
 import (
 	"crypto/tls"
+	"html"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -67,7 +69,14 @@ func peopleUseTheWebConsole(t *testing.T, c *Cluster, machine string) {
 	}
 	// What a person does is in the events with the name.
 	for _, act := range []string{"stop", "start"} {
-		root.page(root.PostForm(used+"/do", url.Values{"act": {act}, "on": {machine}, "back": {"/"}}))
+		// A button says in which state it was shown.
+		button := regexp.MustCompile(`name="act" value="` + act + `">.*?name="was" value="([^"]*)"`)
+		var shown []string
+		c.Until("the page has the button "+act, func() bool {
+			shown = button.FindStringSubmatch(root.page(root.Get(used + "/machine?name=" + machine)))
+			return shown != nil
+		})
+		root.page(root.PostForm(used+"/do", url.Values{"act": {act}, "on": {machine}, "was": {html.UnescapeString(shown[1])}, "back": {"/"}}))
 		c.Until(machine+" follows the button "+act, func() bool {
 			state := "offline"
 			if act == "start" {
