@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -128,6 +127,7 @@ func (a *Agent) ask(ctx context.Context, limit time.Duration, f func(context.Con
 
 // configure tells noded who it is. What it holds of an earlier epoch goes first.
 func (a *Agent) configure(ctx context.Context, act cluster.Configure) error {
+	a.starting.cancelBefore(act.Epoch)
 	return a.ask(ctx, AttachTimeout, func(ctx context.Context) error {
 		st, err := a.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 		if err != nil {
@@ -395,7 +395,9 @@ func (a *Agent) HomeOf(group string) (folder string) {
 // ended again where that was over before it was there: stopAll has waited for it. attempt
 // is what a saved state is used up by.
 func (a *Agent) startProcess(ctx context.Context, folder string, act cluster.StartMachine, attempt uint64) error {
-	defer a.starting.begin()()
+	ctx, cancel := a.within(ctx, forever)
+	defer cancel()
+	defer a.starting.begin(act.NodeEpoch, cancel)()
 	if err := a.keeps(ctx, act.NodeEpoch); err != nil {
 		return err
 	}
@@ -432,46 +434,6 @@ func (a *Agent) keeps(ctx context.Context, nodeEpoch uint64) error {
 		}
 		return nil
 	})
-}
-
-// starts counts the machines that are being started.
-type starts struct {
-	mu   sync.Mutex
-	n    int
-	none chan struct{} // closed when n comes to 0, while somebody waits
-}
-
-// begin counts one more, until end.
-func (s *starts) begin() (end func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.n++
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.n--; s.n == 0 && s.none != nil {
-			close(s.none)
-			s.none = nil
-		}
-	}
-}
-
-// wait returns nil when there is none. until waits for a channel.
-func (s *starts) wait(ctx context.Context, until func(context.Context, <-chan struct{}) error) error {
-	s.mu.Lock()
-	if s.n == 0 || mutant.On("epoch ignored") {
-		s.mu.Unlock()
-		return nil
-	}
-	if s.none == nil {
-		s.none = make(chan struct{})
-	}
-	none := s.none
-	s.mu.Unlock()
-	if err := until(ctx, none); err != nil {
-		return fmt.Errorf("a machine is still being started: %w", err)
-	}
-	return nil
 }
 
 func (a *Agent) kill(ctx context.Context, act cluster.KillMachine) error {

@@ -186,7 +186,7 @@ func (r *roles) carryOut(ctx context.Context, op resources.Op, it Runner, nodeEp
 // start starts a resource while noded keeps the node's epoch; it is ended again where that
 // was over before it ran.
 func (r *roles) start(ctx context.Context, it Runner, nodeEpoch uint64) error {
-	defer r.a.starting.begin()()
+	defer r.a.starting.begin(nodeEpoch, func() {})() // forget cancels it
 	if err := r.a.keeps(ctx, nodeEpoch); err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ func TestStopWaitsForStarts(t *testing.T) {
 	if err := s.wait(t.Context(), until); err != nil {
 		t.Fatal(err)
 	}
-	first, second := s.begin(), s.begin()
+	first, second := s.begin(1, nil), s.begin(1, nil)
 	short, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := s.wait(short, until); !errors.Is(err, context.Canceled) {
@@ -31,5 +31,19 @@ func TestStopWaitsForStarts(t *testing.T) {
 	second()
 	if err := <-done; err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestNewEpochCancelsOnlyEarlierStarts(t *testing.T) {
+	var s starts
+	var cancelled []string
+	begin := func(name string, epoch uint64) func() {
+		return s.begin(epoch, func() { cancelled = append(cancelled, name) })
+	}
+	begin("ended", 1)()
+	begin("hangs", 1)
+	begin("new", 2)
+	if s.cancelBefore(2); len(cancelled) != 1 || cancelled[0] != "hangs" {
+		t.Fatalf("cancelled: %v", cancelled)
 	}
 }

@@ -186,9 +186,9 @@ func (m *Machine) Status(ctx context.Context) (s qmp.Status, err error) {
 	return s, err
 }
 
-// Cont resumes the machine.
+// Cont resumes the machine, unless ctx has ended.
 func (m *Machine) Cont(ctx context.Context) error {
-	if err := m.TakeTPM(ctx); err != nil {
+	if err := errors.Join(m.TakeTPM(ctx), context.Cause(ctx)); err != nil {
 		return err
 	}
 	return m.ask(ctx, func(q *qmp.Monitor) error { return q.Cont(ctx) })

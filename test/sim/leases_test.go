@@ -13,7 +13,12 @@ var scripts = map[string]func(seed uint64) Options{
 	"silences":   func(seed uint64) Options { return scripted(seed, Options{script: unevenSilence}) },
 	"old voters": func(seed uint64) Options { return scripted(seed, Options{script: unevenSilence, untimed: true}) },
 	"upgrade":    func(seed uint64) Options { return scripted(seed, Options{script: cutAndUpgrade, notUpgraded: true}) },
-	"slow start": func(seed uint64) Options { return scripted(seed, Options{script: cutWhileStarting}) },
+	"slow start": func(seed uint64) Options { return scripted(seed, Options{script: cutWhileStarting(18 * time.Second)}) },
+	"hung start": func(seed uint64) Options {
+		opt := scripted(seed, Options{script: cutWhileStarting(50 * time.Second)}) // longer than a release waits for it
+		opt.Length = 80 * time.Second
+		return opt
+	},
 }
 
 func scripted(seed uint64, opt Options) Options {
@@ -65,19 +70,21 @@ func cutAndUpgrade(w *world) {
 
 // cutWhileStarting cuts a node off while it starts a machine. The start ends when the machine runs
 // elsewhere, and the node can be heard again.
-func cutWhileStarting(w *world) {
-	for _, n := range w.nodes {
-		n.slowStart = 18 * time.Second
-	}
-	w.e.after(8*time.Second, nil, func() {
-		owner := w.node(w.nodes[0].clusterd.db.State().Groups[w.groups[0]].Owner)
+func cutWhileStarting(takes time.Duration) func(*world) {
+	return func(w *world) {
 		for _, n := range w.nodes {
-			if n.slowStart = 0; n != owner {
-				link(w, owner, n, true)
-				w.e.after(5*time.Second, nil, func() { link(w, owner, n, false) })
-			}
+			n.slowStart = takes
 		}
-	})
+		w.e.after(8*time.Second, nil, func() {
+			owner := w.node(w.nodes[0].clusterd.db.State().Groups[w.groups[0]].Owner)
+			for _, n := range w.nodes {
+				if n.slowStart = 0; n != owner {
+					link(w, owner, n, true)
+					w.e.after(5*time.Second, nil, func() { link(w, owner, n, false) })
+				}
+			}
+		})
+	}
 }
 
 // TestLeaseOfANodeThatIsCutOffIsWaitedFor runs the scripts. In each a node that lives is fenced.

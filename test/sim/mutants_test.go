@@ -48,6 +48,7 @@ var mutants = []struct {
 	{"one key for all epochs", "fences", 0, 1, "who was fenced comes back with a key of its own for its next epoch"},
 	{"owner without a new epoch", "mixed", 0, 1, "a machine changes hands by a new epoch"},
 	{"epoch ignored", "slow start", 3, 1, "no start outlives the epoch of its node by which it was authorised"},
+	{"hung start goes on", "hung start", 3, 1, "a start that hangs is cancelled before its node has a new epoch"},
 	{"address passes at once", "address", 0, 1, "the cluster's address changes hands when the old owner's lease is over"},
 	{"removed with its vote", "leaving", 3, 1, "a node is removed when it has no vote"},
 	{"earlier witness takes the place", "witnesses", 2, 9, "who has not heard of a later witness leaves its place alone"},

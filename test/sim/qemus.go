@@ -72,7 +72,7 @@ func (s machines) gone(ctx context.Context, group string) error {
 
 func (s machines) launch(ctx context.Context, folder string, incoming bool) (agent.Machine, error) {
 	volume, group := placeOf(folder)
-	if err := s.gone(ctx, group); err != nil {
+	if err := errors.Join(s.gone(ctx, group), ctx.Err()); err != nil {
 		return nil, err
 	}
 	m := s.c.n.launch(group, volume, incoming)

@@ -1,0 +1,71 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"quorate/internal/mutant"
+)
+
+// starts are the machines and resources that are being started.
+type starts struct {
+	mu   sync.Mutex
+	all  []*start
+	none chan struct{} // closed when the last has ended, while somebody waits
+}
+
+type start struct {
+	nodeEpoch uint64 // which authorised it
+	cancel    func()
+}
+
+// begin records a start, until end.
+func (s *starts) begin(nodeEpoch uint64, cancel func()) (end func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	one := &start{nodeEpoch, cancel}
+	s.all = append(s.all, one)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.all = slices.DeleteFunc(s.all, func(other *start) bool { return other == one })
+		if len(s.all) == 0 && s.none != nil {
+			close(s.none)
+			s.none = nil
+		}
+	}
+}
+
+// cancelBefore cancels the starts of earlier epochs of the node. A start can hang for longer than
+// anybody waits for it. In the new epoch it would find its volume again, and run a machine that
+// belongs to another node by then.
+func (s *starts) cancelBefore(nodeEpoch uint64) {
+	s.mu.Lock()
+	all := slices.Clone(s.all)
+	s.mu.Unlock()
+	for _, one := range all {
+		if one.nodeEpoch < nodeEpoch && !mutant.On("epoch ignored") && !mutant.On("hung start goes on") {
+			one.cancel()
+		}
+	}
+}
+
+// wait returns nil when there is none. until waits for a channel.
+func (s *starts) wait(ctx context.Context, until func(context.Context, <-chan struct{}) error) error {
+	s.mu.Lock()
+	if len(s.all) == 0 || mutant.On("epoch ignored") {
+		s.mu.Unlock()
+		return nil
+	}
+	if s.none == nil {
+		s.none = make(chan struct{})
+	}
+	none := s.none
+	s.mu.Unlock()
+	if err := until(ctx, none); err != nil {
+		return fmt.Errorf("a machine is still being started: %w", err)
+	}
+	return nil
+}
