@@ -46,6 +46,9 @@ func (d *Database) clusterSet(c *pb.Command, k *pb.ClusterSet) *pb.Result {
 func (d *Database) setAddress(c *pb.Command, address string) *pb.Result {
 	old := d.s.Cluster.Address
 	if address == "" {
+		if FormatOf(d.s) >= AddressFormat {
+			d.s.Cluster.LastAddressOwner = d.s.Groups[ClusterGroup].GetOwner()
+		}
 		delete(d.s.Groups, ClusterGroup)
 		d.s.Cluster.Address = ""
 		d.findNetworks(c)
@@ -65,7 +68,7 @@ func (d *Database) setAddress(c *pb.Command, address string) *pb.Result {
 		if d.s.Groups == nil {
 			d.s.Groups = map[string]*pb.Group{}
 		}
-		d.s.Groups[ClusterGroup] = g
+		d.s.Groups[ClusterGroup], d.s.Cluster.LastAddressOwner = g, 0
 	}
 	g.Address, g.Restarts, g.NotBeforeMs = address, 0, 0
 	g.Epoch++ // reports about the old address do not count for the new one
@@ -107,7 +110,12 @@ func (d *Database) networkFor(address string) (*pb.Network, *pb.Result) {
 }
 
 // firstOwner returns the node that proposed the address if it can own it, else any node that can.
+// The owner of a removed address comes first, since it may still hold that: it loses the group as
+// any owner does, by its own report or by a fence.
 func (d *Database) firstOwner(c *pb.Command, n *pb.Network) uint64 {
+	if last := d.s.Nodes[d.s.Cluster.LastAddressOwner]; last != nil && (last.State == pb.NodeState_NODE_STATE_UP || last.Fence.GetDoneMs() == 0) {
+		return last.Id
+	}
 	for _, id := range append([]uint64{c.By}, slices.Sorted(maps.Keys(d.s.Nodes))...) {
 		if d.up(id) && hasAddress(d.s.Nodes[id], n.Subnet) {
 			return id

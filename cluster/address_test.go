@@ -179,3 +179,31 @@ func TestAddressLeavesANodeThatItsNetworkHasLost(t *testing.T) {
 	}
 	d.must(cmds[0])
 }
+
+// The former owner may hang, and still hold the address.
+func TestAddressThatIsSetAgainStaysWithItsOwner(t *testing.T) {
+	for _, c := range []struct {
+		what   string
+		format uint32
+		fence  *pb.Fence
+		owner  uint64
+	}{
+		{"it is up", AddressFormat, nil, 1},
+		{"it is being fenced", AddressFormat, &pb.Fence{}, 1},
+		{"it was fenced", AddressFormat, &pb.Fence{DoneMs: 1}, 2},
+		{"earlier versions must decide alike", AddressFormat - 1, nil, 2},
+	} {
+		d := addressed(t)
+		d.State().Cluster.Format = c.format
+		d.must(address(""))
+		if n := d.State().Nodes[1]; c.fence != nil {
+			n.State, n.Fence = pb.NodeState_NODE_STATE_DOWN, c.fence
+		}
+		again := address("192.168.100.200")
+		again.By = 2
+		d.must(again)
+		if got := d.State().Groups[ClusterGroup].Owner; got != c.owner {
+			t.Errorf("%s: node %d owns it", c.what, got)
+		}
+	}
+}

@@ -3503,7 +3503,8 @@ type Cluster struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Id               string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Name             string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Address          string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"` // the cluster's own; empty where it has none
+	Address          string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`                                              // the cluster's own; empty where it has none
+	LastAddressOwner uint64                 `protobuf:"varint,6,opt,name=last_address_owner,json=lastAddressOwner,proto3" json:"last_address_owner,omitempty"` // the node that owned the address when that was removed
 	CreatedMs        int64                  `protobuf:"varint,4,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
 	CsvEnabled       bool                   `protobuf:"varint,5,opt,name=csv_enabled,json=csvEnabled,proto3" json:"csv_enabled,omitempty"`
 	Incarnation      uint64                 `protobuf:"varint,30,opt,name=incarnation,proto3" json:"incarnation,omitempty"`                                   // raised whenever quorum is forced
@@ -3572,6 +3573,13 @@ func (x *Cluster) GetAddress() string {
 		return x.Address
 	}
 	return ""
+}
+
+func (x *Cluster) GetLastAddressOwner() uint64 {
+	if x != nil {
+		return x.LastAddressOwner
+	}
+	return 0
 }
 
 func (x *Cluster) GetCreatedMs() int64 {
@@ -20016,11 +20024,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x121\n" +
 	"\x06placed\x18\x04 \x01(\v2\x19.quorate.cluster.v1.StampR\x06placed\x125\n" +
 	"\bstarting\x18\x05 \x01(\v2\x19.quorate.cluster.v1.StampR\bstarting\x121\n" +
-	"\x06online\x18\x06 \x01(\v2\x19.quorate.cluster.v1.StampR\x06online\"\xf4\x05\n" +
+	"\x06online\x18\x06 \x01(\v2\x19.quorate.cluster.v1.StampR\x06online\"\xa2\x06\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x1d\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12,\n" +
+	"\x12last_address_owner\x18\x06 \x01(\x04R\x10lastAddressOwner\x12\x1d\n" +
 	"\n" +
 	"created_ms\x18\x04 \x01(\x03R\tcreatedMs\x12\x1f\n" +
 	"\vcsv_enabled\x18\x05 \x01(\bR\n" +

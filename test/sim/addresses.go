@@ -90,5 +90,8 @@ func (d *noded) dropAddresses() {
 // address gives the cluster an address, another, or none.
 func (a *admin) address(c *clusterd) {
 	ip := append(clusterAddresses, "")[a.w.e.rand.IntN(1+len(clusterAddresses))]
+	if ip == "" && cluster.FormatOf(c.db.State()) < cluster.AddressFormat {
+		return // two nodes may hold an address that is then set again, as docs/maintenance.md says
+	}
 	a.tried(c, fmt.Sprintf("gives the cluster the address %q", ip), &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{Address: &ip}}})
 }
