@@ -39,6 +39,7 @@ func (d *Database) Force(node uint64, atMs int64) {
 	for _, n := range d.s.Nodes {
 		n.LostMs, n.QuarantinedMs = nil, 0 // they are marked as down because of this, and were not lost
 	}
+	d.s.NextNode += skippedNodes
 	d.raiseEpochs(d.s.Cluster.Incarnation / forcedBy)
 	q := d.s.Quorum
 	q.FormerDisk, q.FormerShare, q.FormerVoter = "", "", 0
@@ -47,6 +48,11 @@ func (d *Database) Force(node uint64, atMs int64) {
 		q.WitnessHost, q.WitnessGeneration = 0, 0
 	}
 }
+
+// skippedNodes is how many numbers of nodes are left out when quorum is forced. Nodes that were added
+// after the copy was made have them, with certificates and keys on the LUNs. Such a node counts as
+// evicted, and a new one is not mistaken for it.
+const skippedNodes = 100
 
 // raiseEpochs raises all epochs to at least this value.
 func (d *Database) raiseEpochs(least uint64) {

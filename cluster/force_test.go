@@ -110,3 +110,14 @@ func TestQuorumForcedOnTwoNodesMakesTwoIncarnations(t *testing.T) {
 		before = b
 	}
 }
+
+func TestForceGivesNoNumberOutTwice(t *testing.T) {
+	add := func(d *db) uint64 {
+		return d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s3", Facts: &pb.NodeFacts{Format: Format}}}}}).Number
+	}
+	lost, forced := add(newDB(t)), newDB(t)
+	forced.Force(1, 1000)
+	if next := add(forced); next <= lost || forced.State().Nodes[lost] != nil {
+		t.Errorf("a node that the copy does not know has number %d, and a new one %d", lost, next)
+	}
+}

@@ -258,3 +258,13 @@ func (w *world) gone(n *node) {
 	}
 	w.e.after(8*time.Second, nil, evict)
 }
+
+// removeLeftOut puts away the nodes that were added after the copy s with which quorum was forced,
+// unless it was forced again.
+func (w *world) removeLeftOut(s *pb.State) {
+	for _, n := range w.nodes {
+		if w.incarnation == s.Cluster.Incarnation && s.Nodes[n.id] == nil && n.id < s.NextNode {
+			w.removed(n.id)
+		}
+	}
+}

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"time"
+
 	"go.etcd.io/raft/v3/raftpb"
 
 	"quorate/cluster/consensus"
@@ -65,6 +67,7 @@ func (c *forceCheck) forced(n *node, before, applied uint64, state consensus.Sta
 	w.done.Forced++
 	w.incarnation = max(w.incarnation, s.Cluster.Incarnation)
 	w.checks.history.begins(s)
+	w.e.after(20*time.Second, nil, func() { w.removeLeftOut(s) })
 }
 
 // twoClusters tells whether two nodes, which have their leases in different incarnations of
