@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -114,6 +115,25 @@ func (d *Database) nodeLeave(c *pb.Command, k *pb.NodeLeave) *pb.Result {
 		d.event(c, Info, "node-leaving", n.Name, "node %s is being removed from the cluster", n.Name)
 	}
 	return ok()
+}
+
+// CheckHandOver returns an error if the removal of a node would wait for an administrator: it
+// coordinates a volume, which a drained node does not take over.
+func CheckHandOver(s *pb.State, node uint64) error {
+	var drained *pb.Node
+	for _, n := range SortedNodes(s) {
+		if n.Id != node && n.State == pb.NodeState_NODE_STATE_UP && !n.Leaving {
+			if drained = n; n.Drain == nil {
+				return nil
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
+		if n := s.Nodes[node]; drained != nil && s.Volumes[name].Coordinator == node && n.GetState() == pb.NodeState_NODE_STATE_UP {
+			return fmt.Errorf("%s cannot be removed, because it coordinates %s and all other nodes are drained: run `clusterctl node resume %s` first", n.Name, name, shell.Quote(drained.Name))
+		}
+	}
+	return nil
 }
 
 func (d *Database) otherRemains(id uint64) bool {

@@ -584,3 +584,17 @@ func TestDrainOfManyMachines(t *testing.T) {
 	}
 	w.until(60, "drained", w.isDrained)
 }
+
+func TestRemovalThatWouldWaitForAResumeIsRefused(t *testing.T) {
+	s := newDB(t).State()
+	if err := CheckHandOver(s, 2); err != nil {
+		t.Fatal(err)
+	}
+	s.Nodes[1].Drain, s.Nodes[2].Drain = &pb.Drain{}, &pb.Drain{}
+	if err := CheckHandOver(s, 2); err == nil || !strings.Contains(err.Error(), "clusterctl node resume s1") {
+		t.Errorf("the coordinator: %v", err)
+	}
+	if err := CheckHandOver(s, 1); err != nil {
+		t.Errorf("a node that has nothing to hand over: %v", err)
+	}
+}

@@ -120,6 +120,9 @@ func (h *API) NodeRemove(ctx context.Context, r *connect.Request[apipb.NodeRemov
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: id, Cancel: cancel}}})
 		return err
 	}
+	if m.DB.View(func(s *pb.State) { err = cluster.CheckHandOver(s, id) }); err != nil {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
 	if err := m.KeyStays(ctx, id); err != nil {
 		return nil, err
 	}
