@@ -1,6 +1,8 @@
 package validate
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -48,6 +50,28 @@ func TestLUNOfTheKernelWithDataIsNotChosenAsWitness(t *testing.T) {
 	luns, err := LUNs(t.Context(), []Member{{"s1", a}, {"s2", b}}, nil)
 	if err != nil || len(luns) != 1 || luns[0].Unsuitable != "it contains swap space" {
 		t.Errorf("%+v, %v", luns, err)
+	}
+}
+
+// withDevice is a server that has the device that is named, and a portal that does not answer.
+type withDevice struct{ *fake }
+
+func (f withDevice) SanDevice(ctx context.Context, _ string) ([]*apipb.SanTarget, error) {
+	return f.SanList(ctx)
+}
+
+func (withDevice) SanDiscover(context.Context, string) ([]*apipb.SanTarget, error) {
+	return nil, errors.New("no route to host")
+}
+
+func TestNamedDeviceNeedsNoPortal(t *testing.T) {
+	a, b := kernelPair()
+	portals := []string{"192.0.2.1:3260"}
+	if luns, err := LUNs(t.Context(), []Member{{"s1", withDevice{a}}, {"s2", withDevice{b}}}, portals, byKernel); err != nil || len(luns) != 1 {
+		t.Errorf("%+v, %v", luns, err)
+	}
+	if _, err := LUNs(t.Context(), []Member{{"s1", withDevice{a}}, {"s2", b}}, portals, byKernel); err == nil || !strings.Contains(err.Error(), "node s2") {
+		t.Errorf("s2 lacks the device: %v", err)
 	}
 }
 

@@ -23,7 +23,7 @@ type Shown struct {
 // sorted by identity. A member that sees none because of a failure is an error; a single
 // unavailable target beside others is not.
 //
-// Those of named that are devices of the kernel are looked at too.
+// Those of named that are devices of the kernel are looked at too, and every member must have them.
 func LUNs(ctx context.Context, members []Member, portals []string, named ...string) ([]Shown, error) {
 	disks := slices.DeleteFunc(slices.Clone(named), func(name string) bool { return !san.OfKernel(name) })
 	r := &run{opt: Options{Portals: portals, Disks: disks}, report: &apipb.Report{}, update: func(*apipb.ValidateUpdate) {}}
@@ -32,7 +32,8 @@ func LUNs(ctx context.Context, members []Member, portals []string, named ...stri
 	}
 	faults := r.listLUNs(ctx)
 	for _, n := range r.nodes {
-		if f := faults[n]; len(f) > 0 && (len(n.luns) == 0 || len(disks) > 0) {
+		lacksNamed := slices.ContainsFunc(faults[n], func(fault string) bool { return strings.HasPrefix(fault, diskFault) })
+		if f := faults[n]; len(f) > 0 && len(n.luns) == 0 || lacksNamed {
 			return nil, fmt.Errorf("node %s cannot list the LUNs of the SAN: %s", n.Name, strings.Join(f, "; "))
 		}
 	}

@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 )
 
 // Where Linux has the units of each kind of adapter.
@@ -169,6 +171,25 @@ func TestUseOverAnyPathCounts(t *testing.T) {
 }
 
 // TestPartsAreRefused: the kernel would pass their commands on to the whole disk.
+func TestProcessThatHangsHidesNoOtherWriter(t *testing.T) {
+	m := makeUp(t)
+	for _, pid := range []string{"0", "00"} {
+		m.put("proc/"+pid+"/fdinfo/3", "flags:\t02\n")
+		m.put("proc/"+pid+"/fd/4", "")
+	}
+	m.put("proc/00/comm", "qemu\n")
+	hangs := m.path("proc/0/comm")
+	if err := errors.Join(syscall.Mkfifo(hangs, 0o600), os.Symlink("/dev/sdb", m.path("proc/00/fd/3"))); err != nil {
+		t.Fatal(err)
+	}
+	if got := m.writers(time.Second); got["sdb"] != "qemu (process 00)" {
+		t.Errorf("found %v", got)
+	}
+	if err := os.WriteFile(hangs, nil, 0o600); err != nil { // which ends the read
+		t.Fatal(err)
+	}
+}
+
 func TestPartsAreRefused(t *testing.T) {
 	m := makeUp(t)
 	m.scsi("sda", fc, 1, true)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -127,22 +128,45 @@ func (d Device) busy() bool {
 // QEMU or a database with a raw disk. Quorate's own daemons do not count.
 type Writers map[string]string
 
-// Writers looks at the open files of all processes.
-func (t Tree) Writers() Writers {
+// writersLimit is for how long Writers waits. A read below /proc may wait for a process that is
+// stuck on a volume.
+const writersLimit = 3 * time.Second
+
+// Writers looks at the open files of all processes but those that hang.
+func (t Tree) Writers() Writers { return t.writers(writersLimit) }
+
+func (t Tree) writers(limit time.Duration) Writers {
+	pids := slices.DeleteFunc(names(t.path("proc")), func(pid string) bool {
+		n, err := strconv.Atoi(pid)
+		return err != nil || n == os.Getpid()
+	})
+	found := make(chan Writers, len(pids))
+	for _, pid := range pids {
+		go func() { found <- t.writtenBy(pid) }()
+	}
+	out, late := Writers{}, time.After(limit)
+	for range pids {
+		select {
+		case one := <-found:
+			maps.Copy(out, one)
+		case <-late:
+			return out
+		}
+	}
+	return out
+}
+
+// writtenBy returns the devices that one process has open for writing.
+func (t Tree) writtenBy(pid string) Writers {
+	program := text(t.path("proc", pid, "comm"))
+	if program == "clusterd" || program == "noded" {
+		return nil
+	}
 	out := Writers{}
-	for _, pid := range names(t.path("proc")) {
-		if n, err := strconv.Atoi(pid); err != nil || n == os.Getpid() {
-			continue
-		}
-		program := text(t.path("proc", pid, "comm"))
-		if program == "clusterd" || program == "noded" {
-			continue
-		}
-		for _, fd := range names(t.path("proc", pid, "fd")) {
-			file, _ := os.Readlink(t.path("proc", pid, "fd", fd))
-			if name, ok := strings.CutPrefix(file, "/dev/"); ok && writable(text(t.path("proc", pid, "fdinfo", fd))) {
-				out[name] = fmt.Sprintf("%s (process %s)", program, pid)
-			}
+	for _, fd := range names(t.path("proc", pid, "fd")) {
+		file, _ := os.Readlink(t.path("proc", pid, "fd", fd))
+		if name, ok := strings.CutPrefix(file, "/dev/"); ok && writable(text(t.path("proc", pid, "fdinfo", fd))) {
+			out[name] = fmt.Sprintf("%s (process %s)", program, pid)
 		}
 	}
 	return out
