@@ -213,6 +213,7 @@ func TestNodedIsAway(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
 	f, err := os.Open(filepath.Join(path, "x"))
 	must(t, err)
+	must(t, f.Sync())
 	m := p.machine()
 	p.kill()
 	killed(t, m)

@@ -150,6 +150,9 @@ func TestSlowFlush(t *testing.T) {
 // TestStuckReadAmongFlushes: a read that has no answer costs the session, however many short
 // flushes the unit does meanwhile.
 func TestStuckReadAmongFlushes(t *testing.T) {
+	if tgttest.LIO() {
+		t.Skip("the machine of LIO reads the file when it starts, and would hang")
+	}
 	ctx := testContext(t)
 	stuck := make(chan struct{})
 	_, o := startTarget(t, func(o *tgt.Options) {

@@ -288,14 +288,15 @@ func (p *backupPlay) restoreAll(count int, file string) {
 }
 
 // around returns between which numbers the last one on the disk was at a moment. The console is copied with
-// a delay, and one write may be on the disk before it is acknowledged.
+// a delay, and one write may be on the disk before it is acknowledged. A power cut loses the console's last
+// lines, so only a number that appeared later is an upper bound.
 func (p *backupPlay) around(moment time.Time) (least, most uint64) {
 	const delay = 500 * time.Millisecond
-	for _, s := range p.seen {
+	for i, s := range p.seen {
 		if s.until.Before(moment) {
 			least = s.last
 		}
-		if most = s.last + 1; s.from.After(moment.Add(delay)) {
+		if most = s.last + 1; i > 0 && p.seen[i-1].from.After(moment.Add(delay)) && s.last > p.seen[i-1].last {
 			break
 		}
 	}
