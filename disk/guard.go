@@ -161,21 +161,27 @@ func (g *Guard) pass(ctx context.Context, do func(context.Context) error, write 
 				return err
 			}
 		}
-		err = do(OnSession(ctx, session))
-		switch {
-		case err == nil:
-			g.done(session, write)
-			return nil
-		case errors.Is(err, ErrConflict):
-			return g.latch(fmt.Errorf("%w: the target refused a write: %w", ErrFenced, err))
-		case errors.Is(err, ErrPathLost):
-			g.shut(session)
-			return err
-		case !g.attention(err):
+		var again bool
+		if again, err = g.passed(session, write, do(OnSession(ctx, session))); !again {
 			return err
 		}
 	}
 	return fmt.Errorf("%s: the LUN reports one unit attention after another: %w", g.Info().URL, err)
+}
+
+// passed takes in the result of a write or flush, and tells whether to repeat it.
+func (g *Guard) passed(session uint64, write bool, err error) (again bool, _ error) {
+	switch {
+	case err == nil:
+		g.done(session, write)
+		return false, nil
+	case errors.Is(err, ErrConflict):
+		return false, g.latch(fmt.Errorf("%w: the target refused a write: %w", ErrFenced, err))
+	case errors.Is(err, ErrPathLost):
+		g.shut(session)
+		return false, err
+	}
+	return g.attention(err), err
 }
 
 func (g *Guard) alive() error {
@@ -229,8 +235,8 @@ func (g *Guard) state() (session uint64, open bool, err error) {
 // attention closes the gate if err is a unit attention about reservations, and tells whether to
 // repeat the operation.
 func (g *Guard) attention(err error) bool {
-	var ua *AttentionError
-	if !errors.As(err, &ua) {
+	ua, is := errors.AsType[*AttentionError](err)
+	if !is {
 		return false
 	}
 	if ua.preempted() {

@@ -64,19 +64,29 @@ func (g *gate) check() error {
 
 // ReadAt reads while the gate is open.
 func (g *gate) ReadAt(ctx context.Context, p []byte, off int64) error {
+	return g.read(ctx, p, off, nil)
+}
+
+// read is ReadAt. failed is the result of a first attempt, or nil.
+func (g *gate) read(ctx context.Context, p []byte, off int64, failed error) error {
 	leave, err := g.enter(ctx)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	return g.seen(g.again(ctx, func() error { return g.Guard.ReadAt(ctx, p, off) }))
+	return g.seen(g.again(ctx, failed, func() error { return g.Guard.ReadAt(ctx, p, off) }))
 }
 
 // WriteAt writes while the gate is open. It waits until no write that was given up can still take
 // effect, because that may have been to the same place.
 func (g *gate) WriteAt(ctx context.Context, p []byte, off int64) error {
+	return g.write(ctx, p, off, nil)
+}
+
+// write is WriteAt. failed is the result of a first attempt, or nil.
+func (g *gate) write(ctx context.Context, p []byte, off int64, failed error) error {
 	var refused error // by this gate, which says nothing about the path
-	err := g.again(ctx, func() error {
+	err := g.again(ctx, failed, func() error {
 		if err := g.settle(ctx); err != nil {
 			return err
 		}
@@ -97,6 +107,31 @@ func (g *gate) WriteAt(ctx context.Context, p []byte, off int64) error {
 	return g.seen(err)
 }
 
+// Start implements disk.Starter.
+func (g *gate) Start(ctx context.Context, t disk.Transfer, done func(error)) bool {
+	if !g.inside.TryAcquire(1) {
+		return false
+	}
+	started := !g.shut.Load() && (!t.Write || !g.uncertain.Load()) && g.Guard.Start(ctx, t, func(err error) {
+		if t.Write && disk.Uncertain(err) {
+			g.uncertain.Store(true) // before a reset or a release can find the gate empty
+		}
+		g.inside.Release(1)
+		switch {
+		case err == nil:
+			done(g.seen(nil))
+		case t.Write:
+			go func() { done(g.write(ctx, t.Data, t.Offset, err)) }()
+		default:
+			go func() { done(g.read(ctx, t.Data, t.Offset, err)) }()
+		}
+	})
+	if !started {
+		g.inside.Release(1)
+	}
+	return started
+}
+
 // Flush flushes while the gate is open.
 func (g *gate) Flush(ctx context.Context) error {
 	leave, err := g.enter(ctx)
@@ -104,7 +139,7 @@ func (g *gate) Flush(ctx context.Context) error {
 		return err
 	}
 	defer leave()
-	return g.seen(g.again(ctx, func() error { return g.Guard.Flush(ctx) }))
+	return g.seen(g.again(ctx, nil, func() error { return g.Guard.Flush(ctx) }))
 }
 
 // Check checks the key, like Guard's Check, and the path to the LUN. A fence need not wait for it.
@@ -112,7 +147,7 @@ func (g *gate) Check(ctx context.Context) error {
 	if err := g.check(); err != nil {
 		return err
 	}
-	return g.seen(g.again(ctx, func() error { return g.Guard.Check(ctx) }))
+	return g.seen(g.again(ctx, nil, func() error { return g.Guard.Check(ctx) }))
 }
 
 // pathLost tells whether a command failed because there was no path: nothing answered.

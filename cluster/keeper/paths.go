@@ -17,11 +17,13 @@ const (
 )
 
 // again runs a command, and repeats it if it has lost its path and the LUN has another. So a change
-// of the path is no error for the gate's users, and no reason for redirection.
-func (g *gate) again(ctx context.Context, do func() error) error {
-	err := do()
+// of the path is no error for the gate's users, and no reason for redirection. err is the result
+// of a first attempt that has failed, or nil.
+func (g *gate) again(ctx context.Context, err error, do func() error) error {
 	if err == nil {
-		return nil
+		if err = do(); err == nil {
+			return nil
+		}
 	}
 	paths, several := g.LUN().(disk.Multipath)
 	for end := time.Now().Add(changeLimit); several && errors.Is(err, disk.ErrPathLost) && paths.Reachable() && time.Now().Before(end); {

@@ -24,6 +24,8 @@ type operation struct {
 	write    bool
 	direct   func(context.Context) error
 	redirect func() error
+	// failed is the result of a first attempt over the node's own path, or nil.
+	failed error
 }
 
 // device executes one I/O: over the node's own path, or through the coordinator if that path is
@@ -34,9 +36,11 @@ type operation struct {
 // of this or another node. So before it is repeated through the coordinator, the coordinator ends
 // all commands in progress. On the node's own path, the gate in front of Device does the same.
 func (c *Client) device(op operation) error {
-	uncertain := false
-	for {
-		err := c.attempt(op, &uncertain)
+	uncertain := op.write && disk.Uncertain(op.failed)
+	for err := op.failed; ; err = nil {
+		if err == nil {
+			err = c.attempt(op, &uncertain)
+		}
 		if err == nil {
 			c.reached()
 			return nil
@@ -104,8 +108,10 @@ func (c *Client) pause(r csv.Reason, err error) {
 // Touch reads something from the LUN, over any path. noded calls it when the path has changed, or may have.
 func (c *Client) Touch() error { return c.readDevice(make([]byte, c.blockSize), 0) }
 
-func (c *Client) readDevice(p []byte, at int64) error {
-	return c.device(operation{
+func (c *Client) readDevice(p []byte, at int64) error { return c.device(c.reading(p, at)) }
+
+func (c *Client) reading(p []byte, at int64) operation {
+	return operation{
 		what: "read", direct: func(ctx context.Context) error { return c.o.Device.ReadAt(ctx, p, at) },
 		redirect: func() error {
 			r, err := c.do(&csvpb.Request{Op: &csvpb.Request_ReadDevice{ReadDevice: &csvpb.ReadDevice{At: at, N: uint32(len(p))}}}, nil, nil)
@@ -114,17 +120,19 @@ func (c *Client) readDevice(p []byte, at int64) error {
 			}
 			return err
 		},
-	})
+	}
 }
 
-func (c *Client) writeDevice(p []byte, at int64) error {
-	return c.device(operation{
+func (c *Client) writeDevice(p []byte, at int64) error { return c.device(c.writing(p, at)) }
+
+func (c *Client) writing(p []byte, at int64) operation {
+	return operation{
 		what: "write", write: true, direct: func(ctx context.Context) error { return c.o.Device.WriteAt(ctx, p, at) },
 		redirect: func() error {
 			_, err := c.do(&csvpb.Request{Op: &csvpb.Request_WriteDevice{WriteDevice: &csvpb.WriteDevice{At: at, Data: bytes.Clone(p)}}}, nil, nil)
 			return err
 		},
-	})
+	}
 }
 
 func (c *Client) flushDevice() error {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -164,14 +165,7 @@ func (c *Client) lockRange(in *inode, s span) error {
 		if c.ctx.Err() != nil {
 			return errAborted
 		}
-		free := true
-		for _, r := range in.ranges {
-			if r.lo < s.hi && s.lo < r.hi {
-				free = false
-				break
-			}
-		}
-		if free {
+		if !in.locked(s) {
 			in.ranges = append(in.ranges, s)
 			return nil
 		}
@@ -179,9 +173,18 @@ func (c *Client) lockRange(in *inode, s span) error {
 	}
 }
 
+// locked tells whether somebody writes within s.
+func (in *inode) locked(s span) bool {
+	return slices.ContainsFunc(in.ranges, func(r span) bool { return r.lo < s.hi && s.lo < r.hi })
+}
+
 func (c *Client) unlockRange(in *inode, s span) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	in.unlock(s)
+}
+
+func (in *inode) unlock(s span) {
 	for i, r := range in.ranges {
 		if r == s {
 			in.ranges[i] = in.ranges[len(in.ranges)-1]

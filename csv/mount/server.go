@@ -18,10 +18,11 @@ import (
 //
 // go-fuse's own Server starts a goroutine for almost every request, whose stack then has to grow, and
 // keeps several threads waiting in read. Here one goroutine waits in Go's network poller, in which the
-// SAN's answers arrive too, and hands requests to goroutines that stay.
+// SAN's answers arrive too, and starts small transfers itself. It hands other requests to goroutines that stay.
 type server struct {
 	protocol *fuse.ProtocolServer
 	fs       *fileSystem
+	starter  Starter // nil if the volume is none
 	log      *zap.Logger
 	// dev is a descriptor of our own for the kernel's end. It must block: that flag is shared with the
 	// process that serves the mount next. So poller, an epoll instance, tells when to read.
@@ -53,8 +54,9 @@ const (
 
 // Operations (enum fuse_opcode).
 const (
-	opForget, opBatchForget          = 2, 42
-	opRead, opReadDir, opReadDirPlus = 15, 28, 44
+	opForget, opBatchForget  = 2, 42
+	opRead, opWrite          = 15, 16
+	opReadDir, opReadDirPlus = 28, 44
 )
 
 // message is the first n bytes of a buffer.
@@ -81,6 +83,7 @@ func giveBuffer(b *[]byte)        { buffersFor(len(*b)).Put(b) }
 // newServer prepares to serve dev. Either serve or close must follow.
 func newServer(dev *os.File, fs *fileSystem, o Options) (*server, error) {
 	s := &server{fs: fs, log: o.Log, work: make(chan message)}
+	s.starter, _ = o.Volume.(Starter)
 	s.protocol = fuse.NewProtocolServer(fs, &fuse.MountOptions{
 		Name: "quorate", FsName: o.Name, MaxWrite: maxWrite, MaxBackground: maxBackground, EnableLocks: true,
 		// A process that lists a directory also gets attributes if it has requested some before.
@@ -155,6 +158,9 @@ func (s *server) receiveOne(buffer *[]byte) (*[]byte, error) {
 	} else {
 		m.buffer, buffer = buffer, m.buffer
 	}
+	if s.start(m) {
+		return buffer, nil
+	}
 	select {
 	case s.work <- m:
 	default:
@@ -166,10 +172,7 @@ func (s *server) receiveOne(buffer *[]byte) (*[]byte, error) {
 // worker answers a request, and then others.
 func (s *server) worker(m message) {
 	for more := true; more; {
-		err := s.answer((*m.buffer)[:m.n], true)
-		if err != nil && !errors.Is(err, unix.ENOENT) { // the kernel has given the request up
-			s.log.Debug("an answer did not reach the kernel", zap.Error(err))
-		}
+		s.report(s.answer((*m.buffer)[:m.n], true))
 		giveBuffer(m.buffer)
 		if more = s.idle.Add(1) <= maxIdle; more {
 			m, more = <-s.work
@@ -188,18 +191,38 @@ func (s *server) answer(request []byte, send bool) error {
 	defer giveBuffer(buffer)
 	out := *buffer
 	n, failure := s.protocol.HandleRequest([][]byte{request}, [][]byte{out})
-	if !failure.Ok() {
-		n = outHeader
-		binary.NativeEndian.PutUint32(out, outHeader)
-		binary.NativeEndian.PutUint32(out[outError:], uint32(-failure))
-		copy(out[outUnique:outHeader], request[inUnique:])
+	switch {
+	case !send:
+		return nil
+	case !failure.Ok():
+		return s.send(headed(out[:outHeader], request, failure))
 	}
-	for n > 0 && send {
-		if _, err := unix.Write(s.dev, out[:n]); !errors.Is(err, unix.EINTR) {
+	return s.send(out[:n])
+}
+
+// headed fills in the header of the answer to a request.
+func headed(answer, request []byte, status fuse.Status) []byte {
+	binary.NativeEndian.PutUint32(answer, uint32(len(answer)))
+	binary.NativeEndian.PutUint32(answer[outError:], uint32(-status))
+	copy(answer[outUnique:outHeader], request[inUnique:])
+	return answer
+}
+
+// send gives an answer to the kernel, unless it is empty.
+func (s *server) send(answer []byte) error {
+	for len(answer) > 0 {
+		if _, err := unix.Write(s.dev, answer); !errors.Is(err, unix.EINTR) {
 			return err
 		}
 	}
 	return nil
+}
+
+// report logs why an answer was not sent. ENOENT means that the kernel has given the request up.
+func (s *server) report(err error) {
+	if err != nil && !errors.Is(err, unix.ENOENT) {
+		s.log.Debug("an answer did not reach the kernel", zap.Error(err))
+	}
 }
 
 // serve starts a server. It gets the kernel's first message, whose answer is sent only if the mount is new.

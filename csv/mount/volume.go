@@ -3,6 +3,7 @@ package mount
 import (
 	"quorate/csv"
 	"quorate/csv/csvpb"
+	"quorate/disk"
 )
 
 // Volume is what a mount presents: csv/client. Errors wrap the error number for the kernel; without
@@ -49,6 +50,14 @@ type Data interface {
 	Sync(ino uint64, dataOnly bool) error
 	Seek(ino uint64, off int64, data bool) (int64, error)
 	Allocate(ino uint64, mode uint32, off, n int64) error
+}
+
+// Starter is for a Volume whose usual reads and writes need no goroutine that waits for them.
+type Starter interface {
+	// Start is that of a disk.Starter, for a file. It never starts a read beyond the file's end.
+	Start(ino uint64, t disk.Transfer, done func(error)) bool
+	// LacksSetID tells whether a file is known to have neither the set-user-ID nor the set-group-ID bit.
+	LacksSetID(ino uint64) bool
 }
 
 // Handles are files in use.

@@ -47,17 +47,27 @@ func newLink(conn *C.struct_q_conn) (*link, error) {
 
 // receive takes in what the target sends, until the link is given up.
 func (s *session) receive(l *link) {
-	_ = l.raw.Read(func(uintptr) bool { return s.serve(l, C.POLLIN) }) // an error says that it was closed
+	var answered []answer
+	_ = l.raw.Read(func(uintptr) bool { // an error says that it was closed
+		over := s.serve(l, C.POLLIN, &answered)
+		for _, a := range answered {
+			a.r.then(a.o)
+		}
+		clear(answered)
+		answered = answered[:0]
+		return over
+	})
 }
 
 // send goes on sending whenever there is room, until all is sent.
 func (s *session) send(l *link) {
-	_ = l.raw.Write(func(uintptr) bool { return s.serve(l, C.POLLOUT) })
+	_ = l.raw.Write(func(uintptr) bool { return s.serve(l, C.POLLOUT, nil) })
 }
 
 // serve lets libiscsi act upon an event. It returns whether there is nothing left to wait
-// for that event for.
-func (s *session) serve(l *link, event C.int) bool {
+// for that event for. Unless answered is nil, the started requests that finish are added to it:
+// the caller ends them without the lock, and without another goroutine.
+func (s *session) serve(l *link, event C.int, answered *[]answer) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.link != l {
@@ -67,7 +77,9 @@ func (s *session) serve(l *link, event C.int) bool {
 	if event == C.POLLOUT {
 		l.sending = left&C.Q_ROOM != 0
 	}
+	s.answered = answered
 	s.after(left)
+	s.answered = nil
 	return s.link != l || event == C.POLLOUT && !l.sending
 }
 
@@ -108,7 +120,11 @@ func (s *session) collect(conn *C.struct_q_conn) {
 			default:
 				over = append(over, s.learn(id, r, o)...)
 			}
-			r.finish(o)
+			if r.then == nil || s.answered == nil {
+				r.finish(o)
+			} else if r.state.CompareAndSwap(waiting, finished) {
+				*s.answered = append(*s.answered, answer{r, o})
+			}
 		}
 		for _, id := range over {
 			C.q_forget(conn, C.uint64_t(id))

@@ -3,6 +3,7 @@
 package iscsi
 
 import (
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -31,7 +32,10 @@ type request struct {
 	// deadline is when the path is given up for lack of an answer.
 	deadline time.Time
 	state    atomic.Int32
-	done     chan outcome // has room for one
+	// Its outcome goes to then if it was started, else to done, which has room for one.
+	then func(outcome)
+	done chan outcome
+	pin  runtime.Pinner // of data
 }
 
 // outcome is what became of a request.
@@ -51,8 +55,23 @@ const (
 // finish hands the outcome over, unless nobody waits any more.
 func (r *request) finish(o outcome) {
 	if r.state.CompareAndSwap(waiting, finished) {
+		r.deliver(o)
+	}
+}
+
+// deliver hands the outcome over. The session's mu may be held.
+func (r *request) deliver(o outcome) {
+	if r.then != nil {
+		go r.then(o)
+	} else {
 		r.done <- o
 	}
+}
+
+// answer is a started request that has finished.
+type answer struct {
+	r *request
+	o outcome
 }
 
 // holdsUp tells whether others without an answer may be waiting for this one. One that has only

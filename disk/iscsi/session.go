@@ -37,6 +37,8 @@ type session struct {
 	silent  disk.Unanswered
 	pingAt  time.Time
 	results [batch]C.struct_q_result
+	// answered is where started requests go that have finished, while answers are being read.
+	answered *[]answer
 }
 
 // maxQueue bounds the commands that are under way or wait for a session.
@@ -85,7 +87,7 @@ func (s *session) do(ctx context.Context, r *request) (outcome, error) {
 	if err := ctx.Err(); err != nil {
 		return outcome{}, err
 	}
-	r.bound = disk.SessionOf(ctx)
+	r.bound, r.done = disk.SessionOf(ctx), make(chan outcome, 1)
 	if err := s.begin(r); err != nil {
 		return outcome{}, err
 	}

@@ -4,9 +4,9 @@ package iscsi
 
 import (
 	"context"
-	"runtime"
 	"time"
 
+	"quorate/disk"
 	"quorate/disk/scsi"
 )
 
@@ -17,31 +17,63 @@ type path struct {
 	unit scsi.Address
 }
 
-var _ scsi.Transport = path{}
+var (
+	_ scsi.Transport = path{}
+	_ scsi.Starter   = path{}
+)
 
 func (p path) request(timeout time.Duration) *request {
 	now := time.Now()
-	return &request{unit: p.unit, began: now, deadline: now.Add(timeout), done: make(chan outcome, 1)}
+	return &request{unit: p.unit, began: now, deadline: now.Add(timeout)}
 }
 
 // Do carries out one command.
 func (p path) Do(ctx context.Context, c scsi.Command) (scsi.Result, error) {
+	r := p.command(c)
+	o, err := p.do(ctx, r)
+	o.err = err
+	return p.result(r, o)
+}
+
+// Start implements scsi.Starter.
+func (p path) Start(ctx context.Context, c scsi.Command, done func(scsi.Result, error)) {
+	r := p.command(c)
+	r.bound = disk.SessionOf(ctx)
+	stop := context.AfterFunc(ctx, func() {
+		if r.state.CompareAndSwap(waiting, abandoned) {
+			done(p.result(r, outcome{err: ctx.Err()}))
+		}
+	})
+	r.then = func(o outcome) {
+		stop()
+		done(p.result(r, o))
+	}
+	if err := p.begin(r); err != nil {
+		r.finish(outcome{err: err})
+	}
+}
+
+// command makes the request for a command. result must follow.
+func (p path) command(c scsi.Command) *request {
 	r := p.request(max(p.o.Timeout, c.Patience))
 	r.slow = c.Patience > p.o.Timeout
 	r.cdbN, r.dir = copy(r.cdb[:], c.CDB), c.Direction
 	if len(c.Data) > 0 {
-		var pin runtime.Pinner
-		defer pin.Unpin()
-		pin.Pin(&c.Data[0])
+		r.pin.Pin(&c.Data[0])
 		r.data = c.Data
 	}
 	if c.Direction == scsi.In {
 		clear(c.Data) // a target that sends less than it says shows nobody what was here before
 	}
-	o, err := p.do(ctx, r)
-	if err != nil {
+	return r
+}
+
+// result gives the data of a command back to its caller. The session's mu must not be held.
+func (p path) result(r *request, o outcome) (scsi.Result, error) {
+	if o.err != nil {
 		p.detach(r)
 	}
-	o.result.Moved = min(len(c.Data), max(0, o.result.Moved))
-	return o.result, err
+	r.pin.Unpin()
+	o.result.Moved = min(len(r.data), max(0, o.result.Moved))
+	return o.result, o.err
 }

@@ -145,7 +145,7 @@ func (s *session) overdue(now time.Time) {
 		late = late || gone
 		resetting = resetting || (r.reset && !gone)
 		if gone && r.state.CompareAndSwap(waiting, abandoned) {
-			r.done <- outcome{err: fmt.Errorf("no answer in time: %w", disk.ErrPathLost)}
+			r.deliver(outcome{err: fmt.Errorf("no answer in time: %w", disk.ErrPathLost)})
 		}
 	}
 	if late && !resetting {

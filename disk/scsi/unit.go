@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -95,26 +96,12 @@ func (u *Unit) within(ctx context.Context, off int64, n int) error {
 
 // ReadAt is READ (16), in as many commands as the unit's limit asks for.
 func (u *Unit) ReadAt(ctx context.Context, p []byte, off int64) error {
-	if err := u.within(ctx, off, len(p)); err != nil {
-		return err
-	}
-	for len(p) > 0 {
-		n := min(len(p), u.chunk)
-		got, err := Run(ctx, u.t, "READ (16)", Command{CDB: u.rw(0x88, off, n), Direction: In, Data: p[:n]})
-		if err == nil && got != n {
-			err = fmt.Errorf("READ (16): the target sent %d bytes instead of %d", got, n)
-		}
-		if err != nil {
-			return fmt.Errorf("read %d bytes at %d of %s: %w", n, off, u.info.URL, err)
-		}
-		p, off = p[n:], off+int64(n)
-	}
-	return nil
+	return u.transfer(ctx, disk.Transfer{Data: p, Offset: off}, 0)
 }
 
 // WriteAt is WRITE (16), in as many commands as the unit's limit asks for.
 func (u *Unit) WriteAt(ctx context.Context, p []byte, off int64) error {
-	return u.write(ctx, p, off, 0)
+	return u.transfer(ctx, disk.Transfer{Write: true, Data: p, Offset: off}, 0)
 }
 
 // forceUnitAccess is FUA in byte 1 of WRITE (16): the data is in a non-volatile cache or on the
@@ -123,31 +110,49 @@ const forceUnitAccess = 0x08
 
 // WriteForced implements disk.Forcer.
 func (u *Unit) WriteForced(ctx context.Context, p []byte, off int64) error {
-	return u.write(ctx, p, off, forceUnitAccess)
+	return u.transfer(ctx, disk.Transfer{Write: true, Data: p, Offset: off}, forceUnitAccess)
 }
 
-func (u *Unit) write(ctx context.Context, p []byte, off int64, flags byte) error {
-	if err := u.within(ctx, off, len(p)); err != nil {
+func (u *Unit) transfer(ctx context.Context, t disk.Transfer, flags byte) error {
+	if err := u.within(ctx, t.Offset, len(t.Data)); err != nil {
 		return err
 	}
-	for len(p) > 0 {
-		n := min(len(p), u.chunk)
-		cdb := u.rw(0x8a, off, n)
-		cdb[1] = flags
-		if _, err := Run(ctx, u.t, "WRITE (16)", Command{CDB: cdb, Direction: Out, Data: p[:n]}); err != nil {
-			return fmt.Errorf("write %d bytes at %d of %s: %w", n, off, u.info.URL, err)
+	for part := range slices.Chunk(t.Data, u.chunk) {
+		t.Data = part
+		if err := u.run(ctx, u.t, t, u.command(t, flags)); err != nil {
+			return err
 		}
-		p, off = p[n:], off+int64(n)
+		t.Offset += int64(len(part))
 	}
 	return nil
 }
 
-func (u *Unit) rw(op byte, off int64, n int) []byte {
-	cdb := make([]byte, 16)
-	cdb[0] = op
-	binary.BigEndian.PutUint64(cdb[2:], uint64(off/int64(u.info.BlockSize)))
-	binary.BigEndian.PutUint32(cdb[10:], uint32(n/u.info.BlockSize))
-	return cdb
+// run carries out c, which is the command of t.
+func (u *Unit) run(ctx context.Context, by Transport, t disk.Transfer, c Command) error {
+	verb, name := "read", "READ (16)"
+	if t.Write {
+		verb, name = "write", "WRITE (16)"
+	}
+	got, err := Run(ctx, by, name, c)
+	if err == nil && !t.Write && got != len(t.Data) {
+		err = fmt.Errorf("%s: the target sent %d bytes instead of %d", name, got, len(t.Data))
+	}
+	if err != nil {
+		return fmt.Errorf("%s %d bytes at %d of %s: %w", verb, len(t.Data), t.Offset, u.info.URL, err)
+	}
+	return nil
+}
+
+// command is the READ (16) or WRITE (16) of a transfer.
+func (u *Unit) command(t disk.Transfer, flags byte) Command {
+	c := Command{CDB: make([]byte, 16), Direction: In, Data: t.Data}
+	c.CDB[0], c.CDB[1] = 0x88, flags
+	if t.Write {
+		c.CDB[0], c.Direction = 0x8a, Out
+	}
+	binary.BigEndian.PutUint64(c.CDB[2:], uint64(t.Offset/int64(u.info.BlockSize)))
+	binary.BigEndian.PutUint32(c.CDB[10:], uint32(len(t.Data)/u.info.BlockSize))
+	return c
 }
 
 // flushPatience is what Linux gives a flush too (SD_TIMEOUT times SD_FLUSH_TIMEOUT_MULTIPLIER in

@@ -1,0 +1,76 @@
+package mount
+
+import (
+	"encoding/binary"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"quorate/disk"
+)
+
+// Offsets in a request that has a fuse_read_in or a fuse_write_in, which are laid out alike, and the
+// size of fuse_write_out (include/uapi/linux/fuse.h).
+const (
+	inNode, inOffset, inWriteFlags, inOpenFlags, inData = 16, 40 + 8, 40 + 20, 40 + 32, 40 + 40
+	writeOutSize                                        = 8
+)
+
+// start begins a read or a write that is answered from where the SAN's answer arrives. It returns
+// false if a worker must execute the request.
+func (s *server) start(m message) bool {
+	t, ok := s.transferOf(m)
+	if !ok {
+		return false
+	}
+	began := time.Now()
+	s.workers.Add(1)
+	started := s.starter.Start(binary.NativeEndian.Uint64((*m.buffer)[inNode:]), t, func(err error) {
+		s.report(s.send(s.answerTo(m, t, began, err)))
+		giveBuffer(m.buffer)
+		s.workers.Done()
+	})
+	if !started {
+		s.workers.Done()
+	}
+	return started
+}
+
+// transferOf returns the transfer that is all that a request asks for. The data of a read goes to
+// where a write has it in the request's buffer.
+func (s *server) transferOf(m message) (t disk.Transfer, ok bool) {
+	b := *m.buffer
+	op, size := binary.NativeEndian.Uint32(b[inOpcode:]), int(binary.NativeEndian.Uint32(b[inReadSize:]))
+	if s.starter == nil || op != opRead && op != opWrite || m.n < inData || inData+size > len(b) {
+		return t, false
+	}
+	t = disk.Transfer{Write: op == opWrite, Data: b[inData : inData+size], Offset: int64(binary.NativeEndian.Uint64(b[inOffset:]))}
+	if !t.Write {
+		return t, true
+	}
+	if m.n != inData+size || binary.NativeEndian.Uint32(b[inOpenFlags:])&(syscall.O_APPEND|syscall.O_SYNC|syscall.O_DSYNC) != 0 {
+		return t, false
+	}
+	// The kernel sets this flag for every process without CAP_FSETID, such as a machine's QEMU.
+	drops := binary.NativeEndian.Uint32(b[inWriteFlags:])&fuse.WRITE_KILL_SUIDGID != 0
+	return t, !drops || s.starter.LacksSetID(binary.NativeEndian.Uint64(b[inNode:]))
+}
+
+// answerTo counts a transfer that has ended, and makes its answer in the request's buffer.
+func (s *server) answerTo(m message, t disk.Transfer, began time.Time, err error) []byte {
+	out := (*m.buffer)[inData-outHeader:]
+	n := outHeader
+	switch {
+	case err != nil:
+	case t.Write:
+		s.fs.done.writes.add(began, len(t.Data))
+		n += writeOutSize
+		clear(out[outHeader:n])
+		binary.NativeEndian.PutUint32(out[outHeader:], uint32(len(t.Data)))
+	default:
+		s.fs.done.reads.add(began, len(t.Data))
+		n += len(t.Data)
+	}
+	return headed(out[:n], *m.buffer, status(err))
+}

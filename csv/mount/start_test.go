@@ -1,0 +1,120 @@
+package mount_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"quorate/disk"
+)
+
+// starter is a disk.Starter that counts, and whose next transfer can fail.
+type starter struct {
+	disk.Device
+	started atomic.Int32
+	fails   chan error
+}
+
+func (s *starter) Start(ctx context.Context, t disk.Transfer, done func(error)) bool {
+	s.started.Add(1)
+	go func() {
+		select {
+		case err := <-s.fails:
+			done(err)
+		default:
+			done(t.Do(ctx, s.Device))
+		}
+	}()
+	return true
+}
+
+// startingMount returns a file of 8 KiB on a mount whose device is a starter.
+func startingMount(t *testing.T) (*rig, *starter, *os.File) {
+	open := memoryLUN(256 << 20)
+	s := &starter{Device: open(name(1)), fails: make(chan error, 1)}
+	r := newRig(t, func(node string) disk.Device {
+		if node == name(1) {
+			return s
+		}
+		return open(node)
+	})
+	f, err := os.Create(filepath.Join(r.mount(1).dir, "disk"))
+	must(t, err)
+	t.Cleanup(func() { _ = f.Close() })
+	_, err = f.Write(make([]byte, 8192))
+	must(t, errors.Join(err, f.Sync()))
+	return r, s, f
+}
+
+func TestOnlyPlainTransfersAreStarted(t *testing.T) {
+	r, s, f := startingMount(t)
+	want := make([]byte, 12288)
+	for i, c := range []struct {
+		what    string
+		off, n  int
+		started int32
+	}{{"a block", 4096, 4096, 1}, {"a sector", 512, 512, 1}, {"a part of a sector", 100, 50, 0}, {"beyond the end", 4096, 8192, 0}} {
+		before := s.started.Load()
+		data := bytes.Repeat([]byte{byte(i + 1)}, c.n)
+		copy(want[c.off:], data)
+		_, err := f.WriteAt(data, int64(c.off))
+		if must(t, err); s.started.Load()-before != c.started {
+			t.Errorf("%s: %d were started", c.what, s.started.Load()-before)
+		}
+	}
+	before, got := s.started.Load(), make([]byte, 4096)
+	_, err := f.ReadAt(got, 0)
+	if must(t, err); !bytes.Equal(got, want[:4096]) || s.started.Load() != before+1 {
+		t.Errorf("a read got other data, or was not started")
+	}
+	got, err = os.ReadFile(filepath.Join(r.mount(2).dir, "disk"))
+	if must(t, err); !bytes.Equal(got, want) {
+		t.Error("another node reads other data")
+	}
+	if traffic := r.nodes[1].m.Traffic(); traffic.Reads.Bytes != 4096 || traffic.Writes.Bytes != 8192+4096+512+50+8192 {
+		t.Errorf("counted: %+v", traffic)
+	}
+}
+
+func TestStartedTransferThatFails(t *testing.T) {
+	_, s, f := startingMount(t)
+	data, got := bytes.Repeat([]byte{1}, 4096), make([]byte, 4096)
+	s.fails <- &disk.SenseError{Key: 3}
+	if _, err := f.WriteAt(data, 0); !errors.Is(err, syscall.EIO) {
+		t.Errorf("after a medium error: %v", err)
+	}
+	s.fails <- disk.ErrPathLost
+	_, err := f.WriteAt(data, 0)
+	must(t, err)
+	s.fails <- disk.ErrPathLost
+	_, err = f.ReadAt(got, 0)
+	if must(t, err); !bytes.Equal(got, data) || len(s.fails) > 0 {
+		t.Error("transfers were not repeated after a lost path")
+	}
+}
+
+// A machine's QEMU has no privileges either.
+func TestWriteWithoutPrivilegesIsStartedUnlessItDropsSetID(t *testing.T) {
+	_, s, f := startingMount(t)
+	for mode, started := range map[os.FileMode]int32{0o777: 2, 0o777 | os.ModeSetuid: 1} {
+		must(t, f.Chmod(mode))
+		_, err := f.Seek(0, 0)
+		must(t, err)
+		_, err = f.WriteAt(make([]byte, 8192), 0) // so that the node knows the file's extents
+		must(t, err)
+		before := s.started.Load()
+		dd := exec.Command("dd", "if=/dev/zero", "bs=4096", "count=2", "status=none")
+		dd.Stdout, dd.Dir, dd.SysProcAttr = f, "/", &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+		must(t, dd.Run())
+		info, err := f.Stat()
+		if must(t, err); info.Mode() != 0o777 || s.started.Load()-before != started {
+			t.Errorf("%v became %v, and %d writes were started", mode, info.Mode(), s.started.Load()-before)
+		}
+	}
+}

@@ -1,0 +1,89 @@
+//go:build cgo
+
+package iscsi
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"quorate/disk"
+	"quorate/disk/scsi"
+)
+
+// start begins a transfer, and returns where its result will be.
+func start(t *testing.T, ctx context.Context, d disk.Starter, x disk.Transfer) <-chan error {
+	t.Helper()
+	ended := make(chan error, 1)
+	if !d.Start(ctx, x, func(err error) { ended <- err }) {
+		t.Fatal("it was not started")
+	}
+	return ended
+}
+
+func TestStartedTransfers(t *testing.T) {
+	ctx := testContext(t)
+	_, o := startTarget(t)
+	l, err := Open(ctx, o)
+	must(t, err)
+	defer l.Close()
+	d := l.(disk.Starter)
+	block := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 4096) }
+	var writes []<-chan error
+	for i := range 2 * batch {
+		writes = append(writes, start(t, ctx, d, disk.Transfer{Write: true, Data: block(i), Offset: int64(i) * 4096}))
+	}
+	for i, ended := range writes {
+		must(t, <-ended)
+		got := make([]byte, 4096)
+		must(t, <-start(t, ctx, d, disk.Transfer{Data: got, Offset: int64(i) * 4096}))
+		if !bytes.Equal(got, block(i)) {
+			t.Fatalf("block %d begins with %d", i, got[0])
+		}
+	}
+	var attention *disk.AttentionError
+	if err := <-start(t, disk.OnSession(ctx, 7), d, disk.Transfer{Write: true, Data: block(0)}); !errors.As(err, &attention) {
+		t.Errorf("a write for another session: %v", err)
+	}
+	if d.Start(ctx, disk.Transfer{Data: block(0), Offset: l.Info().Size}, nil) {
+		t.Error("a read beyond the end was started")
+	}
+	must(t, l.Close())
+	if err := <-start(t, ctx, d, disk.Transfer{Data: block(0)}); !errors.Is(err, disk.ErrClosed) {
+		t.Errorf("after Close: %v", err)
+	}
+}
+
+func TestStartedTransferWithoutAnAnswerEnds(t *testing.T) {
+	ctx := testContext(t)
+	target, o := startTarget(t)
+	o.Timeout = 5 * time.Second
+	must(t, o.check(true))
+	s, err := newSession(ctx, o)
+	must(t, err)
+	defer s.Close()
+	l, err := scsi.NewUnit(ctx, path{s, scsi.AddressOf(o.LUN)}, "test")
+	must(t, err)
+
+	must(t, target.Pause())
+	given, giveUp := context.WithCancel(ctx)
+	b := make([]byte, 4096)
+	ended := start(t, given, l, disk.Transfer{Data: b})
+	giveUp()
+	if err := <-ended; !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+	b[0] = 1
+	must(t, target.Resume())
+	if awaitPending(t, ctx, s, 0); b[0] != 1 {
+		t.Error("a read that was given up changed its caller's memory")
+	}
+
+	must(t, target.Pause())
+	if err := <-start(t, ctx, l, disk.Transfer{Write: true, Data: b}); !errors.Is(err, disk.ErrPathLost) {
+		t.Errorf("a write without an answer: %v", err)
+	}
+	must(t, target.Resume())
+}

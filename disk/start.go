@@ -1,0 +1,55 @@
+package disk
+
+import "context"
+
+// Transfer is one read or write.
+type Transfer struct {
+	Write bool
+	// Data is filled or sent. It belongs to the device until the transfer has ended.
+	Data   []byte
+	Offset int64
+}
+
+// Do carries the transfer out, and waits for it.
+func (t Transfer) Do(ctx context.Context, d Device) error {
+	if t.Write {
+		return d.WriteAt(ctx, t.Data, t.Offset)
+	}
+	return d.ReadAt(ctx, t.Data, t.Offset)
+}
+
+// Starter is a Device whose transfers need no goroutine that waits for them. That saves two
+// hand-overs between goroutines, which are much of the cost of a small transfer.
+//
+// A type that embeds a Starter and has its own ReadAt or WriteAt must have its own Start too.
+type Starter interface {
+	// Start begins a transfer without waiting. If it returns false, it has done nothing, and the
+	// caller uses ReadAt or WriteAt. Otherwise done is called once, with what those would have
+	// returned. done must not block: it runs where the answers of the target are read.
+	Start(ctx context.Context, t Transfer, done func(error)) bool
+}
+
+var _ Starter = (*Guard)(nil)
+
+// Start implements Starter. A write is started only while the gate is open.
+func (g *Guard) Start(ctx context.Context, t Transfer, done func(error)) bool {
+	lun, ok := g.lun.(Starter)
+	if !ok || g.alive() != nil {
+		return false
+	}
+	end := func(again bool, err error) {
+		if again {
+			go func() { done(t.Do(ctx, g)) }()
+		} else {
+			done(err)
+		}
+	}
+	if !t.Write {
+		return lun.Start(ctx, t, func(err error) { end(g.attention(err), err) })
+	}
+	if g.permit() != nil {
+		return false
+	}
+	session, open, err := g.state()
+	return open && err == nil && lun.Start(OnSession(ctx, session), t, func(err error) { end(g.passed(session, true, err)) })
+}
