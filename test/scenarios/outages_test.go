@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -60,8 +61,19 @@ func slowSan(s *stage.Stage) {
 	s.Start("s1")
 }
 
+// witnessHost waits until a node hosts the witness: a healthy cluster may be between two hosts.
+func witnessHost(s *stage.Stage) (host string) {
+	s.Eventually("a node hosts the witness", func() error {
+		if host = s.MustStatus("s1").Quorum.Witness.Host; host == "" {
+			return errors.New("none does")
+		}
+		return nil
+	})
+	return host
+}
+
 func sanPathOfHost(s *stage.Stage) {
-	host := s.MustStatus("s1").Quorum.Witness.Host
+	host := witnessHost(s)
 	other := s.Other(host)
 	s.Home(host)
 	coordinate(s, host)
@@ -75,7 +87,7 @@ func sanPathOfHost(s *stage.Stage) {
 }
 
 func sanPathOfCoordinator(s *stage.Stage) {
-	host := s.MustStatus("s1").Quorum.Witness.Host
+	host := witnessHost(s)
 	other := s.Other(host)
 	stays(s, host, func() {
 		coordinate(s, other)
