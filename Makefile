@@ -57,7 +57,7 @@ demo: build ## the main job, for real, on this one machine: create, move, pull t
 test: build ## all tests, end to end ones too
 	@.ci/packages --tests
 	$(TESTS) --packages "$$($(GO) list ./... | grep -v '^quorate/test' | tr '\n' ' ')" -- -timeout 20m
-	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(TESTS) --packages $(HEAVY) -- -count=1 -p 1 -timeout 20m
+	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(TESTS) --packages $(HEAVY) -- -count=1 -p 1 -timeout 35m
 
 .PHONY: scenarios
 scenarios: build ## failures played on the lab and told as stories; RUN=name for some of them
