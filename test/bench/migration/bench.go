@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -40,7 +39,11 @@ func newBench(ctx context.Context, memory int64, image string, networks ...strin
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(b.dir))
 	}
-	if b.tls, err = keys(b.dir); err != nil {
+	// Each QEMU runs as a user of its own, and reads the keys, which protect nothing but this guest.
+	if b.tls, err = keys(b.dir); err == nil {
+		err = os.Chmod(b.dir, 0o711)
+	}
+	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(b.dir))
 	}
 	b.folder = filepath.Join(b.dir, "guest")
@@ -189,14 +192,4 @@ func (b *bench) unanswered(ctx context.Context, since time.Time) (longest time.D
 		}
 	}
 	return 0
-}
-
-// freePort is a TCP address that nobody uses.
-func freePort() string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return ""
-	}
-	defer l.Close()
-	return "tcp:" + l.Addr().String()
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"net"
 	"strconv"
 	"time"
 
@@ -35,7 +36,10 @@ func plain(trust, encrypted bool) func(context.Context, *bench) (figures, error)
 		}
 		caps := map[string]bool{"events": true, "return-path": true, "late-block-activate": true, "pause-before-switchover": false, "multifd": false}
 		params := map[string]any{"max-bandwidth": int64(1) << 40, "downtime-limit": 15, "tls-creds": "", "tls-hostname": ""}
-		at := freePort()
+		const at = "fd:" + streamName
+		if err := connect(ctx, from, to); err != nil {
+			return figures{}, err
+		}
 		if encrypted {
 			if err := encrypt(ctx, b, params, from, to); err != nil {
 				return figures{}, err
@@ -73,6 +77,36 @@ func plain(trust, encrypted bool) func(context.Context, *bench) (figures, error)
 		b.arrived(target)
 		return f, nil
 	}
+}
+
+// streamName is what both QEMUs call their connection.
+const streamName = "plain"
+
+// connect gives two QEMUs the ends of a TCP connection. They have no network in which to make one.
+func connect(ctx context.Context, from, to *qmp.Monitor) error {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	give := func(mon *qmp.Monitor, conn net.Conn, err error) error {
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		f, err := conn.(*net.TCPConn).File()
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return mon.NameDescriptor(ctx, streamName, f)
+	}
+	out, err := net.Dial("tcp", l.Addr().String())
+	if err := give(from, out, err); err != nil {
+		return err
+	}
+	in, err := l.Accept()
+	return give(to, in, err)
 }
 
 // encrypt makes the credentials in both QEMUs. A QEMU that came by such a move has
