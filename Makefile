@@ -107,7 +107,7 @@ sim-soak: ## simulate fresh seeds on all processors, for HOURS=h simulated hours
 
 .PHONY: bench
 bench: build ## figures beside what a user would pick instead
-	@.ci/packages etcd-server fio glusterfs-server libvirt-clients libvirt-daemon-system pacemaker-cli-utils qemu-block-extra
+	@.ci/packages etcd-server fio glusterfs-server libvirt-clients libvirt-daemon-system pacemaker-cli-utils qemu-block-extra restic
 	$(GO) build -o $(BIN)/bench-volume ./test/bench/volume
 	$(BIN)/bench-volume
 	$(GO) run ./test/bench/migration
