@@ -170,9 +170,9 @@ func TestUseOverAnyPathCounts(t *testing.T) {
 	}
 }
 
-// TestPartsAreRefused: the kernel would pass their commands on to the whole disk.
-func TestProcessThatHangsHidesNoOtherWriter(t *testing.T) {
+func TestProcessThatHangsHidesNoWriter(t *testing.T) {
 	m := makeUp(t)
+	m.scsi("sda", fc, 1, true)
 	for _, pid := range []string{"0", "00"} {
 		m.put("proc/"+pid+"/fdinfo/3", "flags:\t02\n")
 		m.put("proc/"+pid+"/fd/4", "")
@@ -182,14 +182,19 @@ func TestProcessThatHangsHidesNoOtherWriter(t *testing.T) {
 	if err := errors.Join(syscall.Mkfifo(hangs, 0o600), os.Symlink("/dev/sdb", m.path("proc/00/fd/3"))); err != nil {
 		t.Fatal(err)
 	}
-	if got := m.writers(time.Second); got["sdb"] != "qemu (process 00)" {
-		t.Errorf("found %v", got)
+	got, sda := m.writers(time.Second), Device{m.Tree, "sda"}
+	if err := sda.Free(got); got["sdb"] != "qemu (process 00)" || !strings.Contains(fmt.Sprint(err), "process 0 hangs") {
+		t.Errorf("found %v, and for sda: %v", got, err)
 	}
-	if err := os.WriteFile(hangs, nil, 0o600); err != nil { // which ends the read
+	if err := errors.Join(os.WriteFile(hangs, nil, 0o600), os.Remove(hangs)); err != nil { // which ends the read
 		t.Fatal(err)
+	}
+	if err := sda.Free(m.writers(time.Minute)); err != nil {
+		t.Errorf("when the process runs again: %v", err)
 	}
 }
 
+// TestPartsAreRefused: the kernel would pass their commands on to the whole disk.
 func TestPartsAreRefused(t *testing.T) {
 	m := makeUp(t)
 	m.scsi("sda", fc, 1, true)

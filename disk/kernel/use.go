@@ -4,10 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -122,75 +119,4 @@ func (d Device) busy() bool {
 		time.Sleep(pause)
 	}
 	return true
-}
-
-// Writers names the processes that have a device open for writing, by the device's name, such as a
-// QEMU or a database with a raw disk. Quorate's own daemons do not count.
-type Writers map[string]string
-
-// writersLimit is for how long Writers waits. A read below /proc may wait for a process that is
-// stuck on a volume.
-const writersLimit = 3 * time.Second
-
-// Writers looks at the open files of all processes but those that hang.
-func (t Tree) Writers() Writers { return t.writers(writersLimit) }
-
-func (t Tree) writers(limit time.Duration) Writers {
-	pids := slices.DeleteFunc(names(t.path("proc")), func(pid string) bool {
-		n, err := strconv.Atoi(pid)
-		return err != nil || n == os.Getpid()
-	})
-	found := make(chan Writers, len(pids))
-	for _, pid := range pids {
-		go func() { found <- t.writtenBy(pid) }()
-	}
-	out, late := Writers{}, time.After(limit)
-	for range pids {
-		select {
-		case one := <-found:
-			maps.Copy(out, one)
-		case <-late:
-			return out
-		}
-	}
-	return out
-}
-
-// writtenBy returns the devices that one process has open for writing.
-func (t Tree) writtenBy(pid string) Writers {
-	program := text(t.path("proc", pid, "comm"))
-	if program == "clusterd" || program == "noded" {
-		return nil
-	}
-	out := Writers{}
-	for _, fd := range names(t.path("proc", pid, "fd")) {
-		file, _ := os.Readlink(t.path("proc", pid, "fd", fd))
-		if name, ok := strings.CutPrefix(file, "/dev/"); ok && writable(text(t.path("proc", pid, "fdinfo", fd))) {
-			out[name] = fmt.Sprintf("%s (process %s)", program, pid)
-		}
-	}
-	return out
-}
-
-// writable reads the flags of an open file (proc_pid_fdinfo(5)).
-func writable(fdinfo string) bool {
-	for line := range strings.Lines(fdinfo) {
-		if octal, ok := strings.CutPrefix(line, "flags:"); ok {
-			flags, _ := strconv.ParseUint(strings.TrimSpace(octal), 8, 64)
-			return flags&unix.O_ACCMODE != unix.O_RDONLY
-		}
-	}
-	return false
-}
-
-// Free is Unclaimed, and also refuses a LUN that a process has open for writing.
-func (d Device) Free(w Writers) error {
-	for _, member := range d.family() {
-		for _, part := range append(member.partitions(), member) {
-			if who := w[part.Name]; who != "" {
-				return fmt.Errorf("%w: %s has /dev/%s open for writing", ErrInUse, who, part.Name)
-			}
-		}
-	}
-	return d.Unclaimed()
 }
