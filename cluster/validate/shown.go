@@ -32,8 +32,7 @@ func LUNs(ctx context.Context, members []Member, portals []string, named ...stri
 	}
 	faults := r.listLUNs(ctx)
 	for _, n := range r.nodes {
-		lacksNamed := slices.ContainsFunc(faults[n], func(fault string) bool { return strings.HasPrefix(fault, diskFault) })
-		if f := faults[n]; len(f) > 0 && len(n.luns) == 0 || lacksNamed {
+		if f := faults[n]; len(f) > 0 && len(n.luns) == 0 || n.lacksNamed {
 			return nil, fmt.Errorf("node %s cannot list the LUNs of the SAN: %s", n.Name, strings.Join(f, "; "))
 		}
 	}

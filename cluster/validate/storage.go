@@ -123,14 +123,12 @@ func (r *run) listLUNs(ctx context.Context) map[*node][]string {
 		}
 		for _, d := range r.opt.Disks {
 			found, err := kernelLUN(ctx, n, d)
-			take(diskFault+d, found, err)
+			take("disk "+d, found, err)
+			n.lacksNamed = n.lacksNamed || err != nil
 		}
 	})
 	return faults
 }
-
-// diskFault begins the fault of a LUN that was named.
-const diskFault = "disk "
 
 // kernelLUN looks at a LUN of a node's kernel. A node of a cluster is spared: its volumes may use the same
 // path, and would miss what the SAN reports to whoever asks first (unit attentions).

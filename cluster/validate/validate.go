@@ -118,6 +118,8 @@ type node struct {
 	ahead, blur time.Duration
 	luns        map[string]*apipb.Lun // by identity, as seen by this node
 	twins       map[string]*apipb.Lun // others with the same identity
+	// lacksNamed says that it cannot use a device of the kernel that the user has named.
+	lacksNamed bool
 }
 
 // Run does all checks and returns their report. It calls update from this goroutine when a check
