@@ -120,8 +120,8 @@ func (h *API) NodeRemove(ctx context.Context, r *connect.Request[apipb.NodeRemov
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: id, Cancel: cancel}}})
 		return err
 	}
-	if m.DB.View(func(s *pb.State) { err = cluster.CheckHandOver(s, id) }); err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	if err := checkHandOver(ctx, m, id); err != nil {
+		return nil, err
 	}
 	if err := m.KeyStays(ctx, id); err != nil {
 		return nil, err
@@ -140,6 +140,21 @@ func (h *API) NodeRemove(ctx context.Context, r *connect.Request[apipb.NodeRemov
 		err = errors.Join(err, leave(m.Ctx, true))
 	}
 	return nil, err
+}
+
+// checkHandOver refuses only by a current replica: another node may just have been resumed.
+func checkHandOver(ctx context.Context, m *member.Member, node uint64) (err error) {
+	check := func(s *pb.State) { err = cluster.CheckHandOver(s, node) }
+	if m.DB.View(check); err == nil {
+		return nil
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return err
+	}
+	if m.DB.View(check); err != nil {
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return nil
 }
 
 // QuorumSet implements the service.
