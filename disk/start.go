@@ -1,6 +1,9 @@
 package disk
 
-import "context"
+import (
+	"context"
+	"slices"
+)
 
 // Transfer is one read or write.
 type Transfer struct {
@@ -8,6 +11,33 @@ type Transfer struct {
 	// Data is filled or sent. It belongs to the device until the transfer has ended.
 	Data   []byte
 	Offset int64
+	// Batch may be nil. Otherwise Start may keep the transfer queued until the caller sends the batch.
+	Batch *Batch
+}
+
+// Queue holds transfers that were started, and not yet sent.
+type Queue interface {
+	// SendQueued sends them without waiting.
+	SendQueued()
+}
+
+// Batch lets several started transfers leave together, so that the target is woken once. It is used
+// by one goroutine, which calls Send before it waits for anything. The zero value is empty.
+type Batch struct{ queues []Queue }
+
+// Add records that a queue holds a transfer of the batch.
+func (b *Batch) Add(q Queue) {
+	if !slices.Contains(b.queues, q) {
+		b.queues = append(b.queues, q)
+	}
+}
+
+// Send sends the transfers of the batch, which is empty afterwards.
+func (b *Batch) Send() {
+	for _, q := range b.queues {
+		q.SendQueued()
+	}
+	b.queues = slices.Delete(b.queues, 0, len(b.queues))
 }
 
 // Do carries the transfer out, and waits for it.

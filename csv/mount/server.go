@@ -12,6 +12,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
+
+	"quorate/disk"
 )
 
 // server reads the kernel's requests and writes the answers; go-fuse decodes and encodes them.
@@ -28,6 +30,7 @@ type server struct {
 	// process that serves the mount next. So poller, an epoll instance, tells when to read.
 	dev    int
 	poller *os.File
+	batch  disk.Batch // of the goroutine that reads
 
 	work    chan message
 	idle    atomic.Int32 // workers that wait for work
@@ -41,6 +44,10 @@ const (
 	// readSize is the buffer size that the kernel requires for a read (fuse_dev_do_read).
 	readSize = maxWrite + 64<<10
 )
+
+// maxBatch is after how many requests the started transfers are sent, although more are waiting:
+// the SAN then works while those are read. 8 is faster than 1 and 32 in test/bench/volume.
+const maxBatch = 8
 
 // maxIdle is how many workers wait for requests. Others end.
 const maxIdle = 64
@@ -126,8 +133,11 @@ func (s *server) receive() (err error) {
 	}
 	buffer := takeBuffer(readSize)
 	waitErr := raw.Read(func(uintptr) bool {
-		for err == nil && s.readable() {
-			buffer, err = s.receiveOne(buffer)
+		defer s.batch.Send()
+		for n := 1; err == nil && s.readable(); n++ {
+			if buffer, err = s.receiveOne(buffer); n%maxBatch == 0 {
+				s.batch.Send()
+			}
 		}
 		return err != nil
 	})

@@ -24,6 +24,7 @@ func (s *server) start(m message) bool {
 	if !ok {
 		return false
 	}
+	t.Batch = &s.batch
 	began := time.Now()
 	s.workers.Add(1)
 	started := s.starter.Start(binary.NativeEndian.Uint64((*m.buffer)[inNode:]), t, func(err error) {

@@ -19,19 +19,29 @@ type starter struct {
 	disk.Device
 	started atomic.Int32
 	fails   chan error
+	queued  []func()
 }
 
+// Start holds every transfer back until its batch is sent.
 func (s *starter) Start(ctx context.Context, t disk.Transfer, done func(error)) bool {
 	s.started.Add(1)
-	go func() {
+	t.Batch.Add(s)
+	s.queued = append(s.queued, func() {
 		select {
 		case err := <-s.fails:
 			done(err)
 		default:
 			done(t.Do(ctx, s.Device))
 		}
-	}()
+	})
 	return true
+}
+
+func (s *starter) SendQueued() {
+	for _, transfer := range s.queued {
+		go transfer()
+	}
+	s.queued = nil
 }
 
 // startingMount returns a file of 8 KiB on a mount whose device is a starter.

@@ -22,6 +22,8 @@ type request struct {
 	reset bool
 	slow  bool // it may take longer than others, and hold them up
 	began time.Time
+	// batched says that its caller will call SendQueued.
+	batched bool
 	// aborts is the number of the request that this one has the target abort, or 0.
 	aborts uint64
 	// asks says that it is a question of the session's own, whether the unit was reset.

@@ -124,6 +124,7 @@ func (s *session) submit(r *request) {
 	case r.state.Load() == abandoned:
 		return
 	case s.link == nil:
+		r.batched = false // its batch will have been sent before there is a session
 		s.waits = append(s.waits, r)
 		return
 	case s.fresh, r.bound != 0 && r.bound != s.number:
@@ -148,7 +149,23 @@ func (s *session) transmit(r *request) {
 		s.silent.Sent(r.id, time.Now())
 		C.q_submit(conn, id, C.int(r.unit), (*C.uchar)(unsafe.Pointer(&r.cdb[0])), C.int(r.cdbN), C.int(r.dir), (*C.uchar)(unsafe.SliceData(r.data)), C.int(len(r.data)))
 	}
-	s.after(C.q_send(conn))
+	if !r.batched {
+		s.sendQueued()
+	}
+}
+
+// SendQueued implements disk.Queue.
+func (s *session) SendQueued() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sendQueued()
+}
+
+// sendQueued sends what the connection has queued, if there is one. The caller holds mu.
+func (s *session) sendQueued() {
+	if s.link != nil {
+		s.after(C.q_send(s.link.conn))
+	}
 }
 
 // detach makes sure that the connection no longer uses the data of a request that has failed.

@@ -56,6 +56,37 @@ func TestStartedTransfers(t *testing.T) {
 	}
 }
 
+func TestTransfersOfABatchEnd(t *testing.T) {
+	ctx := testContext(t)
+	_, o := startTarget(t)
+	o.Timeout, o.ResetTimeout = 5*time.Minute, 5*time.Minute // so that no NOP-OUT takes the commands along
+	l, err := Open(ctx, o)
+	must(t, err)
+	defer l.Close()
+	var b disk.Batch
+	write := func(i int) <-chan error {
+		return start(t, ctx, l.(disk.Starter), disk.Transfer{Write: true, Data: bytes.Repeat([]byte{byte(i)}, 4096), Offset: int64(i) * 4096, Batch: &b})
+	}
+	first, second := write(1), write(2)
+	b.Send()
+	must(t, errors.Join(<-first, <-second))
+	must(t, <-write(3)) // whose batch nobody sends
+	got := make([]byte, 4*4096)
+	must(t, l.ReadAt(ctx, got, 0))
+	for i, v := range got {
+		if int(v) != i/4096 {
+			t.Fatalf("byte %d is %d", i, v)
+		}
+	}
+
+	last := write(4)
+	must(t, l.Close())
+	b.Send()
+	if err := <-last; err != nil && !errors.Is(err, disk.ErrClosed) && !errors.Is(err, disk.ErrPathLost) {
+		t.Errorf("a write that was queued at Close: %v", err)
+	}
+}
+
 func TestStartedTransferWithoutAnAnswerEnds(t *testing.T) {
 	ctx := testContext(t)
 	target, o := startTarget(t)

@@ -48,6 +48,9 @@ func (p path) Start(ctx context.Context, c scsi.Command, done func(scsi.Result, 
 		stop()
 		done(p.result(r, o))
 	}
+	if r.batched = c.Batch != nil; r.batched {
+		c.Batch.Add(p.session)
+	}
 	if err := p.begin(r); err != nil {
 		r.finish(outcome{err: err})
 	}

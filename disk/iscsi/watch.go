@@ -119,6 +119,7 @@ func (s *session) watch(now time.Time) bool {
 	}
 	clear(s.waits[len(kept):])
 	s.waits = kept
+	s.sendQueued() // in case whoever has a batch is held up
 	if s.link != nil {
 		s.overdue(now)
 	}

@@ -41,6 +41,8 @@ type Command struct {
 	// Patience is for how long its answer is waited for at least; 0 is the transport's own
 	// limit. The path is looked after all the same.
 	Patience time.Duration
+	// Batch is that of a disk.Transfer. Only a Starter's Start uses it.
+	Batch *disk.Batch
 }
 
 // Result is a command's outcome as the target gave it.

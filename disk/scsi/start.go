@@ -22,6 +22,7 @@ func (u *Unit) Start(ctx context.Context, t disk.Transfer, done func(error)) boo
 		return false
 	}
 	c := u.command(t, 0)
+	c.Batch = t.Batch
 	s.Start(ctx, c, func(r Result, err error) {
 		if err == nil && r.Status == statusGood && (t.Write || r.Moved == n) {
 			done(nil)
