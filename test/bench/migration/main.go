@@ -45,7 +45,7 @@ const room = 1 << 10
 
 func main() {
 	rounds := flag.Int("rounds", 2, "moves of each kind")
-	sizes := flag.String("sizes", "1,4", "the guests' memory in GiB; 12 wants 20 GiB here")
+	sizes := flag.String("sizes", "1,4", "the guests' memory in GiB; twice as much must be free")
 	moves := flag.Int("pauses", 0, "measure only pauses, by so many moves by QEMU and by the agents of small guests at rest, dirtying and busy")
 	trust := flag.Bool("trust", false, "let the guest run while it is copied, even where QEMU loses changes")
 	inside := flag.Int64("inside", -1, "for itself: measure here, over a loopback of so many bits a second")
@@ -114,9 +114,10 @@ func matrix(ctx context.Context, rounds int, sizes []string, trust bool, bits in
 		}
 		for _, l := range loads {
 			o := guest.Options{DirtyMiB: l.dirtyMiB, HotMiB: l.hotMiB, FillMiB: gib << 10 * l.fill / 100, Pulse: true}
-			// The process that it was booted in has all its memory, the target's what is not zeros.
-			if free, err := available(); err != nil || free>>20 < int64(gib<<10+o.FillMiB)+room {
-				fmt.Printf("\nguests of %d GiB, %s, are left out: they want %d MiB, and %d are free (%v)\n", gib, l.name, gib<<10+o.FillMiB+room, free>>20, err)
+			// At worst the source and the target of a move each hold all of the guest's memory.
+			wantedMiB := 2*int64(gib)<<10 + room
+			if free, err := available(); err != nil || free>>20 < wantedMiB {
+				fmt.Printf("\nguests of %d GiB, %s, are left out: they want %d MiB, and %d are free (%v)\n", gib, l.name, wantedMiB, free>>20, err)
 				continue
 			}
 			if err := run(ctx, rounds, int64(gib)<<10, trust, o, fmt.Sprintf("%s, %d GiB, %s", link, gib, l.name)); err != nil {
