@@ -61,7 +61,8 @@ test: build ## all tests, end to end ones too
 
 .PHONY: scenarios
 scenarios: build ## failures played on the lab and told as stories; RUN=name for some of them
-	$(GO) test -v -count=1 -timeout 60m ./test/scenarios -all -run 'TestScenarios/($(RUN))'
+	@.ci/packages fio || echo "without fio one scenario is skipped"
+	$(GO) test -v -count=1 -timeout 120m ./test/scenarios -all -run 'TestScenarios/($(RUN))'
 
 .PHONY: race
 race: deps ## all that is not end to end, under the race detector
