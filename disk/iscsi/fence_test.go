@@ -156,7 +156,8 @@ func TestLateWrites(t *testing.T) {
 		o.LUNs = append(o.LUNs, tgt.LUN{Number: 3, Name: "slow", Size: size})
 	})
 	o.LUN = 3
-	for _, mode := range []string{"alive", "killed", "stopped", "restarted", "control"} {
+	// The restarts come last: a target that has restarted can lose its sessions once more.
+	for _, mode := range []string{"alive", "killed", "stopped", "control", "restarted"} {
 		t.Run(mode, func(t *testing.T) {
 			runs := runs
 			if mode == "restarted" && os.Getenv(runsEnv) == "" {
