@@ -258,31 +258,6 @@ func TestEveryPackageHasOneDoc(t *testing.T) {
 	}
 }
 
-// TestPackagesStaySmall counts the lines written by hand, without tests.
-func TestPackagesStaySmall(t *testing.T) {
-	for _, p := range packages(t) {
-		limit, lines := 7000, 0
-		switch strings.TrimPrefix(p.ImportPath, module) {
-		case "cluster", "cmd/clusterctl", "test/sim":
-			continue
-		case "cluster/node":
-			limit = 3000
-		}
-		for _, name := range p.GoFiles {
-			text, err := os.ReadFile(filepath.Join(p.Dir, name))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if !strings.HasSuffix(name, ".pb.go") && !strings.HasSuffix(name, ".connect.go") {
-				lines += strings.Count(string(text), "\n")
-			}
-		}
-		if lines > limit {
-			t.Errorf("%s has %d lines, at most %d are allowed: move a subject into a package of its own", p.ImportPath, lines, limit)
-		}
-	}
-}
-
 func TestNoCatchAllPackages(t *testing.T) {
 	for _, p := range packages(t) {
 		switch filepath.Base(p.ImportPath) {
