@@ -183,6 +183,7 @@ func (a *Agent) Start() {
 	a.wg.Go(a.luns.run)
 	a.wg.Go(a.measureLoad)
 	a.wg.Go(a.watchKVM)
+	a.wg.Go(a.announceAfterReturns)
 	a.wg.Go(func() { _, _ = a.Types.list(a.Ctx, a.Host.Program()) }) // so that no move waits for it; it is asked again where it failed
 }
 

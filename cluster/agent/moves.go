@@ -134,11 +134,7 @@ func (v *moves) Finished(o *migrationpb.Offer, outcome migration.TargetOutcome, 
 	delete(v.coming, o.Vm)
 	v.mu.Unlock()
 	if outcome == migration.TargetRuns {
-		if mc := v.a.Machine(o.Vm); mc != nil {
-			if err := mc.Announce(v.a.Ctx); err != nil {
-				v.a.Log.Warn("cannot announce the machine's new location to the network", zap.String("machine", o.Vm), zap.Error(err))
-			}
-		}
+		v.a.announce(o.Vm)
 	}
 	v.a.Poke()
 }

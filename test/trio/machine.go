@@ -118,6 +118,8 @@ type machine struct {
 	pid      int
 	ended    chan struct{}
 	byGuest  atomic.Bool
+	// announced counts the calls of Announce.
+	announced atomic.Int32
 }
 
 // end ends the process, unless it has ended.
@@ -182,7 +184,11 @@ func (m *machine) Gone() bool {
 	}
 }
 
-func (*machine) Announce(context.Context) error           { return nil }
+func (m *machine) Announce(context.Context) error {
+	m.announced.Add(1)
+	return nil
+}
+
 func (*machine) AgentPath() string                        { return "" }
 func (*machine) AgentThere(context.Context) (bool, error) { return false, nil }
 func (*machine) Close() error                             { return nil }
