@@ -1848,17 +1848,20 @@ func (x *NotifyRepeat) GetLast() *Event {
 
 // BackupTarget is where points of machines are stored.
 type BackupTarget struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`                      // the same on every node; or nfs://SERVER/PATH, which each node mounts
-	Bandwidth     uint64                 `protobuf:"varint,3,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`                     // of each backup, bytes a second; 0: no limit
-	AtOnce        uint32                 `protobuf:"varint,4,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`             // backups from one node; 0: the default
-	Recipients    []string               `protobuf:"bytes,5,rep,name=recipients,proto3" json:"recipients,omitempty"`                    // public keys of age to which new points are encrypted
-	HoldMs        int64                  `protobuf:"varint,6,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`             // for how long a new point cannot be removed
-	AppendOnly    bool                   `protobuf:"varint,7,opt,name=append_only,json=appendOnly,proto3" json:"append_only,omitempty"` // no node removes points
-	Archive       *BackupArchive         `protobuf:"bytes,8,opt,name=archive,proto3" json:"archive,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Name       string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Directory  string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`                      // the same on every node; or nfs://SERVER/PATH, which each node mounts
+	Bandwidth  uint64                 `protobuf:"varint,3,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`                     // of each backup, bytes a second; 0: no limit
+	AtOnce     uint32                 `protobuf:"varint,4,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`             // backups from one node; 0: the default
+	Recipients []string               `protobuf:"bytes,5,rep,name=recipients,proto3" json:"recipients,omitempty"`                    // public keys of age to which new points are encrypted
+	HoldMs     int64                  `protobuf:"varint,6,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`             // for how long a new point cannot be removed
+	AppendOnly bool                   `protobuf:"varint,7,opt,name=append_only,json=appendOnly,proto3" json:"append_only,omitempty"` // no node removes points
+	Archive    *BackupArchive         `protobuf:"bytes,8,opt,name=archive,proto3" json:"archive,omitempty"`
+	Id         string                 `protobuf:"bytes,1420,opt,name=id,proto3" json:"id,omitempty"` // that the marker file in its directory must have; empty: any marker is accepted
+	// Earlier names of this cluster, and IDs of the clusters from which it was restored. Its schedules also expire their points.
+	FormerClusters []string `protobuf:"bytes,1421,rep,name=former_clusters,json=formerClusters,proto3" json:"former_clusters,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BackupTarget) Reset() {
@@ -1943,6 +1946,20 @@ func (x *BackupTarget) GetAppendOnly() bool {
 func (x *BackupTarget) GetArchive() *BackupArchive {
 	if x != nil {
 		return x.Archive
+	}
+	return nil
+}
+
+func (x *BackupTarget) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *BackupTarget) GetFormerClusters() []string {
+	if x != nil {
+		return x.FormerClusters
 	}
 	return nil
 }
@@ -2907,8 +2924,9 @@ type Replica struct {
 	Conflict bool   `protobuf:"varint,16,opt,name=conflict,proto3" json:"conflict,omitempty"`        // the peer is primary at the same generation
 	Decided  uint64 `protobuf:"varint,17,opt,name=decided,proto3" json:"decided,omitempty"`          // the outage after which a person has made it primary
 	// Of a standby:
-	LocalNewest   bool `protobuf:"varint,18,opt,name=local_newest,json=localNewest,proto3" json:"local_newest,omitempty"` // the machine's folder here is newer than all points
-	Abandoned     bool `protobuf:"varint,19,opt,name=abandoned,proto3" json:"abandoned,omitempty"`                        // the peer does not send it any more
+	LocalNewest   bool `protobuf:"varint,18,opt,name=local_newest,json=localNewest,proto3" json:"local_newest,omitempty"`         // the machine's folder here is newer than all points
+	Abandoned     bool `protobuf:"varint,19,opt,name=abandoned,proto3" json:"abandoned,omitempty"`                                // the peer does not send it any more
+	PeerScheduled bool `protobuf:"varint,1420,opt,name=peer_scheduled,json=peerScheduled,proto3" json:"peer_scheduled,omitempty"` // a backup schedule of the peer covers the machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3076,6 +3094,13 @@ func (x *Replica) GetAbandoned() bool {
 	return false
 }
 
+func (x *Replica) GetPeerScheduled() bool {
+	if x != nil {
+		return x.PeerScheduled
+	}
+	return false
+}
+
 // ReplicaStanding is what a cluster tells its peer of a Replica.
 type ReplicaStanding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3084,7 +3109,8 @@ type ReplicaStanding struct {
 	Generation    uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	EveryMs       int64                  `protobuf:"varint,4,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
 	KeepMs        int64                  `protobuf:"varint,5,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"`
-	Running       bool                   `protobuf:"varint,6,opt,name=running,proto3" json:"running,omitempty"` // the machine is not off there
+	Running       bool                   `protobuf:"varint,6,opt,name=running,proto3" json:"running,omitempty"`        // the machine is not off there
+	Scheduled     bool                   `protobuf:"varint,1420,opt,name=scheduled,proto3" json:"scheduled,omitempty"` // a backup schedule covers the machine there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3157,6 +3183,13 @@ func (x *ReplicaStanding) GetKeepMs() int64 {
 func (x *ReplicaStanding) GetRunning() bool {
 	if x != nil {
 		return x.Running
+	}
+	return false
+}
+
+func (x *ReplicaStanding) GetScheduled() bool {
+	if x != nil {
+		return x.Scheduled
 	}
 	return false
 }
@@ -12063,6 +12096,7 @@ type BackupTargetSet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Target        *BackupTarget          `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
 	Add           bool                   `protobuf:"varint,2,opt,name=add,proto3" json:"add,omitempty"`
+	Identify      bool                   `protobuf:"varint,1420,opt,name=identify,proto3" json:"identify,omitempty"` // only record the ID of a target that has none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12107,6 +12141,13 @@ func (x *BackupTargetSet) GetTarget() *BackupTarget {
 func (x *BackupTargetSet) GetAdd() bool {
 	if x != nil {
 		return x.Add
+	}
+	return false
+}
+
+func (x *BackupTargetSet) GetIdentify() bool {
+	if x != nil {
+		return x.Identify
 	}
 	return false
 }
@@ -20048,7 +20089,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x19\n" +
 	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12\x14\n" +
 	"\x05count\x18\x05 \x01(\rR\x05count\x12-\n" +
-	"\x04last\x18\x06 \x01(\v2\x19.quorate.cluster.v1.EventR\x04last\"\x8e\x02\n" +
+	"\x04last\x18\x06 \x01(\v2\x19.quorate.cluster.v1.EventR\x04last\"\xd5\x02\n" +
 	"\fBackupTarget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x1c\n" +
@@ -20060,7 +20101,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\ahold_ms\x18\x06 \x01(\x03R\x06holdMs\x12\x1f\n" +
 	"\vappend_only\x18\a \x01(\bR\n" +
 	"appendOnly\x12;\n" +
-	"\aarchive\x18\b \x01(\v2!.quorate.cluster.v1.BackupArchiveR\aarchive\"\x93\x01\n" +
+	"\aarchive\x18\b \x01(\v2!.quorate.cluster.v1.BackupArchiveR\aarchive\x12\x15\n" +
+	"\x02id\x18\x8c\v \x01(\tB\x04\x88\xb5\x18\x10R\x02id\x12.\n" +
+	"\x0fformer_clusters\x18\x8d\v \x03(\tB\x04\x88\xb5\x18\x10R\x0eformerClusters\"\x93\x01\n" +
 	"\rBackupArchive\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
@@ -20155,7 +20198,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05Alive\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
-	"\aoutages\x18\x03 \x01(\x04R\aoutages\"\x96\x04\n" +
+	"\aoutages\x18\x03 \x01(\x04R\aoutages\"\xc4\x04\n" +
 	"\aReplica\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x123\n" +
@@ -20178,7 +20221,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bconflict\x18\x10 \x01(\bR\bconflict\x12\x18\n" +
 	"\adecided\x18\x11 \x01(\x04R\adecided\x12!\n" +
 	"\flocal_newest\x18\x12 \x01(\bR\vlocalNewest\x12\x1c\n" +
-	"\tabandoned\x18\x13 \x01(\bR\tabandoned\"\xce\x01\n" +
+	"\tabandoned\x18\x13 \x01(\bR\tabandoned\x12,\n" +
+	"\x0epeer_scheduled\x18\x8c\v \x01(\bB\x04\x88\xb5\x18\x10R\rpeerScheduled\"\xf3\x01\n" +
 	"\x0fReplicaStanding\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x123\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x1f.quorate.cluster.v1.ReplicaRoleR\x04role\x12\x1e\n" +
@@ -20187,7 +20231,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"generation\x12\x19\n" +
 	"\bevery_ms\x18\x04 \x01(\x03R\aeveryMs\x12\x17\n" +
 	"\akeep_ms\x18\x05 \x01(\x03R\x06keepMs\x12\x18\n" +
-	"\arunning\x18\x06 \x01(\bR\arunning\",\n" +
+	"\arunning\x18\x06 \x01(\bR\arunning\x12#\n" +
+	"\tscheduled\x18\x8c\v \x01(\bB\x04\x88\xb5\x18\x10R\tscheduled\",\n" +
 	"\x05Stamp\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\x04R\x02by\"\xb1\x03\n" +
@@ -21034,10 +21079,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\rNotifyAdvance\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12>\n" +
-	"\bprogress\x18\x03 \x01(\v2\".quorate.cluster.v1.NotifyProgressR\bprogress\"]\n" +
+	"\bprogress\x18\x03 \x01(\v2\".quorate.cluster.v1.NotifyProgressR\bprogress\"\x80\x01\n" +
 	"\x0fBackupTargetSet\x128\n" +
 	"\x06target\x18\x01 \x01(\v2 .quorate.cluster.v1.BackupTargetR\x06target\x12\x10\n" +
-	"\x03add\x18\x02 \x01(\bR\x03add\"(\n" +
+	"\x03add\x18\x02 \x01(\bR\x03add\x12!\n" +
+	"\bidentify\x18\x8c\v \x01(\bB\x04\x88\xb5\x18\x10R\bidentify\"(\n" +
 	"\x12BackupTargetRemove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"S\n" +
 	"\x11BackupScheduleSet\x12>\n" +

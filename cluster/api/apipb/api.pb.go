@@ -7551,6 +7551,7 @@ type BackupReachRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
 	Release       bool                   `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // unmount its share instead
+	Id            string                 `protobuf:"bytes,1420,opt,name=id,proto3" json:"id,omitempty"`         // that the marker file in the directory must have; empty: any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7597,6 +7598,13 @@ func (x *BackupReachRequest) GetRelease() bool {
 		return x.Release
 	}
 	return false
+}
+
+func (x *BackupReachRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
 }
 
 type BackupReachResponse struct {
@@ -8028,8 +8036,10 @@ type BackupStanding struct {
 	Point         string                 `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"` // its latest in any target; empty: the cluster knows none
 	Target        string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
 	AtMs          int64                  `protobuf:"varint,5,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	Overdue       string                 `protobuf:"bytes,6,opt,name=overdue,proto3" json:"overdue,omitempty"` // a schedule that should have made a later point by now; empty: none
-	Failed        string                 `protobuf:"bytes,7,opt,name=failed,proto3" json:"failed,omitempty"`   // why its last job for a target made no point; empty: it did
+	Overdue       string                 `protobuf:"bytes,6,opt,name=overdue,proto3" json:"overdue,omitempty"`                // a schedule that should have made a later point by now; empty: none
+	Failed        string                 `protobuf:"bytes,7,opt,name=failed,proto3" json:"failed,omitempty"`                  // why its last job for a target made no point; empty: it did
+	RunsAt        string                 `protobuf:"bytes,1420,opt,name=runs_at,json=runsAt,proto3" json:"runs_at,omitempty"` // the peer that has the machine now; the copy in this cluster is not backed up
+	Unscheduled   string                 `protobuf:"bytes,1421,opt,name=unscheduled,proto3" json:"unscheduled,omitempty"`     // the cluster that has the machine after a site failover and no schedule for it, although its peer has one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8109,6 +8119,20 @@ func (x *BackupStanding) GetOverdue() string {
 func (x *BackupStanding) GetFailed() string {
 	if x != nil {
 		return x.Failed
+	}
+	return ""
+}
+
+func (x *BackupStanding) GetRunsAt() string {
+	if x != nil {
+		return x.RunsAt
+	}
+	return ""
+}
+
+func (x *BackupStanding) GetUnscheduled() string {
+	if x != nil {
+		return x.Unscheduled
 	}
 	return ""
 }
@@ -8717,6 +8741,11 @@ type BackupPointInfo struct {
 	VerifiedMs    int64                  `protobuf:"varint,13,opt,name=verified_ms,json=verifiedMs,proto3" json:"verified_ms,omitempty"` // when it was last read back; 0: never
 	Damage        string                 `protobuf:"bytes,14,opt,name=damage,proto3" json:"damage,omitempty"`                            // what was found then; empty: nothing
 	Disks         []*BackupDiskInfo      `protobuf:"bytes,15,rep,name=disks,proto3" json:"disks,omitempty"`
+	Uuid          string                 `protobuf:"bytes,1420,opt,name=uuid,proto3" json:"uuid,omitempty"`           // of its machine; empty: unknown
+	Directory     string                 `protobuf:"bytes,1421,opt,name=directory,proto3" json:"directory,omitempty"` // of its machine, in the target
+	Namesake      bool                   `protobuf:"varint,1422,opt,name=namesake,proto3" json:"namesake,omitempty"`  // the cluster's machine of that name is a different one
+	Cluster       string                 `protobuf:"bytes,1423,opt,name=cluster,proto3" json:"cluster,omitempty"`     // the name of the cluster that made it; empty: this one
+	Retained      string                 `protobuf:"bytes,1424,opt,name=retained,proto3" json:"retained,omitempty"`   // after a removal: why some of its space is still in use
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8854,6 +8883,41 @@ func (x *BackupPointInfo) GetDisks() []*BackupDiskInfo {
 		return x.Disks
 	}
 	return nil
+}
+
+func (x *BackupPointInfo) GetUuid() string {
+	if x != nil {
+		return x.Uuid
+	}
+	return ""
+}
+
+func (x *BackupPointInfo) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *BackupPointInfo) GetNamesake() bool {
+	if x != nil {
+		return x.Namesake
+	}
+	return false
+}
+
+func (x *BackupPointInfo) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *BackupPointInfo) GetRetained() string {
+	if x != nil {
+		return x.Retained
+	}
+	return ""
 }
 
 type BackupDiskInfo struct {
@@ -26965,10 +27029,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bsettings\x18\x02 \x01(\v2$.quorate.api.v1.BackupTargetSettingsR\bsettings\"6\n" +
 	"\x19BackupTargetRemoveRequest\x12\x19\n" +
 	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x04name\"\x1c\n" +
-	"\x1aBackupTargetRemoveResponse\"L\n" +
+	"\x1aBackupTargetRemoveResponse\"]\n" +
 	"\x12BackupReachRequest\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x18\n" +
-	"\arelease\x18\x02 \x01(\bR\arelease\"\x15\n" +
+	"\arelease\x18\x02 \x01(\bR\arelease\x12\x0f\n" +
+	"\x02id\x18\x8c\v \x01(\tR\x02id\"\x15\n" +
 	"\x13BackupReachResponse\"\xec\x01\n" +
 	"\x12BackupScheduleInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -27002,7 +27067,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"_time_zone\"8\n" +
 	"\x1bBackupScheduleRemoveRequest\x12\x19\n" +
 	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\xfd\aR\x04name\"\x1e\n" +
-	"\x1cBackupScheduleRemoveResponse\"\xbd\x01\n" +
+	"\x1cBackupScheduleRemoveResponse\"\xfa\x01\n" +
 	"\x0eBackupStanding\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x1c\n" +
 	"\tschedules\x18\x02 \x03(\tR\tschedules\x12\x14\n" +
@@ -27010,7 +27075,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06target\x18\x04 \x01(\tR\x06target\x12\x13\n" +
 	"\x05at_ms\x18\x05 \x01(\x03R\x04atMs\x12\x18\n" +
 	"\aoverdue\x18\x06 \x01(\tR\aoverdue\x12\x16\n" +
-	"\x06failed\x18\a \x01(\tR\x06failed\"\x15\n" +
+	"\x06failed\x18\a \x01(\tR\x06failed\x12\x18\n" +
+	"\aruns_at\x18\x8c\v \x01(\tR\x06runsAt\x12!\n" +
+	"\vunscheduled\x18\x8d\v \x01(\tR\vunscheduled\"\x15\n" +
 	"\x13BackupStatusRequest\"R\n" +
 	"\x14BackupStatusResponse\x12:\n" +
 	"\bmachines\x18\x01 \x03(\v2\x1e.quorate.api.v1.BackupStandingR\bmachines\"\x8a\x03\n" +
@@ -27049,7 +27116,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tcancelled\x18\x01 \x01(\rR\tcancelled\"\x17\n" +
 	"\x15BackupProgressRequest\"K\n" +
 	"\x16BackupProgressResponse\x121\n" +
-	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.api.v1.BackupJobInfoR\x04jobs\"\xb1\x03\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.api.v1.BackupJobInfoR\x04jobs\"\xba\x04\n" +
 	"\x0fBackupPointInfo\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -27067,7 +27134,12 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\vverified_ms\x18\r \x01(\x03R\n" +
 	"verifiedMs\x12\x16\n" +
 	"\x06damage\x18\x0e \x01(\tR\x06damage\x124\n" +
-	"\x05disks\x18\x0f \x03(\v2\x1e.quorate.api.v1.BackupDiskInfoR\x05disks\"|\n" +
+	"\x05disks\x18\x0f \x03(\v2\x1e.quorate.api.v1.BackupDiskInfoR\x05disks\x12\x13\n" +
+	"\x04uuid\x18\x8c\v \x01(\tR\x04uuid\x12\x1d\n" +
+	"\tdirectory\x18\x8d\v \x01(\tR\tdirectory\x12\x1b\n" +
+	"\bnamesake\x18\x8e\v \x01(\bR\bnamesake\x12\x19\n" +
+	"\acluster\x18\x8f\v \x01(\tR\acluster\x12\x1b\n" +
+	"\bretained\x18\x90\v \x01(\tR\bretained\"|\n" +
 	"\x0eBackupDiskInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +
