@@ -91,7 +91,9 @@ func (f *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 	}
 	began := time.Now()
 	if err := f.on(&in.InHeader).Write(in.NodeId, data, off); err != nil {
-		return 0, status(err)
+		if err = f.retryWhileTrashShrinks(err, func() error { return f.on(&in.InHeader).Write(in.NodeId, data, off) }); err != nil {
+			return 0, status(err)
+		}
 	}
 	f.done.writes.add(began, len(data))
 	if in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0 {
@@ -142,7 +144,8 @@ func (f *fileSystem) sync(ino uint64, dataOnly bool) error {
 }
 
 func (f *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
-	return status(f.on(&in.InHeader).Allocate(in.NodeId, in.Mode, int64(in.Offset), int64(in.Length)))
+	allocate := func() error { return f.on(&in.InHeader).Allocate(in.NodeId, in.Mode, int64(in.Offset), int64(in.Length)) }
+	return status(f.retryWhileTrashShrinks(allocate(), allocate))
 }
 
 // Whence of lseek(2) that the kernel passes on.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"quorate/internal/qmp"
+	"quorate/internal/trash"
 	"quorate/protection"
 	"quorate/protection/capture/nbd"
 	"quorate/protection/store/qcow2"
@@ -219,5 +220,5 @@ func (s *running) crowds() bool {
 			used += st.Blocks * 512 // stat(2)
 		}
 	}
-	return used > free
+	return used > free && used > free+trash.Bin{Volume: filepath.Dir(folder)}.Bytes()
 }

@@ -13,6 +13,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"quorate/internal/trash"
 )
 
 const (
@@ -119,6 +121,9 @@ func room(dir *os.File, size int64) error {
 		return fmt.Errorf("read the free space in %s: %w", dir.Name(), err)
 	}
 	free, kept := int64(st.Bavail)*st.Bsize, min(mostKept, int64(st.Blocks)*st.Bsize/20)
+	if free-kept < size { // the media of a volume are in its root
+		free += trash.Bin{Volume: filepath.Dir(dir.Name())}.Bytes()
+	}
 	if free-kept >= size {
 		return nil
 	}

@@ -1,0 +1,38 @@
+package mount_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// TestWriteToAFullVolumeWaitsForTheTrash plays clusterd on another node, which deletes an entry when nothing is free.
+func TestWriteToAFullVolumeWaitsForTheTrash(t *testing.T) {
+	r := newRig(t, memoryLUN(128<<20))
+	writer, janitor := r.mount(2), r.mount(3)
+	entry := filepath.Join(janitor.dir, ".trash", "0123abcd")
+	must(t, os.MkdirAll(entry, 0o700))
+	free := func() int64 {
+		var st syscall.Statfs_t
+		must(t, syscall.Statfs(janitor.dir, &st))
+		return int64(st.Bavail) * st.Bsize
+	}
+	data := make([]byte, free()*2/3)
+	must(t, os.WriteFile(filepath.Join(entry, "content"), data, 0o600))
+	written := make(chan error, 1)
+	go func() { written <- os.WriteFile(filepath.Join(writer.dir, "new"), data, 0o600) }()
+	for free() > 0 && len(written) == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	must(t, os.Remove(filepath.Join(entry, "content")))
+	if err := <-written; err != nil {
+		t.Fatalf("a write that fits once the trash has given way: %v", err)
+	}
+	must(t, os.Remove(entry))
+	if err := os.WriteFile(filepath.Join(writer.dir, "more"), data, 0o600); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("a write that does not fit although the trash is empty: %v, want ENOSPC", err)
+	}
+}

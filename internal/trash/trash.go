@@ -1,0 +1,236 @@
+// Package trash stores what commands have discarded on a volume, so that it can be restored.
+//
+// The node's agent and the API call it. It decides nothing: package cluster says which entries are
+// deleted, and when. The volume is the only record of its trash:
+//
+//	.trash/ID/entry.json   what the entry is
+//	.trash/ID/content      the discarded file or directory
+//
+// An entry exists exactly while it has a content. A content comes and goes by one rename, so a crash
+// leaves it either whole in the trash or whole elsewhere. Of several nodes that restore or delete one
+// entry at once, only one succeeds. Sweep removes what an interrupted step has left.
+//
+// Traps: a volume frees the space of a file some time after the file was removed.
+package trash
+
+import (
+	"cmp"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"syscall"
+	"time"
+
+	"quorate/internal/bounded"
+	"quorate/internal/durable"
+)
+
+// Dir is the name of the trash in the root of a volume. No machine can have that name.
+const Dir = ".trash"
+
+const (
+	entryFile   = "entry.json"
+	contentName = "content"
+)
+
+// The kinds of entries.
+const (
+	// Deleted is the directory of a deleted machine.
+	Deleted = "deleted"
+	// Replaced is the directory of a machine that a restore has replaced.
+	Replaced = "replaced"
+	// Disk is the file of a removed disk.
+	Disk = "disk"
+	// Reverted is a directory with the overlays and the TPM state that a revert has discarded.
+	Reverted = "reverted"
+	// Damaged is an entry whose description cannot be read.
+	Damaged = "damaged"
+)
+
+// ErrNoEntry means that an entry does not exist, or not any more.
+var ErrNoEntry = errors.New("the entry is not in the trash any more")
+
+var validID = regexp.MustCompile(`^[0-9a-f]{8}$`)
+
+// Entry describes something that was discarded.
+type Entry struct {
+	ID string `json:"-"`
+	// Bytes is the space that the content takes.
+	Bytes int64     `json:"-"`
+	Kind  string    `json:"kind"`
+	Time  time.Time `json:"time"`
+	// Machine is the name that the machine had at that time.
+	Machine string `json:"machine"`
+	UUID    string `json:"uuid,omitempty"`
+	// Group is what the database had of a deleted machine that was highly available.
+	Group      json.RawMessage `json:"group,omitempty"`
+	Disk       DiskInfo        `json:"disk,omitzero"`
+	Checkpoint CheckpointInfo  `json:"checkpoint,omitzero"`
+}
+
+// DiskInfo is how a machine had a disk.
+type DiskInfo struct {
+	Path   string `json:"path"`
+	Format string `json:"format"`
+	Bus    string `json:"bus,omitempty"`
+}
+
+// CheckpointInfo identifies the checkpoint on which a reverted state is based. Its number alone does
+// not: a machine that was restored from a backup counts again from 1.
+type CheckpointInfo struct {
+	ID   uint64 `json:"id"`
+	AtMS int64  `json:"at_ms"`
+	Name string `json:"name"`
+}
+
+// String says what an entry is, for messages.
+func (e Entry) String() string {
+	switch e.Kind {
+	case Deleted:
+		return "the deleted machine " + e.Machine
+	case Replaced:
+		return "the machine " + e.Machine + " as it was before a restore"
+	case Disk:
+		return "the disk " + e.Disk.Path + " of " + e.Machine
+	case Reverted:
+		return "the state of " + e.Machine + " before a revert"
+	}
+	return "an entry without a readable description"
+}
+
+// IDFor returns the ID for a key. A step that may be repeated after a crash uses it to find its own entry.
+func IDFor(key string) string {
+	sum := sha256.Sum256([]byte(key))
+	return hex.EncodeToString(sum[:4])
+}
+
+// Bin is the trash of the volume that is mounted at Volume.
+type Bin struct{ Volume string }
+
+// Path is the directory of the trash.
+func (b Bin) Path() string { return filepath.Join(b.Volume, Dir) }
+
+// Content is the path of an entry's content.
+func (b Bin) Content(id string) string { return filepath.Join(b.Path(), id, contentName) }
+
+// check refuses a trash that another user has made: root restores machines from it, and deletes in it.
+func (b Bin) check() error {
+	info, err := os.Lstat(b.Path())
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
+		return fmt.Errorf("%s is not a directory that belongs to root: give it another name", b.Path())
+	}
+	return nil
+}
+
+// Prepare creates the directory of the trash, unless it exists.
+func (b Bin) Prepare() error {
+	if err := b.check(); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := os.Mkdir(b.Path(), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return errors.Join(b.check(), durable.SyncDir(b.Volume))
+}
+
+// Put adds an entry, durably, and returns its ID: that of e, or a random one. fill must create the
+// content at the path that it gets by one rename. It may use other names beside that path before. If the
+// entry exists already, nothing is done. After an error without an ID there is no entry.
+func (b Bin) Put(e Entry, fill func(content string) error) (id string, err error) {
+	text, err := json.MarshalIndent(e, "", "  ")
+	if err = cmp.Or(err, b.Prepare()); err != nil {
+		return "", err
+	}
+	id = cmp.Or(e.ID, IDFor(rand.Text()))
+	dir := filepath.Join(b.Path(), id)
+	if e.ID != "" {
+		if b.Has(id) {
+			return id, nil
+		}
+		if err := os.RemoveAll(dir); err != nil {
+			return "", err
+		}
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return "", err
+	}
+	if err = cmp.Or(durable.Write(filepath.Join(dir, entryFile), append(text, '\n'), 0o600), durable.SyncDir(b.Path())); err == nil {
+		err = fill(b.Content(id))
+	}
+	if err != nil {
+		if _, absent := os.Lstat(b.Content(id)); errors.Is(absent, fs.ErrNotExist) {
+			return "", errors.Join(err, os.RemoveAll(dir))
+		}
+		return id, err
+	}
+	return id, durable.SyncDir(dir)
+}
+
+// Move returns the fill function for Put that moves a file or a directory of the same volume.
+func Move(path string) func(content string) error {
+	return func(content string) error {
+		if err := durable.Rename(path, content); err != nil {
+			return err
+		}
+		return durable.SyncDir(filepath.Dir(path))
+	}
+}
+
+// Has reports whether an entry exists.
+func (b Bin) Has(id string) bool {
+	_, err := os.Lstat(b.Content(id))
+	return validID.MatchString(id) && err == nil
+}
+
+// names returns the names in the directory of the trash; none if it does not exist.
+func (b Bin) names() ([]fs.DirEntry, error) {
+	if err := b.check(); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return os.ReadDir(b.Path())
+}
+
+// List returns the entries, the oldest first.
+func (b Bin) List() ([]Entry, error) {
+	names, err := b.names()
+	var all []Entry
+	for _, name := range names {
+		if e, is := b.read(name.Name()); is {
+			all = append(all, e)
+		}
+	}
+	slices.SortStableFunc(all, func(x, y Entry) int { return x.Time.Compare(y.Time) })
+	return all, err
+}
+
+func (b Bin) read(id string) (e Entry, exists bool) {
+	dir := filepath.Join(b.Path(), id)
+	info, err := os.Lstat(dir)
+	if err != nil || !b.Has(id) {
+		return e, false
+	}
+	f, err := os.Open(filepath.Join(dir, entryFile))
+	var text []byte
+	if err == nil {
+		text, err = bounded.Read(f, bounded.Settings)
+		_ = f.Close() // nothing was written
+	}
+	if err != nil || json.Unmarshal(text, &e) != nil || e.Time.IsZero() {
+		e = Entry{Kind: Damaged, Time: info.ModTime()}
+	}
+	e.ID, e.Bytes = id, spaceOf(b.Content(id))
+	return e, b.Has(id)
+}
