@@ -1,7 +1,10 @@
 package vm
 
 import (
+	"cmp"
+	"os"
 	"path/filepath"
+	"strings"
 
 	"quorate/resources/vm/logfile"
 )
@@ -10,10 +13,39 @@ import (
 // when this process ends, until the next reboot.
 func MountLogs(dir string) error { return logfile.Mount(dir) }
 
-// placeLogs puts the logs of a machine that is about to start into the host's folder for logs.
-func (h *Host) placeLogs(p paths) error {
-	if h.o.LogDir == "" {
-		return nil
+// logDir is the directory with the logs of the machine that has a UUID. packaging/apparmor/swtpm depends on its depth.
+func (h *Host) logDir(uuid string) string {
+	return filepath.Join(cmp.Or(h.o.LogDir, h.o.RunDir), logfile.DirPrefix+strings.ToLower(uuid))
+}
+
+// placeLogs gives a machine that is about to start the logs of its UUID: a machine keeps them when it is
+// renamed, and another machine of the same name does not get them.
+func (h *Host) placeLogs(p paths, s Settings, folder string) error {
+	key := s.UUID
+	if strings.Contains(filepath.Base(filepath.Dir(folder)), makingMark) {
+		key = "trial-" + s.Name // FromPoint.Try runs beside the machine whose UUID it has
 	}
-	return logfile.Place(filepath.Join(h.o.LogDir, filepath.Base(string(p))), p.log(), p.consoleLog())
+	if err := logfile.Place(h.logDir(key), p.log(), p.consoleLog()); err != nil {
+		return err
+	}
+	return logfile.Prune(filepath.Dir(h.logDir(key)), filepath.Join(h.o.RunDir, "*", filepath.Base(p.log())))
+}
+
+// ConsoleLogOf returns the file with the serial console of the machine in folder on this node. It may not exist.
+func (h *Host) ConsoleLogOf(folder string) string {
+	p := h.paths(filepath.Base(folder))
+	s, err := Load(folder)
+	if _, ended := loadRecord(p); ended == nil || err != nil {
+		return p.consoleLog() // it runs, or nothing but its name is known
+	}
+	own := filepath.Join(h.logDir(s.UUID), filepath.Base(p.consoleLog()))
+	if target, _ := os.Readlink(p.consoleLog()); logfile.IsByUUID(target) {
+		return own
+	}
+	// An earlier version has made a log by the name alone. That of a deleted namesake is older than these settings.
+	log, err := os.Stat(p.consoleLog())
+	if settings, statErr := os.Stat(SettingsPath(folder)); err == nil && statErr == nil && log.ModTime().After(settings.ModTime()) {
+		return p.consoleLog()
+	}
+	return own
 }

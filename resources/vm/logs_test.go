@@ -46,14 +46,15 @@ func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	own := filepath.Join(logs, ".uuid-"+labs[0].settings.UUID)
 	for range 2 { // it goes on when the machine starts again
 		m := start(t, h, labs[0])
 		for _, name := range []string{"console.log", "qemu.log"} {
-			if !opened(t, m, filepath.Join(logs, "web", name)) || opened(t, m, filepath.Join(dir, "web", name)) {
+			if !opened(t, m, filepath.Join(own, name)) || opened(t, m, filepath.Join(dir, "web", name)) {
 				t.Errorf("%s does not lie in the folder for logs", name)
 			}
 		}
-		if text, err := os.ReadFile(filepath.Join(logs, "web", "console.log.1")); err != nil || len(text) > 2<<20 || !bytes.HasSuffix(text, []byte("of before\n")) {
+		if text, err := os.ReadFile(filepath.Join(own, "console.log.1")); err != nil || len(text) > 2<<20 || !bytes.HasSuffix(text, []byte("of before\n")) {
 			t.Errorf("%d bytes of the old log are left, %v", len(text), err)
 		}
 		if err := os.WriteFile(h.ConsoleLog("web"), []byte("of today\n"), 0); err != nil {
@@ -66,4 +67,49 @@ func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 			t.Errorf("%q is left of the log, %v", text, err)
 		}
 	}
+}
+
+func TestLogsBelongToTheUUID(t *testing.T) {
+	root, h := t.TempDir(), newHost(t, runDir(t))
+	web, shop := filepath.Join(root, "web"), filepath.Join(root, "shop")
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	create := func() {
+		_, err := vm.Create(t.Context(), root, vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20})
+		check(err)
+	}
+	// run starts a machine, adds a word to its log, and ends it.
+	run := func(folder, word string) {
+		s, err := vm.Load(folder)
+		check(err)
+		m := start(t, h, lab{s, folder})
+		check(m.Kill(t.Context()))
+		log, err := os.OpenFile(m.ConsoleLog(), os.O_WRONLY|os.O_APPEND, 0)
+		check(err)
+		_, err = log.WriteString(word)
+		check(errors.Join(err, log.Close()))
+	}
+	expect := func(folder string, want map[string]bool) {
+		t.Helper()
+		text, _ := os.ReadFile(h.ConsoleLogOf(folder))
+		for word, has := range want {
+			if bytes.Contains(text, []byte(word)) != has {
+				t.Errorf("the log of %s is %q; want %q in it: %v", folder, text, word, has)
+			}
+		}
+	}
+	create()
+	run(web, "first")
+	check(errors.Join(vm.Rename(web, shop), vm.EndRename(shop, "web")))
+	create()
+	expect(shop, map[string]bool{"first": true})
+	expect(web, map[string]bool{"first": false})
+	run(web, "namesake")
+	run(shop, "second")
+	expect(shop, map[string]bool{"first": true, "second": true, "namesake": false})
+	expect(web, map[string]bool{"first": false, "namesake": true})
 }

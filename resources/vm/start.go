@@ -137,7 +137,7 @@ func (h *Host) launch(ctx context.Context, s Settings, folder string, incoming b
 	if err := h.tidy(p); err != nil {
 		return nil, false, err
 	}
-	if err := h.placeLogs(p); err != nil { // this does not prevent the start
+	if err := h.placeLogs(p, s, folder); err != nil { // this does not prevent the start
 		h.o.Log.Warn("the machine's logs are in the run directory", zap.String("vm", s.Name), zap.Error(err))
 	}
 	names, taps, err := h.plug(s, p)

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -25,7 +27,15 @@ const (
 	maxConsoleLog = 16 << 20
 	// movedLog is how much of the end of a log in the run directory is kept, in bytes.
 	movedLog = 1 << 20
+	// keptUnlinked is how many machines keep their logs after another machine has started under their name.
+	keptUnlinked = 16
 )
+
+// DirPrefix begins the name of a directory with the logs of one UUID. No machine can have such a name.
+const DirPrefix = ".uuid-"
+
+// IsByUUID reports whether a log belongs to a UUID. Those that earlier versions made belong to a name.
+func IsByUUID(log string) bool { return strings.HasPrefix(filepath.Base(filepath.Dir(log)), DirPrefix) }
 
 // Mount creates a folder for logs with its own memory, unless it exists. It stays
 // when this process ends, until the next reboot.
@@ -55,10 +65,18 @@ func Place(dir string, links ...string) error {
 	}
 	for _, link := range links {
 		file := filepath.Join(dir, filepath.Base(link))
-		if to, err := os.Readlink(link); err == nil && to == file {
+		to, err := os.Readlink(link)
+		switch {
+		case err == nil && to == file:
 			continue
+		case err == nil && IsByUUID(to): // of another machine that had the name
+			err = os.Remove(link)
+		default:
+			if err = moveLog(link, file+".1"); err == nil && to != "" {
+				_ = os.Remove(to) // it only takes memory
+			}
 		}
-		if err := moveLog(link, file+".1"); err != nil {
+		if err != nil {
 			return fmt.Errorf("vm: move a log to %s.1: %w", file, err)
 		}
 		if err := os.Symlink(file, link); err != nil {
@@ -66,6 +84,32 @@ func Place(dir string, links ...string) error {
 		}
 	}
 	return nil
+}
+
+// Prune removes the oldest directories of logs in parent to which none of the links that match a pattern
+// leads, but for keptUnlinked. They are mostly those of deleted machines whose names were used again.
+func Prune(parent, pattern string) error {
+	links, err := filepath.Glob(pattern)
+	if err != nil {
+		return err
+	}
+	linked := map[string]bool{}
+	for _, link := range links {
+		to, _ := os.Readlink(link)
+		linked[filepath.Dir(to)] = true
+	}
+	entries, err := os.ReadDir(parent)
+	var unlinked []os.FileInfo
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && strings.HasPrefix(e.Name(), DirPrefix) && !linked[filepath.Join(parent, e.Name())] {
+			unlinked = append(unlinked, info)
+		}
+	}
+	slices.SortFunc(unlinked, func(a, b os.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	for _, old := range unlinked[min(len(unlinked), keptUnlinked):] {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(parent, old.Name())))
+	}
+	return err
 }
 
 // moveLog moves the end of a log, if there is one, to another file system.
