@@ -111,6 +111,8 @@ type Local struct {
 	// Moving are the machines with an operation in progress on this node: a migration, as source or
 	// target, a start or a stop. No other operation on them begins meanwhile.
 	Moving map[string]bool
+	// Claims are the tokens of the claims that requests on this node hold, or are about to.
+	Claims map[uint64]bool
 }
 
 // Action is one operation on a node. A node runs at most one action of each lane at a time. Actions
@@ -372,13 +374,15 @@ func act(s *pb.State, h *Holdings, l Local) []Action {
 	out = append(out, reportDrained(s, l)...)
 	out = append(out, resumeAfterRestart(s, me, l)...)
 	out = append(out, updates(s, l)...)
+	out = append(out, abandonedClaims(s, l)...)
+	out = append(out, leftovers(s, l)...)
 	moves := moving{s: s, holdings: h, l: l}
 	var line starts
 	groups := slices.SortedFunc(slices.Values(localGroups(s, h, l)), inTurn)
 	for _, g := range groups {
 		out = append(out, line.admit(l, g, group(s, l, g, &moves))...)
 	}
-	return append(out, backups(s, l, groups)...)
+	return slices.Concat(out, backups(s, l, groups), replicaYields(s, l, groups))
 }
 
 // localGroups returns the machines that this node owns, has a process of, or moves, sorted by name.
@@ -614,7 +618,7 @@ func ending(l Local, g *pb.Group) []Action {
 
 // actionsWhenRunning returns the actions for a machine that this node owns and that has a process.
 func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves *moving) []Action {
-	if out, handled := saving(l, g, m); handled {
+	if out, handled := saving(s, l, g, m); handled {
 		return out
 	}
 	if g.Desire == pb.Desire_DESIRE_STOPPED {
@@ -664,7 +668,7 @@ type moving struct {
 // migration in the queue runs too: its target is prepared, so that its copy can begin at once.
 func (v *moving) move(g *pb.Group) []Action {
 	mig := g.Migration
-	if CaptureOpen(g) {
+	if heldUp(v.s, g, opMigration) {
 		return nil
 	}
 	if !mig.Begun {

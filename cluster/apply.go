@@ -232,7 +232,7 @@ func (d *Database) applyMigration(c *pb.Command) *pb.Result {
 	case *pb.Command_StorageMoveFail:
 		return d.storageMoveFail(c, k.StorageMoveFail)
 	case *pb.Command_StorageMoveEnd:
-		return d.storageMoveEnd(k.StorageMoveEnd)
+		return d.storageMoveEnd(c, k.StorageMoveEnd)
 	}
 	return nil
 }

@@ -52,15 +52,9 @@ func CheckpointsUnsettled(g *pb.Group) bool {
 // reverting reports whether a machine is to return to a checkpoint.
 func reverting(g *pb.Group) bool { return g.Checkpoints.GetRequest().GetRevert() != 0 }
 
-func refuseCheckpointsBusy(g *pb.Group) *pb.Result {
-	what := "deleted checkpoints of " + g.Name + " are being merged"
-	switch {
-	case reverting(g):
-		what = g.Name + " is returning to a checkpoint"
-	case g.Checkpoints.Request != nil:
-		what = "a checkpoint of " + g.Name + " is being made"
-	}
-	return refuse(pb.Code_CODE_REFUSED, "%s: try again when that has finished (see `clusterctl checkpoint list %s`)", what, shell.Quote(g.Name))
+func refuseCheckpointsBusy(s *pb.State, g *pb.Group) *pb.Result {
+	why := cmp.Or(WaitsFor(s, g.Name, opRename, 0), "its list of checkpoints is not yet written to its folder. Try again in a moment")
+	return refuse(pb.Code_CODE_REFUSED, "%s is busy: %s", g.Name, why)
 }
 
 // machineFor returns the machine that a command about checkpoints names.
@@ -75,17 +69,11 @@ func (d *Database) machineFor(name string) (*pb.Group, *pb.Result) {
 	}
 }
 
-// refuseRequest refuses a new checkpoint or a revert while something else is done with the machine's disks.
-func (d *Database) refuseRequest(g *pb.Group) *pb.Result {
-	switch {
-	case g.Checkpoints.GetRequest() != nil:
-		return refuseCheckpointsBusy(g)
-	case g.Migration != nil:
-		return d.refuseMoving(g)
-	case g.Saving != nil, g.Saved.GetTo() != 0:
-		return refuse(pb.Code_CODE_REFUSED, "%s is being saved: try again when that has finished", g.Name)
-	case activeStorageMove(g) != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
+// refuseRequest refuses a new checkpoint or a revert that the machine's owner could not carry out.
+func (d *Database) refuseRequest(c *pb.Command, g *pb.Group, op pb.Operation) *pb.Result {
+	switch busy := d.admit(c, g.Name, op); {
+	case busy != nil:
+		return busy
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
 	case d.s.Volumes[g.Volume] != nil && wantsClosed(d.s.Volumes[g.Volume]):
@@ -104,7 +92,7 @@ func (d *Database) checkpointCreate(c *pb.Command, k *pb.CheckpointCreate) *pb.R
 	if res != nil {
 		return res
 	}
-	if res := d.refuseRequest(g); res != nil {
+	if res := d.refuseRequest(c, g, opCheckpoint); res != nil {
 		return res
 	}
 	state := GroupStateOf(g.Status.GetState())
@@ -168,7 +156,7 @@ func (d *Database) checkpointRevert(c *pb.Command, k *pb.CheckpointRevert) *pb.R
 		return res
 	}
 	to, res := usableCheckpoint(g, k.Id)
-	if res = cmp.Or(res, d.refuseRequest(g)); res != nil {
+	if res = cmp.Or(res, d.refuseRequest(c, g, opRevert)); res != nil {
 		return res
 	}
 	start := g.Desire == pb.Desire_DESIRE_STARTED && !k.StayOff
@@ -186,8 +174,8 @@ func (d *Database) checkpointDelete(c *pb.Command, k *pb.CheckpointDelete) *pb.R
 	if len(k.Ids) == 0 {
 		return refuse(pb.Code_CODE_INVALID, "the command to delete checkpoints of %s names none", g.Name)
 	}
-	if reverting(g) {
-		return refuseCheckpointsBusy(g)
+	if res := d.admit(c, g.Name, opMerge); res != nil {
+		return res
 	}
 	for _, id := range k.Ids {
 		if _, res := usableCheckpoint(g, id); res != nil {
@@ -203,7 +191,7 @@ func (d *Database) checkpointDelete(c *pb.Command, k *pb.CheckpointDelete) *pb.R
 	}
 	prune(cp)
 	cp.Revision++
-	cp.FaultMs = 0 // a merge that has failed is tried again at once
+	cp.FaultMs, cp.PostponedMs = 0, 0 // a merge that has failed or was cancelled is retried at once
 	return ok()
 }
 

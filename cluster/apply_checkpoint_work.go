@@ -18,6 +18,16 @@ func mayBeginWork(g *pb.Group) bool {
 	return g.Migration == nil && g.Saving == nil && g.Saved.GetTo() == 0 && activeStorageMove(g) == nil && !CaptureOpen(g) && (isOnline(g) || isStopped(g))
 }
 
+// workClaimed reports whether a claim keeps the next work on the checkpoints of a machine from beginning.
+func workClaimed(s *pb.State, g *pb.Group) bool {
+	op := opMerge
+	if checkpointsBusy(g) || CheckpointsUnsettled(g) {
+		op = opCheckpoint
+	}
+	_, held := claimHolding(s, g.Name, op)
+	return held
+}
+
 func (d *Database) checkpointsBegin(c *pb.Command, k *pb.CheckpointsBegin) *pb.Result {
 	g, res := d.machineFor(k.Group)
 	switch {
@@ -29,8 +39,11 @@ func (d *Database) checkpointsBegin(c *pb.Command, k *pb.CheckpointsBegin) *pb.R
 		return refuse(pb.Code_CODE_REFUSED, "%s has no checkpoints", g.Name)
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
-	case g.Checkpoints.Work == 0 && !mayBeginWork(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is being started, stopped or moved", g.Name)
+	case g.Checkpoints.Work == 0 && (!mayBeginWork(g) || workClaimed(d.s, g)):
+		return refuse(pb.Code_CODE_REFUSED, "%s is being started, stopped, moved or changed", g.Name)
+	}
+	if !postponed(g.Checkpoints, c.AtMs) {
+		g.Checkpoints.PostponedMs = 0
 	}
 	d.interruptCheckpoints(c, g, "it was interrupted")
 	g.Checkpoints.Next++
@@ -63,6 +76,8 @@ func (d *Database) failRequest(c *pb.Command, g *pb.Group, why string) {
 		return
 	}
 	cp.Request, cp.Failed, cp.FailedWhy = nil, r.Id, why
+	d.failTask(g, opCheckpoint, why)
+	d.failTask(g, opRevert, why)
 	text := fmt.Sprintf("the checkpoint %s of %s was not made", r.Name, g.Name)
 	if r.Revert != 0 {
 		text = fmt.Sprintf("%s did not return to the checkpoint %s, and stays off", g.Name, r.Name)

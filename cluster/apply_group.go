@@ -34,7 +34,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s is not up and cannot own %s", d.nodeName(g.Owner), g.Name)
 	}
-	if res := cmp.Or(d.refuseDraining(g.Owner), d.refuseQuarantined(g.Owner, 0)); res != nil {
+	if res := cmp.Or(d.admit(c, g.Name, opSettingsChange), d.refuseDraining(g.Owner), d.refuseQuarantined(g.Owner, 0)); res != nil {
 		return res
 	}
 	if d.s.Groups == nil {
@@ -62,12 +62,12 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s is not off: stop it first", g.Name)
 	case g.Saved != nil && !k.DiscardState:
 		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it and shut it down first, or discard its saved state with --discard-state", g.Name)
-	case activeStorageMove(g) != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
-	case refuseReplicated(d.s, g.Name, true) != nil:
-		return refuseReplicated(d.s, g.Name, true)
-	case checkpointsBusy(g), CheckpointsUnsettled(g) && !NobodyReaches(d.s, d.s.Volumes[g.Volume]): // its folder must have them
-		return refuseCheckpointsBusy(g)
+	}
+	if res := cmp.Or(d.admitAtOnce(c, g.Name, opDelete), refuseReplicated(d.s, g.Name, true)); res != nil {
+		return res
+	}
+	if CheckpointsUnsettled(g) && !NobodyReaches(d.s, d.s.Volumes[g.Volume]) { // its folder must have them
+		return refuseCheckpointsBusy(d.s, g)
 	}
 	d.freeLUNs(g.Resources...)
 	d.cancelBackups(c, g, "the machine was removed", func(*pb.BackupJob) bool { return true })
@@ -95,15 +95,18 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s has no resources yet: add some with `clusterctl resource add %s`", g.Name, shell.Quote(g.Name))
 	case k.Desire == pb.Desire_DESIRE_STARTED && d.s.Volumes[g.Volume] != nil && wantsClosed(d.s.Volumes[g.Volume]):
 		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`", g.Name, g.Volume, shell.Quote(g.Volume))
-	case k.Desire == pb.Desire_DESIRE_STOPPED && g.Migration != nil:
-		return d.refuseMoving(g)
 	case k.Desire == pb.Desire_DESIRE_STARTED && d.s.Replicas[g.Name].GetRole() != primary && replicaHolds(d.s, g.Name) != "":
 		return refuse(pb.Code_CODE_REFUSED, "%s cannot start: %s", g.Name, replicaHolds(d.s, g.Name))
-	case k.Desire == pb.Desire_DESIRE_STARTED && reverting(g):
-		return refuseCheckpointsBusy(g)
 	case k.Desire == pb.Desire_DESIRE_STARTED && drained(d.s.Nodes[g.Owner]):
 		owner := d.nodeName(g.Owner)
 		return refuse(pb.Code_CODE_REFUSED, "%s, the owner of %s, is drained, and no other node can run it: end the drain with `clusterctl node resume %s`", owner, g.Name, shell.Quote(owner))
+	}
+	op := opStop
+	if k.Desire == pb.Desire_DESIRE_STARTED {
+		op = opStart
+	}
+	if res := d.admit(c, g.Name, op); res != nil {
+		return res
 	}
 	if k.Desire == pb.Desire_DESIRE_STARTED {
 		d.setStartSize(g, k)
@@ -125,8 +128,6 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 		if g.Saved != nil {
 			g.Saved.Fault = ""
 		}
-	}
-	if k.Desire == pb.Desire_DESIRE_STARTED {
 		d.recordStart(g)
 	}
 	g.Desire, g.HardStop, g.StopTimeoutMs, g.Restarts, g.NotBeforeMs = k.Desire, k.Hard, k.StopTimeoutMs, 0, 0
@@ -149,7 +150,7 @@ func (d *Database) refuseTakeover(g *pb.Group) *pb.Result {
 		}
 		return nil
 	case g.Checkpoints.GetWork() != 0:
-		return refuseCheckpointsBusy(g)
+		return refuseCheckpointsBusy(d.s, g)
 	case g.Status.GetNode() == old.Id && g.Status.GetEpoch() == g.Epoch &&
 		(g.Status.State == pb.GroupState_GROUP_STATE_OFFLINE || g.Status.State == pb.GroupState_GROUP_STATE_FAILED):
 		return nil // it reported that the group stopped
@@ -321,7 +322,7 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 		// The node saw the process before it ended. The next one begins with a report that it is starting.
 		return refuse(pb.Code_CODE_STALE, "%s has ended", g.Name)
 	case k.Status.State == pb.GroupState_GROUP_STATE_STARTING && (g.Checkpoints.GetWork() != 0 || reverting(g)):
-		return refuseCheckpointsBusy(g)
+		return refuseCheckpointsBusy(d.s, g)
 	}
 	if k.Status.State == pb.GroupState_GROUP_STATE_STARTING && Sends(d.s.Replicas[g.Name]) && d.s.Alive.GetTerm() != d.term {
 		return refuse(pb.Code_CODE_STALE, "%s is replicated, and the new leader has not yet recorded whether the cluster was down", g.Name)

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/shell"
 )
 
 func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Result {
@@ -12,16 +11,13 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 		return notFound("group", k.Group)
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
-	case g.Migration != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already being moved to %s", g.Name, d.nodeName(g.Migration.To))
-	case g.Saving != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is being saved", g.Name)
+	}
+	if res := d.admit(c, g.Name, opMigration); res != nil {
+		return res
+	}
+	switch {
 	case g.Saved != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s is saved: continue it with `clusterctl vm start`, or give it to another node first with `clusterctl vm move`", g.Name)
-	case copyingStorage(g):
-		return refuseCopying(g)
-	case g.Checkpoints.GetRequest() != nil:
-		return refuseCheckpointsBusy(g)
 	case migrationOptions(k.Options) != nil:
 		return refuse(pb.Code_CODE_INVALID, "%v", migrationOptions(k.Options))
 	case d.s.Nodes[k.To] == nil:
@@ -68,11 +64,6 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 	d.event(c, Info, "migration-started", g.Name, "%s will move from %s to %s%s", g.Name, d.nodeName(g.Owner), d.nodeName(k.To), withReason(why))
 	d.recordRuleNode(g, k.To)
 	return &pb.Result{Number: g.Migration.Id}
-}
-
-// refuseMoving refuses what cannot be done with a group that has a migration.
-func (d *Database) refuseMoving(g *pb.Group) *pb.Result {
-	return refuse(pb.Code_CODE_REFUSED, "%s is being moved to %s: wait until that has finished, or cancel it with `clusterctl migration cancel %s`", g.Name, d.nodeName(g.Migration.To), shell.Quote(g.Name))
 }
 
 // migrationBegin takes a migration out of the queue if the limits allow it.
@@ -147,6 +138,7 @@ func (d *Database) endMigration(c *pb.Command, g *pb.Group, level, reason string
 	}
 	d.event(c, level, "migration-ended", g.Name, "the move of %s to %s did not succeed, and %s: %s", g.Name, d.nodeName(g.Migration.To), outcome, reason)
 	d.recordSetback(g, g.Migration.To, reason)
+	d.failTask(g, opMigration, reason)
 	g.Migration = nil
 }
 
@@ -167,6 +159,7 @@ func (d *Database) migrationCancel(c *pb.Command, k *pb.MigrationCancel) *pb.Res
 	case g == nil:
 		return notFound("group", k.Group)
 	case g.Saving.GetTo() != 0:
+		d.markCancelled(c, g, opSave)
 		d.cancelSave(c, g, "cancelled: "+k.Reason)
 		return ok()
 	case g.Saved.GetTo() != 0, g.Saved.GetFrom() != 0:
@@ -175,6 +168,7 @@ func (d *Database) migrationCancel(c *pb.Command, k *pb.MigrationCancel) *pb.Res
 		return refuse(pb.Code_CODE_REFUSED, "%s is not being moved", k.Group)
 	}
 	g.Migration.Cancel = true
+	d.markCancelled(c, g, opMigration)
 	d.event(c, Info, "migration-cancelled", g.Name, "the move of %s is being cancelled: %s", g.Name, k.Reason)
 	return ok()
 }

@@ -22,10 +22,9 @@ func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s is not off: stop it first with `clusterctl vm stop %s`", g.Name, shell.Quote(g.Name))
 	case g.Saved != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it and shut it down first", g.Name)
-	case activeStorageMove(g) != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
-	case checkpointsBusy(g):
-		return refuseCheckpointsBusy(g)
+	}
+	if res := cmp.Or(d.admitAtOnce(c, g.Name, opRename), d.admitAtOnce(c, k.NewName, opCreate)); res != nil {
+		return res
 	}
 	if res := cmp.Or(refuseReplicated(d.s, g.Name, false), refuseReplicated(d.s, k.NewName, false)); res != nil {
 		return res
@@ -65,11 +64,18 @@ func replace(names []string, old, with string) {
 // KeepsName returns why a machine cannot be renamed or leave the cluster now, or nil. Whoever changes its
 // folder for that asks first.
 func KeepsName(s *pb.State, name string) error {
-	res := refuseReplicated(s, name, false)
-	if g := s.Groups[name]; res == nil && g != nil && checkpointsBusy(g) {
-		res = refuseCheckpointsBusy(g)
+	if res := refuseReplicated(s, name, false); res != nil {
+		return errors.New(res.Message)
 	}
-	if res != nil {
+	if g := s.Groups[name]; g != nil && checkpointsBusy(g) {
+		return CheckOperation(s, name, opRename, true)
+	}
+	return nil
+}
+
+// CheckRemovable returns an error if a machine cannot leave the cluster because it is replicated.
+func CheckRemovable(s *pb.State, name string) error {
+	if res := refuseReplicated(s, name, true); res != nil && s.Groups[name] != nil {
 		return errors.New(res.Message)
 	}
 	return nil

@@ -241,7 +241,7 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 	case g.Saved != nil || g.Saving != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s is saved, and its memory is not replicated: start it first", r.Machine)
 	case g.Checkpoints.GetRequest() != nil:
-		return refuseCheckpointsBusy(g)
+		return refuseCheckpointsBusy(d.s, g)
 	default:
 		ran := g.Desire == pb.Desire_DESIRE_STARTED
 		if res := d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED}); res.Code != pb.Code_CODE_OK {

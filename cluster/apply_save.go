@@ -35,19 +35,13 @@ func (d *Database) groupSave(c *pb.Command, k *pb.GroupSave) *pb.Result {
 
 // refuseSave refuses a machine that cannot be saved as it is.
 func (d *Database) refuseSave(g *pb.Group) *pb.Result {
-	switch {
+	switch busy := d.admit(nil, g.Name, opSave); {
 	case g.Type == TypeRole:
 		return refuse(pb.Code_CODE_REFUSED, "%s is a group of resources: only a machine can be saved", g.Name)
-	case g.Saving != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already being saved", g.Name)
+	case busy != nil:
+		return busy
 	case g.Saved != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s is already saved: continue it with `clusterctl vm start`", g.Name)
-	case g.Migration != nil:
-		return d.refuseMoving(g)
-	case copyingStorage(g):
-		return refuseCopying(g)
-	case g.Checkpoints.GetRequest() != nil:
-		return refuseCheckpointsBusy(g)
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
 	case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch:
@@ -100,6 +94,7 @@ func (d *Database) cancelSave(c *pb.Command, g *pb.Group, reason string) {
 		d.forgetHeld(g.Name)
 	}
 	d.recordSetback(g, to, reason)
+	d.failTask(g, opSave, reason)
 	d.event(c, Warning, "group-not-saved", g.Name, "%s was not saved: %s", g.Name, reason)
 }
 
@@ -261,7 +256,7 @@ func (d *Database) groupMove(c *pb.Command, k *pb.GroupMove) *pb.Result {
 	case g.Desire != pb.Desire_DESIRE_STOPPED || !isStopped(g):
 		return refuse(pb.Code_CODE_REFUSED, "%s is not off (it is %s): move a running machine with `clusterctl live-migrate %s`", g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name))
 	case copyingStorage(g):
-		return refuseCopying(g)
+		return d.admit(c, g.Name, opMigration)
 	case k.To == 0:
 		return refuse(pb.Code_CODE_INVALID, "the command to move %s names no node", g.Name)
 	}

@@ -39,17 +39,12 @@ func refuseVolumeCopying(s *pb.State, volume string) *pb.Result {
 	if len(names) == 0 {
 		return nil
 	}
-	return refuseCopying(s.Groups[names[0]])
-}
-
-func refuseCopying(g *pb.Group) *pb.Result {
-	return refuse(pb.Code_CODE_REFUSED, "the files of %s are being copied to %s: wait for that, or cancel it with `clusterctl vm move-storage %s --cancel`",
-		g.Name, g.StorageMove.To, shell.Quote(g.Name))
+	return refuse(pb.Code_CODE_REFUSED, "%s cannot be closed now: %s", volume, WaitsFor(s, names[0], opStorageMove, 0))
 }
 
 func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.Result {
 	g, to := d.s.Groups[k.Group], d.s.Volumes[k.To]
-	switch {
+	switch busy := d.admit(c, k.Group, opStorageMove); {
 	case g == nil:
 		return notFound("group", k.Group)
 	case g.Type == TypeCluster:
@@ -58,14 +53,10 @@ func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.R
 		return refuse(pb.Code_CODE_REFUSED, "%s is a group of resources: only a machine can move to another volume", g.Name)
 	case to == nil:
 		return notFound("volume", k.To)
-	case activeStorageMove(g) != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
-	case g.Checkpoints.GetRequest() != nil:
-		return refuseCheckpointsBusy(g)
-	case g.Migration != nil:
-		return d.refuseMoving(g)
-	case g.Saving != nil, g.Saved != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is saved, or is being saved: start it first, or discard its saved state with `clusterctl vm discard-state %s`", g.Name, shell.Quote(g.Name))
+	case busy != nil:
+		return busy
+	case g.Saved != nil:
+		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it first, or discard its saved state with `clusterctl vm discard-state %s`", g.Name, shell.Quote(g.Name))
 	case k.To == g.Volume:
 		return refuse(pb.Code_CODE_REFUSED, "%s is already on %s", g.Name, k.To)
 	case wantsClosed(to):
@@ -119,10 +110,12 @@ func (d *Database) storageMoveBegin(k *pb.StorageMoveBegin) *pb.Result {
 	switch {
 	case res != nil:
 		return res
-	case m.Step != pb.StorageStep_STORAGE_STEP_COPYING || m.Begun:
+	case m.Step != pb.StorageStep_STORAGE_STEP_COPYING || m.Begun != k.Finishing:
 		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
+	case k.Finishing && len(claimsOn(d.s, g.Name)) > 0:
+		return refuse(pb.Code_CODE_REFUSED, "the settings of %s are being changed", g.Name)
 	}
-	m.Begun = true
+	m.Begun, m.Finishing = true, k.Finishing
 	return ok()
 }
 
@@ -154,6 +147,9 @@ func (d *Database) storageMoveFail(c *pb.Command, k *pb.StorageMoveFail) *pb.Res
 	case m.Step == pb.StorageStep_STORAGE_STEP_CLEANING:
 		return refuse(pb.Code_CODE_REFUSED, "%s is already on %s", g.Name, m.To)
 	}
+	if c.AskedBy != "" { // its node fails a move by itself
+		d.markCancelled(c, g, opStorageMove)
+	}
 	d.cancelStorageMove(c, g, k.Reason)
 	return ok()
 }
@@ -165,14 +161,15 @@ func (d *Database) cancelStorageMove(c *pb.Command, g *pb.Group, reason string) 
 	}
 	m := g.StorageMove
 	m.Step, m.Reason = pb.StorageStep_STORAGE_STEP_UNDOING, reason
+	d.failTask(g, opStorageMove, reason)
 	if !m.Begun {
 		m.Step = pb.StorageStep_STORAGE_STEP_ENDED
 	}
 	d.event(c, Warning, "storage-move-failed", g.Name, "%s stays on %s, because the move to %s failed: %s", g.Name, m.From, m.To, reason)
 }
 
-// storageMoveEnd records that the remaining files were removed.
-func (d *Database) storageMoveEnd(k *pb.StorageMoveEnd) *pb.Result {
+// storageMoveEnd records that the remaining files were removed, or are left for later.
+func (d *Database) storageMoveEnd(c *pb.Command, k *pb.StorageMoveEnd) *pb.Result {
 	g, m, res := d.findStorageMove(k.Group, k.Id)
 	switch {
 	case res != nil:
@@ -180,12 +177,16 @@ func (d *Database) storageMoveEnd(k *pb.StorageMoveEnd) *pb.Result {
 	case m.Step == pb.StorageStep_STORAGE_STEP_COPYING:
 		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
 	}
+	if k.Left {
+		d.recordLeftover(c, g)
+	}
 	m.Step = pb.StorageStep_STORAGE_STEP_ENDED
 	return ok()
 }
 
 // abandonStorageMoves ends the moves with files left on a volume that was removed from the cluster.
 func (d *Database) abandonStorageMoves(c *pb.Command, volume string) {
+	d.abandonLeftovers(c, volume)
 	for _, name := range slices.Sorted(maps.Keys(d.s.Groups)) {
 		g := d.s.Groups[name]
 		if leftoverVolume(activeStorageMove(g)) == volume {

@@ -43,6 +43,9 @@ func CaptureOpen(g *pb.Group) bool {
 // BackupWaits returns why a machine cannot be backed up now, or an empty string. A backup in progress
 // is interrupted by the command after which this is not empty. So this is a rule of Apply.
 func BackupWaits(s *pb.State, g *pb.Group) string {
+	if claim, held := claimHolding(s, g.Name, opBackup); held {
+		return claim.title() + " comes first"
+	}
 	switch v := s.Volumes[g.Volume]; {
 	case s.Nodes[g.Owner].GetState() != pb.NodeState_NODE_STATE_UP:
 		return "its node is down"

@@ -57,7 +57,7 @@ func withCheckpoints(s *pb.State, l Local, g *pb.Group, others []Action) []Actio
 	case cp.Work != 0:
 	case cp.Request != nil && !reverting(g) && g.Status.GetState() == pb.GroupState_GROUP_STATE_PAUSED:
 		return append(others, endCheckpoints(g, "the machine is paused"+withReason(g.Status.Detail)))
-	case !usable, !mayBeginWork(g), here != isOnline(g), here && !m.Running, !checkpointsDue(s, l, g):
+	case !usable, !mayBeginWork(g), workClaimed(s, g), here != isOnline(g), here && !m.Running, !checkpointsDue(s, l, g):
 		return others
 	}
 	return append(others, TendCheckpoints{Group: g.Name, Epoch: g.Epoch})
@@ -85,14 +85,25 @@ func checkpointsDue(s *pb.State, l Local, g *pb.Group) bool {
 		return false
 	}
 	_, merge := NextMerge(cp)
-	return CheckpointsUnsettled(g) || merge && !MergeYields(s, g, isOnline(g))
+	return CheckpointsUnsettled(g) || merge && !postponed(cp, l.WallMS) && !mergeHeldUp(s, g, isOnline(g))
+}
+
+// postponed reports whether merges still wait after one was cancelled. The two times are of different clocks.
+func postponed(cp *pb.Checkpoints, nowMS int64) bool {
+	waited := time.Duration(nowMS-cp.PostponedMs) * time.Millisecond
+	return cp.PostponedMs != 0 && waited.Abs() < mergePostponed
 }
 
 // MergeYields reports whether something more urgent than a merge is wanted of a machine. running tells
 // whether it ran when the merge began.
 func MergeYields(s *pb.State, g *pb.Group, running bool) bool {
+	return g.Checkpoints.GetPostponedMs() != 0 || mergeHeldUp(s, g, running)
+}
+
+func mergeHeldUp(s *pb.State, g *pb.Group, running bool) bool {
 	v := s.Volumes[g.Volume]
-	return g.Checkpoints.GetRequest() != nil || !mayBeginWork(g) || isOnline(g) != running ||
+	_, claimed := claimHolding(s, g.Name, opMerge)
+	return claimed || g.Checkpoints.GetRequest() != nil || !mayBeginWork(g) || isOnline(g) != running ||
 		v == nil || wantsClosed(v) || !running && draining(s.Nodes[g.Owner]) && !drained(s.Nodes[g.Owner])
 }
 

@@ -114,9 +114,9 @@ func TestRequestsForCheckpointsAreChecked(t *testing.T) {
 	d.refused(revertTo(id+7), "checkpoint list sql")
 	d.refused(deleteCheckpoints(id, id+7), "checkpoint list sql")
 	d.must(createCheckpoint("", true))
-	d.refused(createCheckpoint("", false), "is being made")
-	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "is being made")
-	d.refused(&pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: "sql"}}}, "is being made")
+	d.refused(createCheckpoint("", false), "the checkpoint of sql named")
+	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "the checkpoint of sql named")
+	d.refused(&pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: "sql"}}}, "the checkpoint of sql named")
 
 	d = newDB(t)
 	for range MaxCheckpoints {
@@ -124,11 +124,11 @@ func TestRequestsForCheckpointsAreChecked(t *testing.T) {
 	}
 	d.refused(createCheckpoint("", false), "which is the limit")
 	d.must(revertTo(id))
-	d.refused(desire("sql", pb.Desire_DESIRE_STARTED), "is returning to a checkpoint")
+	d.refused(desire("sql", pb.Desire_DESIRE_STARTED), "the revert of sql")
 
 	d = newDB(t)
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
-	d.refused(createCheckpoint("", false), "only while it runs or is off")
+	d.refused(createCheckpoint("", false), "the stop of sql is in progress")
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE))
 	d.refused(createCheckpoint("", true), "leave out --memory")
 }
@@ -142,10 +142,10 @@ func TestWorkOnCheckpointsExcludesTheRest(t *testing.T) {
 	id := d.must(createCheckpoint("", false)).Number
 	work := d.must(beginWork()).Number
 	d.must(layerMade(work, id))
-	d.refused(&pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: "sql", To: 1}}}, "is being made")
-	d.refused(&pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: "sql"}}}, "is being made")
+	d.refused(&pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: "sql", To: 1}}}, "the checkpoint of sql named")
+	d.refused(&pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: "sql"}}}, "the checkpoint of sql named")
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
-	d.refused(status(2, 1, pb.GroupState_GROUP_STATE_STARTING), "is being made")
+	d.refused(status(2, 1, pb.GroupState_GROUP_STATE_STARTING), "the checkpoint of sql named")
 	d.must(beginWork())
 	d.refused(workStep(work, &pb.CheckpointsStep{Step: &pb.CheckpointsStep_Taken{Taken: &pb.CheckpointTaken{Id: id}}}), "has ended")
 	if cp := d.checkpoints(); !cp.List[0].Deleted || cp.Failed != id || cp.Top != id {

@@ -140,8 +140,8 @@ func TestVolumeChangesHandsOnlyWhenItsCoordinatorCannotWrite(t *testing.T) {
 func TestMigrationPassesOwnershipOnce(t *testing.T) {
 	d := newDB(t)
 	id := d.must(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}).Number
-	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "already")
-	d.refused(desire("sql", pb.Desire_DESIRE_STOPPED), "being moved")
+	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "the migration of sql to s1 is in progress")
+	d.refused(desire("sql", pb.Desire_DESIRE_STOPPED), "the migration of sql to s1 is in progress")
 	sw := func() *pb.Command {
 		return &pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: id, Epoch: 1}}}
 	}

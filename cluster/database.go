@@ -117,7 +117,9 @@ func (d *Database) carryOut(c *pb.Command) *pb.Result {
 	if all {
 		d.holdings = HoldingsOf(d.s)
 	}
+	d.followClaims(c)
 	d.interruptBackups(changed, all)
+	d.followTasks(c, changed, all)
 	return res
 }
 

@@ -106,6 +106,9 @@ func StartHeld(s *pb.State, g *pb.Group) string {
 	case disarmed(s) != nil && g.Asked != disarmed(s).Id:
 		return "the cluster is disarmed"
 	}
+	if claim, held := claimHolding(s, g.Name, opStart); held {
+		return claim.describe()
+	}
 	return cmp.Or(replicaHolds(s, g.Name), placing{s: s}.barsStart(g), startsAfter(s, g))
 }
 

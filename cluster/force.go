@@ -47,6 +47,8 @@ func (d *Database) Force(node uint64, atMs int64) {
 		q.WitnessVoter++
 		q.WitnessHost, q.WitnessGeneration = 0, 0
 	}
+	d.followClaims(c)
+	d.followTasks(c, nil, true)
 }
 
 // skippedNodes is how many numbers of nodes are left out when quorum is forced. Nodes that were added

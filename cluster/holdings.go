@@ -215,6 +215,8 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 	case *pb.Command_CheckpointsBegin, *pb.Command_CheckpointsEnd, *pb.Command_CheckpointsWarn,
 		*pb.Command_BackupBegin, *pb.Command_BackupEnd, *pb.Command_BackupRun, *pb.Command_BackupSlot:
 		return nil, false
+	case *pb.Command_TaskCommit, *pb.Command_TaskEnd, *pb.Command_TaskProgress, *pb.Command_ReplicaYield, *pb.Command_LeftoverRemoved:
+		return nil, false
 	case *pb.Command_SiteAlive, *pb.Command_ReplicaDue, *pb.Command_ReplicaLate, *pb.Command_ReplicaReceive:
 		return nil, false
 	case *pb.Command_NodeUp: // which turns off groups with the priority no-auto-start
@@ -298,6 +300,8 @@ func onlyGroup(c *pb.Command) (name string, is bool) {
 		return k.CheckpointsStep.Group, true
 	case *pb.Command_DrainHold:
 		return k.DrainHold.Group, true
+	case *pb.Command_TaskBegin: // which may interrupt a backup
+		return k.TaskBegin.Machine, true
 	}
 	return "", false
 }

@@ -84,6 +84,8 @@ func migrationQueue(s *pb.State, h *Holdings) []Queued {
 		if m := out[i].Migration; !m.Begun {
 			if CaptureOpen(s.Groups[out[i].Group]) {
 				out[i].Waits = "its backup is being interrupted"
+			} else if claim, held := claimHolding(s, out[i].Group, opMigration); held {
+				out[i].Waits = claim.describe()
 			} else if out[i].Waits = q.blocked(m); out[i].Waits == "" {
 				q.take(m)
 			}
@@ -133,7 +135,7 @@ func turns(s *pb.State, h *Holdings, l Local) (begin map[string]*pb.Migration, n
 	prepared := false
 	for _, w := range migrationQueue(s, h) {
 		switch {
-		case w.Migration.From != l.Node || w.Migration.Begun || CaptureOpen(s.Groups[w.Group]):
+		case w.Migration.From != l.Node || w.Migration.Begun || heldUp(s, s.Groups[w.Group], opMigration):
 		case w.Waits == "":
 			begin[w.Group] = w.Migration
 		case l.Moving[w.Group]:

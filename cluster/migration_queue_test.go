@@ -150,7 +150,7 @@ func TestMigrationSettingsAreChecked(t *testing.T) {
 	} {
 		d.refused(&pb.Command{Kind: &pb.Command_MigrationSet{MigrationSet: &pb.MigrationSet{Settings: set}}}, want)
 	}
-	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "m0", To: 3, Options: &pb.MigrationOptions{Streams: proto.Uint32(99)}}}}, "already")
+	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "m0", To: 3, Options: &pb.MigrationOptions{Streams: proto.Uint32(99)}}}}, "is in progress")
 	d.must(&pb.Command{Kind: &pb.Command_MigrationSet{}}) // back to the defaults
 	if MovesOut(d.State()) != 2 || MovesIn(d.State()) != 2 {
 		t.Error("the defaults are not back")

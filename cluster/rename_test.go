@@ -41,7 +41,7 @@ func TestRenamedMachineIsKnownEverywhere(t *testing.T) {
 		t.Error(err)
 	}
 	now := proto.CloneOf(s)
-	now.Events, now.Failovers, now.Recent = nil, nil, nil
+	now.Events, now.Failovers, now.Recent, now.EndedTasks = nil, nil, nil, nil
 	if text := prototext.Format(now); strings.Contains(text, `"sql"`) {
 		t.Errorf("something still has the old name:\n%s", text)
 	}

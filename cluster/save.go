@@ -11,7 +11,7 @@ import (
 // state. RecoverMachine ends it, after a look at the newest state of the database, because this
 // replica may be behind. A paused process while a save is requested may already be saved, with the
 // commit in flight: that save must be cancelled before the process continues.
-func saving(l Local, g *pb.Group, m LocalMachine) (out []Action, handled bool) {
+func saving(s *pb.State, l Local, g *pb.Group, m LocalMachine) (out []Action, handled bool) {
 	switch {
 	case g.Saved != nil:
 		return []Action{RecoverMachine{Group: g.Name, Incoming: m.Incoming}}, true
@@ -19,8 +19,8 @@ func saving(l Local, g *pb.Group, m LocalMachine) (out []Action, handled bool) {
 		return nil, false
 	case !m.Running:
 		return []Action{RecoverMachine{Group: g.Name, Incoming: m.Incoming}}, true
-	case !l.Lease || !Usable(l, g.Volume) || CaptureOpen(g):
-		return nil, true // it runs, and waits for its volume or for the end of its backup
+	case !l.Lease || !Usable(l, g.Volume) || heldUp(s, g, opSave):
+		return nil, true // it runs, and waits for its volume or for another operation
 	}
 	return []Action{SaveMachine{Group: g.Name, Volume: g.Volume, Folder: g.Folder, Save: g.Saving.Id, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch}}, true
 }

@@ -121,7 +121,7 @@ func TestSaveThatIsCalledOff(t *testing.T) {
 	} {
 		d := newDB(t)
 		id := d.must(saveOf(0)).Number
-		d.refused(saveOf(0), "already")
+		d.refused(saveOf(0), "is in progress")
 		if _, ok := find[SaveMachine](Act(d.State(), at(d, 2, "sql"))); !ok {
 			t.Fatal("nobody saves it")
 		}

@@ -14,8 +14,8 @@ type (
 		Bandwidth uint64
 	}
 	// CleanStorage tells the running machine how its move to another volume ended, removes the
-	// leftover folder, and reports that. If the volume with that folder is not Reached, it waits
-	// for it.
+	// leftover folder, and reports that. If the volume with that folder is not Reached, the folder
+	// becomes a leftover, or in a database without TaskFormat the move waits for the volume.
 	CleanStorage struct {
 		Group, Volume, Folder string
 		Move                  uint64
@@ -42,7 +42,7 @@ func storage(s *pb.State, l Local, g *pb.Group, m LocalMachine, here bool) []Act
 		return nil
 	}
 	if mv.Step == pb.StorageStep_STORAGE_STEP_COPYING {
-		return copyStorage(l, g, mv, here && m.Running, !here && isStopped(g))
+		return copyStorage(s, l, g, mv, here && m.Running, !here && isStopped(g))
 	}
 	left := leftoverVolume(mv)
 	if v := s.Volumes[left]; v == nil || v.Removing {
@@ -51,12 +51,12 @@ func storage(s *pb.State, l Local, g *pb.Group, m LocalMachine, here bool) []Act
 	return []Action{CleanStorage{Group: g.Name, Volume: left, Folder: g.Folder, Move: mv.Id, Reached: l.Lease && Usable(l, left)}}
 }
 
-func copyStorage(l Local, g *pb.Group, mv *pb.StorageMove, running, off bool) []Action {
+func copyStorage(s *pb.State, l Local, g *pb.Group, mv *pb.StorageMove, running, off bool) []Action {
 	move := MoveStorage{Group: g.Name, Folder: g.Folder, From: mv.From, To: mv.To, Move: mv.Id, Epoch: g.Epoch, Bandwidth: mv.Bandwidth}
 	switch {
 	case mv.Begun:
 		return []Action{Report{What: storageReport(g.Name), Command: StorageFailed(g.Name, mv.Id, "clusterd on its node was stopped or killed during the copy")}}
-	case !running && !off, !l.Lease, !Usable(l, mv.From), !Usable(l, mv.To), CaptureOpen(g):
+	case !running && !off, !l.Lease, !Usable(l, mv.From), !Usable(l, mv.To), heldUp(s, g, opStorageMove):
 		return nil // this may change
 	}
 	return []Action{move}
@@ -65,6 +65,11 @@ func copyStorage(l Local, g *pb.Group, mv *pb.StorageMove, running, off bool) []
 // StorageFailed returns the command that cancels a move.
 func StorageFailed(group string, move uint64, reason string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_StorageMoveFail{StorageMoveFail: &pb.StorageMoveFail{Group: group, Id: move, Reason: reason}}}
+}
+
+// StorageFinishing returns the command after which the settings of a VM do not change until its move has switched or failed.
+func StorageFinishing(group string, move uint64) *pb.Command {
+	return &pb.Command{Kind: &pb.Command_StorageMoveBegin{StorageMoveBegin: &pb.StorageMoveBegin{Group: group, Id: move, Finishing: true}}}
 }
 
 // StorageEnded returns the command that reports a move as cleaned up.

@@ -68,8 +68,8 @@ func only[A Action](t *testing.T, acts []Action) A {
 func TestMachineMovesToAnotherVolume(t *testing.T) {
 	d := twoVolumes(t)
 	id := d.must(storageStart("Volume2")).Number
-	d.refused(storageStart("Volume2"), "already being moved to Volume2")
-	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "move-storage sql --cancel")
+	d.refused(storageStart("Volume2"), "the storage move of sql to Volume2 is in progress")
+	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "`clusterctl task cancel 1`")
 	if acts := d.storageActs(1, nil); len(acts) != 0 {
 		t.Errorf("one that does not own it does %v", acts)
 	}
@@ -192,12 +192,12 @@ func TestCopyThatWasLeftIsGivenUp(t *testing.T) {
 func TestMachineThatIsOffMovesToAnotherVolume(t *testing.T) {
 	d := twoVolumes(t)
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
-	d.refused(storageStart("Volume2"), "sql is online")
+	d.refused(storageStart("Volume2"), "the stop of sql is in progress")
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE))
 	id := d.must(storageStart("Volume2")).Number
 	only[MoveStorage](t, d.storageActs(2, nil))
 	d.must(storageBegin(id))
-	d.refused(&pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: "sql"}}}, "already being moved")
+	d.refused(&pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: "sql"}}}, "the storage move of sql")
 	d.must(storageSwitch(id, 1))
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_STARTING))
@@ -222,15 +222,15 @@ func TestStorageMoveRefused(t *testing.T) {
 	d.refused(storageStart("Volume2"), "does not reach")
 	d.State().Volumes["Volume2"].Status[2].State = "redirected"
 	save := d.must(&pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: "sql"}}}).Number
-	d.refused(storageStart("Volume2"), "being saved")
+	d.refused(storageStart("Volume2"), "the save of sql")
 	d.must(EndSave("sql", save, "x"))
 	m := d.must(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}).Number
-	d.refused(storageStart("Volume2"), "being moved to s1")
+	d.refused(storageStart("Volume2"), "the migration of sql to s1")
 	d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "sql", Id: m}}})
 	d.must(storageStart("Volume2"))
-	d.refused(maintenance(true), "vm move-storage sql --cancel")
-	d.refused(&pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: "sql"}}}, "vm move-storage sql --cancel")
-	d.refused(&pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: "Volume2"}}}, "vm move-storage sql --cancel")
+	d.refused(maintenance(true), "`clusterctl task cancel 3`")
+	d.refused(&pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: "sql"}}}, "`clusterctl task cancel 3`")
+	d.refused(&pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: "Volume2"}}}, "`clusterctl task cancel 3`")
 }
 
 // TestWhatIsLeftOnAVolumeThatGoesIsForgotten: nobody waits for it.

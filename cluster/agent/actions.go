@@ -66,6 +66,8 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 			_, err := a.Keeper.DropAddress(ctx, connect.NewRequest(&keeperpb.DropAddressRequest{Address: act.Address}))
 			return err
 		})
+	case cluster.RemoveLeftover:
+		return a.Storage.removeLeftover(ctx, act)
 	case cluster.RunUpdate:
 		return a.runUpdate(ctx, act)
 	case cluster.Report:
@@ -374,6 +376,9 @@ func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) erro
 		a.Log.Info("machine started", zap.String("name", act.Group), zap.Uint64("epoch", act.Epoch), zap.Uint64("saved", act.Saved), zap.Duration("took", a.since(began)))
 		_, err = a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_ONLINE, ""))
 		return err
+	}
+	if errors.Is(err, errStartCancelled) {
+		return nil // the next poll reports that it is off
 	}
 	if ctx.Err() == nil || errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		cmd := a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_FAILED, err.Error())

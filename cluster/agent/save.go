@@ -188,9 +188,11 @@ func (a *Agent) restore(ctx context.Context, folder string, act cluster.StartMac
 	if saved.Revert != 0 {
 		path = overlay.StatePath(folder, saved.Revert)
 	}
-	mc, err := a.World.Machines.Restore(ctx, folder, path, vm.StateInfo{Size: saved.Size, CRC32C: saved.Crc32C})
+	loading, end := a.whileStartWanted(ctx, act.Group)
+	defer end()
+	mc, err := a.World.Machines.Restore(loading, folder, path, vm.StateInfo{Size: saved.Size, CRC32C: saved.Crc32C})
 	if err != nil {
-		return nil, err
+		return nil, because(loading, err)
 	}
 	err = a.keeps(ctx, act.NodeEpoch)
 	if err == nil {
@@ -210,6 +212,26 @@ func (a *Agent) restore(ctx context.Context, folder string, act cluster.StartMac
 		a.Log.Warn("cannot announce the machine's new location to the network", zap.String("machine", act.Group), zap.Error(err))
 	}
 	return mc, nil
+}
+
+// errStartCancelled ends the loading of a saved state. The state is kept.
+var errStartCancelled = errors.New("its start was cancelled")
+
+// whileStartWanted returns a context that ends when a VM is no longer to be started.
+func (a *Agent) whileStartWanted(ctx context.Context, name string) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	a.beside(func() {
+		for ctx.Err() == nil {
+			next := a.DB.Next()
+			a.DB.View(func(s *pb.State) {
+				if s.Groups[name].GetDesire() != pb.Desire_DESIRE_STARTED {
+					cancel(errStartCancelled)
+				}
+			})
+			_ = a.until(ctx, next)
+		}
+	})
+	return ctx, func() { cancel(nil) }
 }
 
 // Unsuited says what stands against a saved machine's going on at a node.

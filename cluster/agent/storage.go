@@ -22,6 +22,8 @@ const (
 	// switchRetry is how long is waited before a switch whose outcome is not known is
 	// proposed again.
 	switchRetry = 100 * time.Millisecond
+	// removeTimeout is how long a move waits for the removal of the unused copy, before it leaves that for later.
+	removeTimeout = 20 * time.Second
 )
 
 // storageMoves are the moves of machines between volumes that this node makes, one after
@@ -101,9 +103,11 @@ func (v *storageMoves) queue(ctx context.Context) (done func(), err error) {
 
 // move carries a machine's folder to another volume: what of it fails is undone.
 func (v *storageMoves) move(ctx context.Context, act cluster.MoveStorage) error {
-	done, err := v.queue(ctx)
+	wanted, end := v.wanted(ctx, act)
+	defer end()
+	done, err := v.queue(wanted) // a move that is cancelled while it waits must free the VM's lane
 	if err != nil {
-		return err
+		return nil //nolint:nilerr // it is not wanted any more
 	}
 	defer done()
 	if _, err := v.a.Propose(ctx, &pb.Command{Kind: &pb.Command_StorageMoveBegin{StorageMoveBegin: &pb.StorageMoveBegin{Group: act.Group, Id: act.Move}}}); err != nil {
@@ -118,7 +122,7 @@ func (v *storageMoves) move(ctx context.Context, act cluster.MoveStorage) error 
 		v.mu.Unlock()
 	}()
 	began := v.a.now()
-	err = v.carry(ctx, act)
+	err = v.carry(ctx, wanted, act)
 	v.a.Log.Info("move between volumes ended", zap.String("machine", act.Group), zap.String("from", act.From), zap.String("to", act.To),
 		zap.Duration("took", v.a.since(began)), zap.Error(err))
 	if err == nil || ctx.Err() != nil {
@@ -145,9 +149,7 @@ func (v *storageMoves) wanted(ctx context.Context, act cluster.MoveStorage) (con
 	return ctx, func() { cancel(nil) }
 }
 
-func (v *storageMoves) carry(ctx context.Context, act cluster.MoveStorage) error {
-	wanted, end := v.wanted(ctx, act)
-	defer end()
+func (v *storageMoves) carry(ctx, wanted context.Context, act cluster.MoveStorage) error {
 	from, to := v.home(act.From, act.Folder), v.home(act.To, act.Folder)
 	mc := v.a.Machine(act.Group)
 	home, err := v.a.World.Machines.NewHome(wanted, from, to, act, mc, func(n int64) { v.copiedIs(act.Group, func(c *copied) { c.done += n }) })
@@ -158,14 +160,14 @@ func (v *storageMoves) carry(ctx context.Context, act cluster.MoveStorage) error
 		return because(wanted, err)
 	}
 	if mc == nil {
-		if err := home.Settle(); err != nil {
-			return err
+		if err := v.finish(wanted, act, home); err != nil {
+			return because(wanted, err)
 		}
 		return v.commit(ctx, act)
 	}
 	err = v.mirror(wanted, act, mc, to)
 	if err == nil {
-		err = home.Settle()
+		err = v.finish(wanted, act, home)
 	}
 	switch {
 	case err == nil:
@@ -175,6 +177,33 @@ func (v *storageMoves) carry(ctx context.Context, act cluster.MoveStorage) error
 		return errors.Join(because(wanted, err), v.endMirror(ctx, mc, act.Move, ""))
 	}
 	return v.goOver(ctx, act, mc, to)
+}
+
+// finish completes the new folder. It waits for a change of the VM's settings that is in progress, keeps further ones away until
+// the switch, and copies the settings as they are then.
+func (v *storageMoves) finish(ctx context.Context, act cluster.MoveStorage, home Home) error {
+	for v.a.hasTasks() {
+		next := v.a.DB.Next()
+		_, err := v.a.Propose(ctx, cluster.StorageFinishing(act.Group, act.Move))
+		if err == nil {
+			break
+		}
+		if err := v.a.clock().Wait(ctx, storageInterval, next, nil); err != nil {
+			return err
+		}
+	}
+	if h, can := home.(interface{ CopySettings() error }); can {
+		if err := h.CopySettings(); err != nil {
+			return err
+		}
+	}
+	return home.Settle()
+}
+
+// hasTasks reports whether the format of the database has tasks and claims.
+func (a *Agent) hasTasks() (has bool) {
+	a.DB.View(func(s *pb.State) { has = cluster.Has(s, cluster.TaskFormat) == nil })
+	return has
 }
 
 // because is why a context ended, where that is why something failed.
@@ -318,12 +347,43 @@ func (v *storageMoves) clean(ctx context.Context, act cluster.CleanStorage) erro
 	if err != nil || mv.GetId() != act.Move {
 		return err
 	}
-	if !act.Reached {
-		return fmt.Errorf("files of %s remain on %s, and are removed when this node can reach it", act.Group, act.Volume)
+	err = fmt.Errorf("files of %s remain on %s, and are removed when this node can reach it", act.Group, act.Volume)
+	if act.Reached {
+		err = v.remove(ctx, v.home(act.Volume, act.Folder), act.Move)
 	}
-	if err := v.a.World.Machines.RemoveHome(v.home(act.Volume, act.Folder), act.Move); err != nil {
+	if err != nil && !v.a.hasTasks() {
 		return err
 	}
-	_, err = v.a.Propose(ctx, cluster.StorageEnded(act.Group, act.Move))
+	end := cluster.StorageEnded(act.Group, act.Move)
+	end.GetStorageMoveEnd().Left = err != nil
+	_, err = v.a.Propose(ctx, end)
+	return err
+}
+
+// remove removes the folder that a move has left. It does not wait long for a volume that hangs.
+func (v *storageMoves) remove(ctx context.Context, folder string, move uint64) error {
+	var err error
+	done := make(chan struct{})
+	v.a.beside(func() {
+		defer close(done)
+		err = v.a.World.Machines.RemoveHome(folder, move)
+	})
+	if err := v.a.clock().Wait(ctx, removeTimeout, done, nil); err != nil {
+		return err
+	}
+	select {
+	case <-done:
+		return err
+	default:
+		return fmt.Errorf("%s was not removed within %v", folder, removeTimeout)
+	}
+}
+
+// removeLeftover removes what an ended move has left, and reports that.
+func (v *storageMoves) removeLeftover(ctx context.Context, act cluster.RemoveLeftover) error {
+	if err := v.a.World.Machines.RemoveHome(v.home(act.Volume, act.Folder), act.Move); err != nil {
+		return errors.Join(err, v.a.sleep(ctx, removeTimeout))
+	}
+	_, err := v.a.Propose(ctx, &pb.Command{Kind: &pb.Command_LeftoverRemoved{LeftoverRemoved: &pb.LeftoverRemoved{Move: act.Move}}})
 	return err
 }

@@ -126,10 +126,18 @@ func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
 			case cluster.BackupDelayed(j, now.UnixMilli()):
 				add(j, g.Name, "waiting", "it is tried again: "+j.Reason)
 			default:
-				add(j, g.Name, "waiting", cmp.Or(cluster.BackupWaits(s, g), a.GetInterrupted(), "it waits for its turn"))
+				add(j, g.Name, "waiting", cmp.Or(backupWaits(s, g, j), a.GetInterrupted(), "it waits for its turn"))
 			}
 		}
 	}
 	slices.SortFunc(out, func(a, b *apipb.BackupJobInfo) int { return cmp.Compare(a.Id, b.Id) })
 	return out
+}
+
+// backupWaits returns why a job cannot begin. Another operation is named with its progress, and with the command that cancels it.
+func backupWaits(s *pb.State, g *pb.Group, j *pb.BackupJob) string {
+	if g.Backups.Attempt.GetJob() == j.Id {
+		return cluster.BackupWaits(s, g)
+	}
+	return cmp.Or(cluster.WaitsFor(s, g.Name, pb.Operation_OPERATION_BACKUP, 0), cluster.BackupWaits(s, g))
 }

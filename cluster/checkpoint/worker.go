@@ -264,6 +264,9 @@ func (k *work) remember(ctx context.Context) (*pb.SavedState, error) {
 		return nil, err
 	}
 	wanted, end := k.until(ctx, func(_ *pb.State, g *pb.Group) error {
+		if g.Checkpoints.Request.GetId() != g.Checkpoints.Current {
+			return errors.New("it was cancelled")
+		}
 		if g.Desire != pb.Desire_DESIRE_STARTED {
 			return errors.New("the machine is to be stopped")
 		}

@@ -27,6 +27,166 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Operation is something that takes time, or touches the files of a VM. Each has a row and a column in the table
+// of cluster/operation.go.
+type Operation int32
+
+const (
+	Operation_OPERATION_UNSPECIFIED      Operation = 0
+	Operation_OPERATION_START            Operation = 1
+	Operation_OPERATION_STOP             Operation = 2
+	Operation_OPERATION_SAVE             Operation = 3
+	Operation_OPERATION_MIGRATION        Operation = 4
+	Operation_OPERATION_STORAGE_MOVE     Operation = 5
+	Operation_OPERATION_STORAGE_CLEANUP  Operation = 6 // removal of the copy that a storage move has left
+	Operation_OPERATION_CHECKPOINT       Operation = 7
+	Operation_OPERATION_REVERT           Operation = 8
+	Operation_OPERATION_MERGE            Operation = 9
+	Operation_OPERATION_BACKUP           Operation = 10
+	Operation_OPERATION_REPLICATION      Operation = 11
+	Operation_OPERATION_RESTORE          Operation = 12
+	Operation_OPERATION_CLONE            Operation = 13
+	Operation_OPERATION_CHECKPOINT_CLONE Operation = 14 // a clone of a checkpoint, for which the VM may run
+	Operation_OPERATION_CREATE           Operation = 15
+	Operation_OPERATION_IMPORT           Operation = 16
+	Operation_OPERATION_RENAME           Operation = 17
+	Operation_OPERATION_TEMPLATE         Operation = 18
+	Operation_OPERATION_DELETE           Operation = 19
+	Operation_OPERATION_SETTINGS_CHANGE  Operation = 20 // any change of a VM that leaves its disks alone
+	Operation_OPERATION_DISK_CHANGE      Operation = 21
+)
+
+// Enum value maps for Operation.
+var (
+	Operation_name = map[int32]string{
+		0:  "OPERATION_UNSPECIFIED",
+		1:  "OPERATION_START",
+		2:  "OPERATION_STOP",
+		3:  "OPERATION_SAVE",
+		4:  "OPERATION_MIGRATION",
+		5:  "OPERATION_STORAGE_MOVE",
+		6:  "OPERATION_STORAGE_CLEANUP",
+		7:  "OPERATION_CHECKPOINT",
+		8:  "OPERATION_REVERT",
+		9:  "OPERATION_MERGE",
+		10: "OPERATION_BACKUP",
+		11: "OPERATION_REPLICATION",
+		12: "OPERATION_RESTORE",
+		13: "OPERATION_CLONE",
+		14: "OPERATION_CHECKPOINT_CLONE",
+		15: "OPERATION_CREATE",
+		16: "OPERATION_IMPORT",
+		17: "OPERATION_RENAME",
+		18: "OPERATION_TEMPLATE",
+		19: "OPERATION_DELETE",
+		20: "OPERATION_SETTINGS_CHANGE",
+		21: "OPERATION_DISK_CHANGE",
+	}
+	Operation_value = map[string]int32{
+		"OPERATION_UNSPECIFIED":      0,
+		"OPERATION_START":            1,
+		"OPERATION_STOP":             2,
+		"OPERATION_SAVE":             3,
+		"OPERATION_MIGRATION":        4,
+		"OPERATION_STORAGE_MOVE":     5,
+		"OPERATION_STORAGE_CLEANUP":  6,
+		"OPERATION_CHECKPOINT":       7,
+		"OPERATION_REVERT":           8,
+		"OPERATION_MERGE":            9,
+		"OPERATION_BACKUP":           10,
+		"OPERATION_REPLICATION":      11,
+		"OPERATION_RESTORE":          12,
+		"OPERATION_CLONE":            13,
+		"OPERATION_CHECKPOINT_CLONE": 14,
+		"OPERATION_CREATE":           15,
+		"OPERATION_IMPORT":           16,
+		"OPERATION_RENAME":           17,
+		"OPERATION_TEMPLATE":         18,
+		"OPERATION_DELETE":           19,
+		"OPERATION_SETTINGS_CHANGE":  20,
+		"OPERATION_DISK_CHANGE":      21,
+	}
+)
+
+func (x Operation) Enum() *Operation {
+	p := new(Operation)
+	*p = x
+	return p
+}
+
+func (x Operation) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Operation) Descriptor() protoreflect.EnumDescriptor {
+	return file_cluster_clusterpb_cluster_proto_enumTypes[0].Descriptor()
+}
+
+func (Operation) Type() protoreflect.EnumType {
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[0]
+}
+
+func (x Operation) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Operation.Descriptor instead.
+func (Operation) EnumDescriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{0}
+}
+
+type TaskOutcome int32
+
+const (
+	TaskOutcome_TASK_OUTCOME_NONE      TaskOutcome = 0 // it has not ended
+	TaskOutcome_TASK_OUTCOME_DONE      TaskOutcome = 1
+	TaskOutcome_TASK_OUTCOME_FAILED    TaskOutcome = 2
+	TaskOutcome_TASK_OUTCOME_CANCELLED TaskOutcome = 3
+)
+
+// Enum value maps for TaskOutcome.
+var (
+	TaskOutcome_name = map[int32]string{
+		0: "TASK_OUTCOME_NONE",
+		1: "TASK_OUTCOME_DONE",
+		2: "TASK_OUTCOME_FAILED",
+		3: "TASK_OUTCOME_CANCELLED",
+	}
+	TaskOutcome_value = map[string]int32{
+		"TASK_OUTCOME_NONE":      0,
+		"TASK_OUTCOME_DONE":      1,
+		"TASK_OUTCOME_FAILED":    2,
+		"TASK_OUTCOME_CANCELLED": 3,
+	}
+)
+
+func (x TaskOutcome) Enum() *TaskOutcome {
+	p := new(TaskOutcome)
+	*p = x
+	return p
+}
+
+func (x TaskOutcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (TaskOutcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_cluster_clusterpb_cluster_proto_enumTypes[1].Descriptor()
+}
+
+func (TaskOutcome) Type() protoreflect.EnumType {
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[1]
+}
+
+func (x TaskOutcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use TaskOutcome.Descriptor instead.
+func (TaskOutcome) EnumDescriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{1}
+}
+
 type BackupOutcome int32
 
 const (
@@ -66,11 +226,11 @@ func (x BackupOutcome) String() string {
 }
 
 func (BackupOutcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[0].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[2].Descriptor()
 }
 
 func (BackupOutcome) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[0]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[2]
 }
 
 func (x BackupOutcome) Number() protoreflect.EnumNumber {
@@ -79,7 +239,7 @@ func (x BackupOutcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BackupOutcome.Descriptor instead.
 func (BackupOutcome) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{0}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{2}
 }
 
 type ReplicaRole int32
@@ -121,11 +281,11 @@ func (x ReplicaRole) String() string {
 }
 
 func (ReplicaRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[1].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[3].Descriptor()
 }
 
 func (ReplicaRole) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[1]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[3]
 }
 
 func (x ReplicaRole) Number() protoreflect.EnumNumber {
@@ -134,7 +294,7 @@ func (x ReplicaRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReplicaRole.Descriptor instead.
 func (ReplicaRole) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{1}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{3}
 }
 
 // UserRole says what a user from elsewhere may do.
@@ -171,11 +331,11 @@ func (x UserRole) String() string {
 }
 
 func (UserRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[2].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[4].Descriptor()
 }
 
 func (UserRole) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[2]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[4]
 }
 
 func (x UserRole) Number() protoreflect.EnumNumber {
@@ -184,7 +344,7 @@ func (x UserRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UserRole.Descriptor instead.
 func (UserRole) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{2}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 type UpdateState int32
@@ -223,11 +383,11 @@ func (x UpdateState) String() string {
 }
 
 func (UpdateState) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[3].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[5].Descriptor()
 }
 
 func (UpdateState) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[3]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[5]
 }
 
 func (x UpdateState) Number() protoreflect.EnumNumber {
@@ -236,7 +396,7 @@ func (x UpdateState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpdateState.Descriptor instead.
 func (UpdateState) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{3}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 type UpdateStep int32
@@ -284,11 +444,11 @@ func (x UpdateStep) String() string {
 }
 
 func (UpdateStep) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[4].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[6].Descriptor()
 }
 
 func (UpdateStep) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[4]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[6]
 }
 
 func (x UpdateStep) Number() protoreflect.EnumNumber {
@@ -297,7 +457,7 @@ func (x UpdateStep) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpdateStep.Descriptor instead.
 func (UpdateStep) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{4}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 // BalanceLevel is for how little machines move by themselves to where there is less load.
@@ -340,11 +500,11 @@ func (x BalanceLevel) String() string {
 }
 
 func (BalanceLevel) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[5].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[7].Descriptor()
 }
 
 func (BalanceLevel) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[5]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[7]
 }
 
 func (x BalanceLevel) Number() protoreflect.EnumNumber {
@@ -353,7 +513,7 @@ func (x BalanceLevel) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BalanceLevel.Descriptor instead.
 func (BalanceLevel) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{5}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 type BalanceMeasure int32
@@ -392,11 +552,11 @@ func (x BalanceMeasure) String() string {
 }
 
 func (BalanceMeasure) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[6].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[8].Descriptor()
 }
 
 func (BalanceMeasure) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[6]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[8]
 }
 
 func (x BalanceMeasure) Number() protoreflect.EnumNumber {
@@ -405,7 +565,7 @@ func (x BalanceMeasure) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BalanceMeasure.Descriptor instead.
 func (BalanceMeasure) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{6}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 type NetworkRole int32
@@ -444,11 +604,11 @@ func (x NetworkRole) String() string {
 }
 
 func (NetworkRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[7].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[9].Descriptor()
 }
 
 func (NetworkRole) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[7]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[9]
 }
 
 func (x NetworkRole) Number() protoreflect.EnumNumber {
@@ -457,7 +617,7 @@ func (x NetworkRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NetworkRole.Descriptor instead.
 func (NetworkRole) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{7}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 type NodeState int32
@@ -493,11 +653,11 @@ func (x NodeState) String() string {
 }
 
 func (NodeState) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[8].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[10].Descriptor()
 }
 
 func (NodeState) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[8]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[10]
 }
 
 func (x NodeState) Number() protoreflect.EnumNumber {
@@ -506,7 +666,7 @@ func (x NodeState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeState.Descriptor instead.
 func (NodeState) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{8}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 // DrainForce is what is done with machines that cannot be moved.
@@ -543,11 +703,11 @@ func (x DrainForce) String() string {
 }
 
 func (DrainForce) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[9].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[11].Descriptor()
 }
 
 func (DrainForce) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[9]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[11]
 }
 
 func (x DrainForce) Number() protoreflect.EnumNumber {
@@ -556,7 +716,7 @@ func (x DrainForce) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DrainForce.Descriptor instead.
 func (DrainForce) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{9}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 type ProofKind int32
@@ -598,11 +758,11 @@ func (x ProofKind) String() string {
 }
 
 func (ProofKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[10].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[12].Descriptor()
 }
 
 func (ProofKind) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[10]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[12]
 }
 
 func (x ProofKind) Number() protoreflect.EnumNumber {
@@ -611,7 +771,7 @@ func (x ProofKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ProofKind.Descriptor instead.
 func (ProofKind) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{10}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 type QuorumMode int32
@@ -653,11 +813,11 @@ func (x QuorumMode) String() string {
 }
 
 func (QuorumMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[11].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[13].Descriptor()
 }
 
 func (QuorumMode) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[11]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[13]
 }
 
 func (x QuorumMode) Number() protoreflect.EnumNumber {
@@ -666,7 +826,7 @@ func (x QuorumMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QuorumMode.Descriptor instead.
 func (QuorumMode) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{11}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 type DiskRole int32
@@ -708,11 +868,11 @@ func (x DiskRole) String() string {
 }
 
 func (DiskRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[12].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[14].Descriptor()
 }
 
 func (DiskRole) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[12]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[14]
 }
 
 func (x DiskRole) Number() protoreflect.EnumNumber {
@@ -721,7 +881,7 @@ func (x DiskRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DiskRole.Descriptor instead.
 func (DiskRole) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{12}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 type Desire int32
@@ -757,11 +917,11 @@ func (x Desire) String() string {
 }
 
 func (Desire) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[13].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[15].Descriptor()
 }
 
 func (Desire) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[13]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[15]
 }
 
 func (x Desire) Number() protoreflect.EnumNumber {
@@ -770,7 +930,7 @@ func (x Desire) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Desire.Descriptor instead.
 func (Desire) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{13}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 type GroupState int32
@@ -818,11 +978,11 @@ func (x GroupState) String() string {
 }
 
 func (GroupState) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[14].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[16].Descriptor()
 }
 
 func (GroupState) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[14]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[16]
 }
 
 func (x GroupState) Number() protoreflect.EnumNumber {
@@ -831,7 +991,7 @@ func (x GroupState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GroupState.Descriptor instead.
 func (GroupState) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{14}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 // WatchAct is what is done about a machine in which something that is watched has failed.
@@ -874,11 +1034,11 @@ func (x WatchAct) String() string {
 }
 
 func (WatchAct) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[15].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[17].Descriptor()
 }
 
 func (WatchAct) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[15]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[17]
 }
 
 func (x WatchAct) Number() protoreflect.EnumNumber {
@@ -887,7 +1047,7 @@ func (x WatchAct) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WatchAct.Descriptor instead.
 func (WatchAct) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{15}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 type Health int32
@@ -923,11 +1083,11 @@ func (x Health) String() string {
 }
 
 func (Health) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[16].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[18].Descriptor()
 }
 
 func (Health) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[16]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[18]
 }
 
 func (x Health) Number() protoreflect.EnumNumber {
@@ -936,7 +1096,7 @@ func (x Health) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Health.Descriptor instead.
 func (Health) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{16}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 // Priority is in which order groups start where several have to.
@@ -976,11 +1136,11 @@ func (x Priority) String() string {
 }
 
 func (Priority) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[17].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[19].Descriptor()
 }
 
 func (Priority) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[17]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[19]
 }
 
 func (x Priority) Number() protoreflect.EnumNumber {
@@ -989,7 +1149,7 @@ func (x Priority) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Priority.Descriptor instead.
 func (Priority) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{17}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 // Failback is whether a group goes back after a failover.
@@ -1026,11 +1186,11 @@ func (x Failback) String() string {
 }
 
 func (Failback) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[18].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[20].Descriptor()
 }
 
 func (Failback) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[18]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[20]
 }
 
 func (x Failback) Number() protoreflect.EnumNumber {
@@ -1039,7 +1199,7 @@ func (x Failback) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failback.Descriptor instead.
 func (Failback) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 type AffinityKind int32
@@ -1075,11 +1235,11 @@ func (x AffinityKind) String() string {
 }
 
 func (AffinityKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[19].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[21].Descriptor()
 }
 
 func (AffinityKind) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[19]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[21]
 }
 
 func (x AffinityKind) Number() protoreflect.EnumNumber {
@@ -1088,7 +1248,7 @@ func (x AffinityKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AffinityKind.Descriptor instead.
 func (AffinityKind) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 type StorageStep int32
@@ -1130,11 +1290,11 @@ func (x StorageStep) String() string {
 }
 
 func (StorageStep) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[20].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[22].Descriptor()
 }
 
 func (StorageStep) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[20]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[22]
 }
 
 func (x StorageStep) Number() protoreflect.EnumNumber {
@@ -1143,7 +1303,7 @@ func (x StorageStep) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StorageStep.Descriptor instead.
 func (StorageStep) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 // Ending is how a machine came to be off.
@@ -1183,11 +1343,11 @@ func (x Ending) String() string {
 }
 
 func (Ending) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[21].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[23].Descriptor()
 }
 
 func (Ending) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[21]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[23]
 }
 
 func (x Ending) Number() protoreflect.EnumNumber {
@@ -1196,7 +1356,7 @@ func (x Ending) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Ending.Descriptor instead.
 func (Ending) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 type Code int32
@@ -1238,11 +1398,11 @@ func (x Code) String() string {
 }
 
 func (Code) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[22].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[24].Descriptor()
 }
 
 func (Code) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[22]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[24]
 }
 
 func (x Code) Number() protoreflect.EnumNumber {
@@ -1251,7 +1411,7 @@ func (x Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Code.Descriptor instead.
 func (Code) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 // State is the whole database.
@@ -1284,6 +1444,11 @@ type State struct {
 	BackupSchedules map[string]*BackupSchedule `protobuf:"bytes,1021,rep,name=backup_schedules,json=backupSchedules,proto3" json:"backup_schedules,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
 	EndedBackups    []*BackupJob               `protobuf:"bytes,1022,rep,name=ended_backups,json=endedBackups,proto3" json:"ended_backups,omitempty"`                                                                                    // the newest, oldest first
 	NextBackup      uint64                     `protobuf:"varint,1023,opt,name=next_backup,json=nextBackup,proto3" json:"next_backup,omitempty"`                                                                                         // the last number that a job or an attempt has got
+	Tasks           map[string]*Tasks          `protobuf:"bytes,1400,rep,name=tasks,proto3" json:"tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                            // by VM: operations that the fields of its group drive
+	Claims          []*Task                    `protobuf:"bytes,1401,rep,name=claims,proto3" json:"claims,omitempty"`                                                                                                                    // operations that a request handler runs, oldest first
+	EndedTasks      []*Task                    `protobuf:"bytes,1402,rep,name=ended_tasks,json=endedTasks,proto3" json:"ended_tasks,omitempty"`                                                                                          // the newest, oldest first
+	NextTask        uint64                     `protobuf:"varint,1403,opt,name=next_task,json=nextTask,proto3" json:"next_task,omitempty"`                                                                                               // the last ID that a task has got
+	Leftovers       []*Leftover                `protobuf:"bytes,1404,rep,name=leftovers,proto3" json:"leftovers,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1507,6 +1672,328 @@ func (x *State) GetNextBackup() uint64 {
 	return 0
 }
 
+func (x *State) GetTasks() map[string]*Tasks {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+func (x *State) GetClaims() []*Task {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+func (x *State) GetEndedTasks() []*Task {
+	if x != nil {
+		return x.EndedTasks
+	}
+	return nil
+}
+
+func (x *State) GetNextTask() uint64 {
+	if x != nil {
+		return x.NextTask
+	}
+	return 0
+}
+
+func (x *State) GetLeftovers() []*Leftover {
+	if x != nil {
+		return x.Leftovers
+	}
+	return nil
+}
+
+// Task is one operation on one VM.
+type Task struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Operation   Operation              `protobuf:"varint,2,opt,name=operation,proto3,enum=quorate.cluster.v1.Operation" json:"operation,omitempty"`
+	Machine     string                 `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"`
+	NewName     string                 `protobuf:"bytes,4,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"` // that a clone or a rename also reserves
+	Detail      string                 `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`                  // such as "to Volume2"
+	By          string                 `protobuf:"bytes,6,opt,name=by,proto3" json:"by,omitempty"`                          // who asked for it; empty: the cluster
+	BegunMs     int64                  `protobuf:"varint,7,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
+	Node        uint64                 `protobuf:"varint,8,opt,name=node,proto3" json:"node,omitempty"`    // that runs it
+	Ref         uint64                 `protobuf:"varint,9,opt,name=ref,proto3" json:"ref,omitempty"`      // its number in the group's fields; of a claim, a random token of its holder
+	Done        int64                  `protobuf:"varint,10,opt,name=done,proto3" json:"done,omitempty"`   // bytes of total
+	Total       int64                  `protobuf:"varint,11,opt,name=total,proto3" json:"total,omitempty"` // 0: not known
+	CancelledBy string                 `protobuf:"bytes,12,opt,name=cancelled_by,json=cancelledBy,proto3" json:"cancelled_by,omitempty"`
+	Outcome     TaskOutcome            `protobuf:"varint,13,opt,name=outcome,proto3,enum=quorate.cluster.v1.TaskOutcome" json:"outcome,omitempty"`
+	Reason      string                 `protobuf:"bytes,14,opt,name=reason,proto3" json:"reason,omitempty"` // why it failed
+	EndedMs     int64                  `protobuf:"varint,15,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
+	// Of a claim:
+	NodeEpoch     uint64 `protobuf:"varint,16,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`
+	Waiting       bool   `protobuf:"varint,17,opt,name=waiting,proto3" json:"waiting,omitempty"`     // for other operations to end; its holder has not touched anything
+	Committed     bool   `protobuf:"varint,18,opt,name=committed,proto3" json:"committed,omitempty"` // its holder is changing the VM, so it cannot be cancelled any more
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Task) Reset() {
+	*x = Task{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Task) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Task) ProtoMessage() {}
+
+func (x *Task) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Task.ProtoReflect.Descriptor instead.
+func (*Task) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Task) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Task) GetOperation() Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return Operation_OPERATION_UNSPECIFIED
+}
+
+func (x *Task) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *Task) GetNewName() string {
+	if x != nil {
+		return x.NewName
+	}
+	return ""
+}
+
+func (x *Task) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *Task) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Task) GetBegunMs() int64 {
+	if x != nil {
+		return x.BegunMs
+	}
+	return 0
+}
+
+func (x *Task) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *Task) GetRef() uint64 {
+	if x != nil {
+		return x.Ref
+	}
+	return 0
+}
+
+func (x *Task) GetDone() int64 {
+	if x != nil {
+		return x.Done
+	}
+	return 0
+}
+
+func (x *Task) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *Task) GetCancelledBy() string {
+	if x != nil {
+		return x.CancelledBy
+	}
+	return ""
+}
+
+func (x *Task) GetOutcome() TaskOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return TaskOutcome_TASK_OUTCOME_NONE
+}
+
+func (x *Task) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Task) GetEndedMs() int64 {
+	if x != nil {
+		return x.EndedMs
+	}
+	return 0
+}
+
+func (x *Task) GetNodeEpoch() uint64 {
+	if x != nil {
+		return x.NodeEpoch
+	}
+	return 0
+}
+
+func (x *Task) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
+}
+
+func (x *Task) GetCommitted() bool {
+	if x != nil {
+		return x.Committed
+	}
+	return false
+}
+
+type Tasks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	List          []*Task                `protobuf:"bytes,1,rep,name=list,proto3" json:"list,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tasks) Reset() {
+	*x = Tasks{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tasks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tasks) ProtoMessage() {}
+
+func (x *Tasks) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tasks.ProtoReflect.Descriptor instead.
+func (*Tasks) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Tasks) GetList() []*Task {
+	if x != nil {
+		return x.List
+	}
+	return nil
+}
+
+// Leftover is a directory that a storage move could not remove when it ended.
+type Leftover struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Folder        string                 `protobuf:"bytes,2,opt,name=folder,proto3" json:"folder,omitempty"`
+	Move          uint64                 `protobuf:"varint,3,opt,name=move,proto3" json:"move,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Leftover) Reset() {
+	*x = Leftover{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Leftover) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Leftover) ProtoMessage() {}
+
+func (x *Leftover) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Leftover.ProtoReflect.Descriptor instead.
+func (*Leftover) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Leftover) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *Leftover) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *Leftover) GetMove() uint64 {
+	if x != nil {
+		return x.Move
+	}
+	return 0
+}
+
 // NotifyTarget is where events are sent to: people by e-mail, or a program by a webhook.
 type NotifyTarget struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1524,7 +2011,7 @@ type NotifyTarget struct {
 
 func (x *NotifyTarget) Reset() {
 	*x = NotifyTarget{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[1]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +2023,7 @@ func (x *NotifyTarget) String() string {
 func (*NotifyTarget) ProtoMessage() {}
 
 func (x *NotifyTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[1]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +2036,7 @@ func (x *NotifyTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyTarget.ProtoReflect.Descriptor instead.
 func (*NotifyTarget) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{1}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *NotifyTarget) GetName() string {
@@ -1622,7 +2109,7 @@ type Mail struct {
 
 func (x *Mail) Reset() {
 	*x = Mail{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[2]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +2121,7 @@ func (x *Mail) String() string {
 func (*Mail) ProtoMessage() {}
 
 func (x *Mail) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[2]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +2134,7 @@ func (x *Mail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mail.ProtoReflect.Descriptor instead.
 func (*Mail) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{2}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Mail) GetTo() []string {
@@ -1705,7 +2192,7 @@ type NotifyProgress struct {
 
 func (x *NotifyProgress) Reset() {
 	*x = NotifyProgress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[3]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +2204,7 @@ func (x *NotifyProgress) String() string {
 func (*NotifyProgress) ProtoMessage() {}
 
 func (x *NotifyProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[3]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +2217,7 @@ func (x *NotifyProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyProgress.ProtoReflect.Descriptor instead.
 func (*NotifyProgress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{3}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NotifyProgress) GetRevision() uint64 {
@@ -1776,7 +2263,7 @@ type NotifyRepeat struct {
 
 func (x *NotifyRepeat) Reset() {
 	*x = NotifyRepeat{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[4]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +2275,7 @@ func (x *NotifyRepeat) String() string {
 func (*NotifyRepeat) ProtoMessage() {}
 
 func (x *NotifyRepeat) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[4]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +2288,7 @@ func (x *NotifyRepeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRepeat.ProtoReflect.Descriptor instead.
 func (*NotifyRepeat) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{4}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NotifyRepeat) GetLevel() string {
@@ -1866,7 +2353,7 @@ type BackupTarget struct {
 
 func (x *BackupTarget) Reset() {
 	*x = BackupTarget{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[5]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +2365,7 @@ func (x *BackupTarget) String() string {
 func (*BackupTarget) ProtoMessage() {}
 
 func (x *BackupTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[5]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +2378,7 @@ func (x *BackupTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTarget.ProtoReflect.Descriptor instead.
 func (*BackupTarget) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{5}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupTarget) GetName() string {
@@ -1978,7 +2465,7 @@ type BackupArchive struct {
 
 func (x *BackupArchive) Reset() {
 	*x = BackupArchive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[6]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2477,7 @@ func (x *BackupArchive) String() string {
 func (*BackupArchive) ProtoMessage() {}
 
 func (x *BackupArchive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[6]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2490,7 @@ func (x *BackupArchive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupArchive.ProtoReflect.Descriptor instead.
 func (*BackupArchive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{6}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BackupArchive) GetUrl() string {
@@ -2062,7 +2549,7 @@ type BackupSchedule struct {
 
 func (x *BackupSchedule) Reset() {
 	*x = BackupSchedule{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[7]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2561,7 @@ func (x *BackupSchedule) String() string {
 func (*BackupSchedule) ProtoMessage() {}
 
 func (x *BackupSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[7]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2574,7 @@ func (x *BackupSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSchedule.ProtoReflect.Descriptor instead.
 func (*BackupSchedule) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{7}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BackupSchedule) GetName() string {
@@ -2189,7 +2676,7 @@ type BackupKeep struct {
 
 func (x *BackupKeep) Reset() {
 	*x = BackupKeep{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[8]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2201,7 +2688,7 @@ func (x *BackupKeep) String() string {
 func (*BackupKeep) ProtoMessage() {}
 
 func (x *BackupKeep) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[8]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2214,7 +2701,7 @@ func (x *BackupKeep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupKeep.ProtoReflect.Descriptor instead.
 func (*BackupKeep) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{8}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BackupKeep) GetLast() uint32 {
@@ -2274,7 +2761,7 @@ type Backups struct {
 
 func (x *Backups) Reset() {
 	*x = Backups{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[9]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2286,7 +2773,7 @@ func (x *Backups) String() string {
 func (*Backups) ProtoMessage() {}
 
 func (x *Backups) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[9]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2299,7 +2786,7 @@ func (x *Backups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backups.ProtoReflect.Descriptor instead.
 func (*Backups) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{9}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Backups) GetJobs() []*BackupJob {
@@ -2368,7 +2855,7 @@ type BackupJob struct {
 
 func (x *BackupJob) Reset() {
 	*x = BackupJob{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[10]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2867,7 @@ func (x *BackupJob) String() string {
 func (*BackupJob) ProtoMessage() {}
 
 func (x *BackupJob) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[10]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2880,7 @@ func (x *BackupJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupJob.ProtoReflect.Descriptor instead.
 func (*BackupJob) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{10}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BackupJob) GetId() uint64 {
@@ -2516,7 +3003,7 @@ type BackupAttempt struct {
 
 func (x *BackupAttempt) Reset() {
 	*x = BackupAttempt{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[11]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2528,7 +3015,7 @@ func (x *BackupAttempt) String() string {
 func (*BackupAttempt) ProtoMessage() {}
 
 func (x *BackupAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[11]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2541,7 +3028,7 @@ func (x *BackupAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupAttempt.ProtoReflect.Descriptor instead.
 func (*BackupAttempt) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{11}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BackupAttempt) GetId() uint64 {
@@ -2600,7 +3087,7 @@ type BackupPoint struct {
 
 func (x *BackupPoint) Reset() {
 	*x = BackupPoint{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[12]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2612,7 +3099,7 @@ func (x *BackupPoint) String() string {
 func (*BackupPoint) ProtoMessage() {}
 
 func (x *BackupPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[12]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2625,7 +3112,7 @@ func (x *BackupPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPoint.ProtoReflect.Descriptor instead.
 func (*BackupPoint) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{12}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BackupPoint) GetId() string {
@@ -2682,7 +3169,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[13]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2694,7 +3181,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[13]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2707,7 +3194,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{13}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Peer) GetName() string {
@@ -2792,7 +3279,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[14]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2804,7 +3291,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[14]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2817,7 +3304,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{14}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Invitation) GetPeer() *Peer {
@@ -2853,7 +3340,7 @@ type Alive struct {
 
 func (x *Alive) Reset() {
 	*x = Alive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[15]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +3352,7 @@ func (x *Alive) String() string {
 func (*Alive) ProtoMessage() {}
 
 func (x *Alive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[15]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +3365,7 @@ func (x *Alive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alive.ProtoReflect.Descriptor instead.
 func (*Alive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{15}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Alive) GetAtMs() int64 {
@@ -2933,7 +3420,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[16]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3432,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[16]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3445,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{16}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Replica) GetMachine() string {
@@ -3117,7 +3604,7 @@ type ReplicaStanding struct {
 
 func (x *ReplicaStanding) Reset() {
 	*x = ReplicaStanding{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[17]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3129,7 +3616,7 @@ func (x *ReplicaStanding) String() string {
 func (*ReplicaStanding) ProtoMessage() {}
 
 func (x *ReplicaStanding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[17]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3142,7 +3629,7 @@ func (x *ReplicaStanding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStanding.ProtoReflect.Descriptor instead.
 func (*ReplicaStanding) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{17}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReplicaStanding) GetMachine() string {
@@ -3205,7 +3692,7 @@ type Stamp struct {
 
 func (x *Stamp) Reset() {
 	*x = Stamp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[18]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3217,7 +3704,7 @@ func (x *Stamp) String() string {
 func (*Stamp) ProtoMessage() {}
 
 func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[18]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3230,7 +3717,7 @@ func (x *Stamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
 func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Stamp) GetAtMs() int64 {
@@ -3269,7 +3756,7 @@ type FailoverRecord struct {
 
 func (x *FailoverRecord) Reset() {
 	*x = FailoverRecord{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[19]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3281,7 +3768,7 @@ func (x *FailoverRecord) String() string {
 func (*FailoverRecord) ProtoMessage() {}
 
 func (x *FailoverRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[19]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3294,7 +3781,7 @@ func (x *FailoverRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverRecord.ProtoReflect.Descriptor instead.
 func (*FailoverRecord) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FailoverRecord) GetId() uint64 {
@@ -3399,7 +3886,7 @@ type ProofStamp struct {
 
 func (x *ProofStamp) Reset() {
 	*x = ProofStamp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[20]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3411,7 +3898,7 @@ func (x *ProofStamp) String() string {
 func (*ProofStamp) ProtoMessage() {}
 
 func (x *ProofStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[20]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3424,7 +3911,7 @@ func (x *ProofStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProofStamp.ProtoReflect.Descriptor instead.
 func (*ProofStamp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ProofStamp) GetKind() ProofKind {
@@ -3462,7 +3949,7 @@ type FailoverGroup struct {
 
 func (x *FailoverGroup) Reset() {
 	*x = FailoverGroup{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[21]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3961,7 @@ func (x *FailoverGroup) String() string {
 func (*FailoverGroup) ProtoMessage() {}
 
 func (x *FailoverGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[21]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3974,7 @@ func (x *FailoverGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverGroup.ProtoReflect.Descriptor instead.
 func (*FailoverGroup) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FailoverGroup) GetName() string {
@@ -3559,7 +4046,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[22]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3571,7 +4058,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[22]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3584,7 +4071,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Cluster) GetId() string {
@@ -3737,7 +4224,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[23]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3749,7 +4236,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[23]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3762,7 +4249,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Trust) GetAuthorities() []*Authority {
@@ -3813,7 +4300,7 @@ type Authority struct {
 
 func (x *Authority) Reset() {
 	*x = Authority{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[24]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3825,7 +4312,7 @@ func (x *Authority) String() string {
 func (*Authority) ProtoMessage() {}
 
 func (x *Authority) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[24]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3838,7 +4325,7 @@ func (x *Authority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authority.ProtoReflect.Descriptor instead.
 func (*Authority) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Authority) GetId() uint64 {
@@ -3892,7 +4379,7 @@ type Administrator struct {
 
 func (x *Administrator) Reset() {
 	*x = Administrator{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[25]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3904,7 +4391,7 @@ func (x *Administrator) String() string {
 func (*Administrator) ProtoMessage() {}
 
 func (x *Administrator) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[25]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3917,7 +4404,7 @@ func (x *Administrator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Administrator.ProtoReflect.Descriptor instead.
 func (*Administrator) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Administrator) GetUser() string {
@@ -3990,7 +4477,7 @@ type Update struct {
 
 func (x *Update) Reset() {
 	*x = Update{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[26]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4002,7 +4489,7 @@ func (x *Update) String() string {
 func (*Update) ProtoMessage() {}
 
 func (x *Update) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[26]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4015,7 +4502,7 @@ func (x *Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Update.ProtoReflect.Descriptor instead.
 func (*Update) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{26}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Update) GetId() uint64 {
@@ -4113,7 +4600,7 @@ type UpdateNode struct {
 
 func (x *UpdateNode) Reset() {
 	*x = UpdateNode{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[27]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4125,7 +4612,7 @@ func (x *UpdateNode) String() string {
 func (*UpdateNode) ProtoMessage() {}
 
 func (x *UpdateNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[27]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4138,7 +4625,7 @@ func (x *UpdateNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNode.ProtoReflect.Descriptor instead.
 func (*UpdateNode) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{27}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UpdateNode) GetNode() uint64 {
@@ -4217,7 +4704,7 @@ type BalanceSettings struct {
 
 func (x *BalanceSettings) Reset() {
 	*x = BalanceSettings{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[28]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4229,7 +4716,7 @@ func (x *BalanceSettings) String() string {
 func (*BalanceSettings) ProtoMessage() {}
 
 func (x *BalanceSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[28]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4242,7 +4729,7 @@ func (x *BalanceSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceSettings.ProtoReflect.Descriptor instead.
 func (*BalanceSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{28}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *BalanceSettings) GetLevel() BalanceLevel {
@@ -4284,7 +4771,7 @@ type BalanceHours struct {
 
 func (x *BalanceHours) Reset() {
 	*x = BalanceHours{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[29]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4296,7 +4783,7 @@ func (x *BalanceHours) String() string {
 func (*BalanceHours) ProtoMessage() {}
 
 func (x *BalanceHours) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[29]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4309,7 +4796,7 @@ func (x *BalanceHours) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceHours.ProtoReflect.Descriptor instead.
 func (*BalanceHours) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{29}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *BalanceHours) GetFrom() uint32 {
@@ -4342,7 +4829,7 @@ type BalanceRule struct {
 
 func (x *BalanceRule) Reset() {
 	*x = BalanceRule{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[30]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4354,7 +4841,7 @@ func (x *BalanceRule) String() string {
 func (*BalanceRule) ProtoMessage() {}
 
 func (x *BalanceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[30]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4367,7 +4854,7 @@ func (x *BalanceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceRule.ProtoReflect.Descriptor instead.
 func (*BalanceRule) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{30}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *BalanceRule) GetName() string {
@@ -4432,7 +4919,7 @@ type PlacementSettings struct {
 
 func (x *PlacementSettings) Reset() {
 	*x = PlacementSettings{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[31]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4444,7 +4931,7 @@ func (x *PlacementSettings) String() string {
 func (*PlacementSettings) ProtoMessage() {}
 
 func (x *PlacementSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[31]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4457,7 +4944,7 @@ func (x *PlacementSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSettings.ProtoReflect.Descriptor instead.
 func (*PlacementSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{31}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PlacementSettings) GetMemoryPercent() uint32 {
@@ -4501,7 +4988,7 @@ type Shortage struct {
 
 func (x *Shortage) Reset() {
 	*x = Shortage{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[32]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +5000,7 @@ func (x *Shortage) String() string {
 func (*Shortage) ProtoMessage() {}
 
 func (x *Shortage) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[32]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +5013,7 @@ func (x *Shortage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shortage.ProtoReflect.Descriptor instead.
 func (*Shortage) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{32}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Shortage) GetLost() []uint64 {
@@ -4570,7 +5057,7 @@ type Disarmed struct {
 
 func (x *Disarmed) Reset() {
 	*x = Disarmed{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[33]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4582,7 +5069,7 @@ func (x *Disarmed) String() string {
 func (*Disarmed) ProtoMessage() {}
 
 func (x *Disarmed) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[33]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4595,7 +5082,7 @@ func (x *Disarmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disarmed.ProtoReflect.Descriptor instead.
 func (*Disarmed) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{33}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Disarmed) GetId() uint64 {
@@ -4640,7 +5127,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[34]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4652,7 +5139,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[34]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4665,7 +5152,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{34}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -4712,7 +5199,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[35]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4724,7 +5211,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[35]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4737,7 +5224,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{35}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -4797,7 +5284,7 @@ type Network struct {
 
 func (x *Network) Reset() {
 	*x = Network{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[36]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4809,7 +5296,7 @@ func (x *Network) String() string {
 func (*Network) ProtoMessage() {}
 
 func (x *Network) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[36]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4822,7 +5309,7 @@ func (x *Network) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Network.ProtoReflect.Descriptor instead.
 func (*Network) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{36}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Network) GetSubnet() string {
@@ -4881,7 +5368,7 @@ type VirtualNetwork struct {
 
 func (x *VirtualNetwork) Reset() {
 	*x = VirtualNetwork{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[37]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4893,7 +5380,7 @@ func (x *VirtualNetwork) String() string {
 func (*VirtualNetwork) ProtoMessage() {}
 
 func (x *VirtualNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[37]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4906,7 +5393,7 @@ func (x *VirtualNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetwork.ProtoReflect.Descriptor instead.
 func (*VirtualNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{37}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *VirtualNetwork) GetName() string {
@@ -4975,7 +5462,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[38]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4987,7 +5474,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[38]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5000,7 +5487,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{38}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Node) GetId() uint64 {
@@ -5179,7 +5666,7 @@ type PowerSwitch struct {
 
 func (x *PowerSwitch) Reset() {
 	*x = PowerSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[39]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5191,7 +5678,7 @@ func (x *PowerSwitch) String() string {
 func (*PowerSwitch) ProtoMessage() {}
 
 func (x *PowerSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[39]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5204,7 +5691,7 @@ func (x *PowerSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerSwitch.ProtoReflect.Descriptor instead.
 func (*PowerSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{39}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PowerSwitch) GetAgent() string {
@@ -5266,7 +5753,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[40]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5278,7 +5765,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[40]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5291,7 +5778,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{40}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Drain) GetSinceMs() int64 {
@@ -5397,7 +5884,7 @@ type Setback struct {
 
 func (x *Setback) Reset() {
 	*x = Setback{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[41]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5409,7 +5896,7 @@ func (x *Setback) String() string {
 func (*Setback) ProtoMessage() {}
 
 func (x *Setback) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[41]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5422,7 +5909,7 @@ func (x *Setback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setback.ProtoReflect.Descriptor instead.
 func (*Setback) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{41}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Setback) GetTimes() uint32 {
@@ -5459,7 +5946,7 @@ type Returning struct {
 
 func (x *Returning) Reset() {
 	*x = Returning{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[42]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5471,7 +5958,7 @@ func (x *Returning) String() string {
 func (*Returning) ProtoMessage() {}
 
 func (x *Returning) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[42]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5484,7 +5971,7 @@ func (x *Returning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Returning.ProtoReflect.Descriptor instead.
 func (*Returning) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{42}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Returning) GetSinceMs() int64 {
@@ -5526,7 +6013,7 @@ type Unreached struct {
 
 func (x *Unreached) Reset() {
 	*x = Unreached{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[43]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5538,7 +6025,7 @@ func (x *Unreached) String() string {
 func (*Unreached) ProtoMessage() {}
 
 func (x *Unreached) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[43]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5551,7 +6038,7 @@ func (x *Unreached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unreached.ProtoReflect.Descriptor instead.
 func (*Unreached) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{43}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Unreached) GetNetwork() string {
@@ -5579,7 +6066,7 @@ type NodeAddress struct {
 
 func (x *NodeAddress) Reset() {
 	*x = NodeAddress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[44]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5591,7 +6078,7 @@ func (x *NodeAddress) String() string {
 func (*NodeAddress) ProtoMessage() {}
 
 func (x *NodeAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[44]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5604,7 +6091,7 @@ func (x *NodeAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
 func (*NodeAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{44}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeAddress) GetNetwork() string {
@@ -5661,7 +6148,7 @@ type NodeFacts struct {
 
 func (x *NodeFacts) Reset() {
 	*x = NodeFacts{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[45]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5673,7 +6160,7 @@ func (x *NodeFacts) String() string {
 func (*NodeFacts) ProtoMessage() {}
 
 func (x *NodeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[45]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5686,7 +6173,7 @@ func (x *NodeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFacts.ProtoReflect.Descriptor instead.
 func (*NodeFacts) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{45}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *NodeFacts) GetVersion() string {
@@ -5851,7 +6338,7 @@ type SanPath struct {
 
 func (x *SanPath) Reset() {
 	*x = SanPath{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[46]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5863,7 +6350,7 @@ func (x *SanPath) String() string {
 func (*SanPath) ProtoMessage() {}
 
 func (x *SanPath) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[46]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5876,7 +6363,7 @@ func (x *SanPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanPath.ProtoReflect.Descriptor instead.
 func (*SanPath) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{46}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SanPath) GetLun() string {
@@ -5931,7 +6418,7 @@ type Hardware struct {
 
 func (x *Hardware) Reset() {
 	*x = Hardware{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[47]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5943,7 +6430,7 @@ func (x *Hardware) String() string {
 func (*Hardware) ProtoMessage() {}
 
 func (x *Hardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[47]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5956,7 +6443,7 @@ func (x *Hardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hardware.ProtoReflect.Descriptor instead.
 func (*Hardware) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{47}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Hardware) GetEmulated() []string {
@@ -5981,7 +6468,7 @@ type NodeTrust struct {
 
 func (x *NodeTrust) Reset() {
 	*x = NodeTrust{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[48]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5993,7 +6480,7 @@ func (x *NodeTrust) String() string {
 func (*NodeTrust) ProtoMessage() {}
 
 func (x *NodeTrust) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[48]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6006,7 +6493,7 @@ func (x *NodeTrust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeTrust.ProtoReflect.Descriptor instead.
 func (*NodeTrust) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{48}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *NodeTrust) GetHas() uint64 {
@@ -6063,7 +6550,7 @@ type Watchdog struct {
 
 func (x *Watchdog) Reset() {
 	*x = Watchdog{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[49]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6075,7 +6562,7 @@ func (x *Watchdog) String() string {
 func (*Watchdog) ProtoMessage() {}
 
 func (x *Watchdog) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[49]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6088,7 +6575,7 @@ func (x *Watchdog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watchdog.ProtoReflect.Descriptor instead.
 func (*Watchdog) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{49}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Watchdog) GetDevice() string {
@@ -6123,7 +6610,7 @@ type Bridges struct {
 
 func (x *Bridges) Reset() {
 	*x = Bridges{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[50]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6135,7 +6622,7 @@ func (x *Bridges) String() string {
 func (*Bridges) ProtoMessage() {}
 
 func (x *Bridges) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[50]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6148,7 +6635,7 @@ func (x *Bridges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridges.ProtoReflect.Descriptor instead.
 func (*Bridges) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{50}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Bridges) GetBridges() []*Bridge {
@@ -6176,7 +6663,7 @@ type Bridge struct {
 
 func (x *Bridge) Reset() {
 	*x = Bridge{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[51]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6188,7 +6675,7 @@ func (x *Bridge) String() string {
 func (*Bridge) ProtoMessage() {}
 
 func (x *Bridge) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[51]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6201,7 +6688,7 @@ func (x *Bridge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridge.ProtoReflect.Descriptor instead.
 func (*Bridge) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{51}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Bridge) GetName() string {
@@ -6236,7 +6723,7 @@ type CpuModel struct {
 
 func (x *CpuModel) Reset() {
 	*x = CpuModel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[52]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6248,7 +6735,7 @@ func (x *CpuModel) String() string {
 func (*CpuModel) ProtoMessage() {}
 
 func (x *CpuModel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[52]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6261,7 +6748,7 @@ func (x *CpuModel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuModel.ProtoReflect.Descriptor instead.
 func (*CpuModel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{52}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CpuModel) GetName() string {
@@ -6290,7 +6777,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[53]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6302,7 +6789,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[53]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6315,7 +6802,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{53}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Proof) GetKind() ProofKind {
@@ -6365,7 +6852,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[54]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6377,7 +6864,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[54]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6390,7 +6877,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{54}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Fence) GetEpoch() uint64 {
@@ -6490,7 +6977,7 @@ type Quorum struct {
 
 func (x *Quorum) Reset() {
 	*x = Quorum{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[55]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6502,7 +6989,7 @@ func (x *Quorum) String() string {
 func (*Quorum) ProtoMessage() {}
 
 func (x *Quorum) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[55]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6515,7 +7002,7 @@ func (x *Quorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quorum.ProtoReflect.Descriptor instead.
 func (*Quorum) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{55}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Quorum) GetMode() QuorumMode {
@@ -6605,7 +7092,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[56]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6617,7 +7104,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[56]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6630,7 +7117,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{56}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Disk) GetId() string {
@@ -6708,7 +7195,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[57]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6720,7 +7207,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[57]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6733,7 +7220,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{57}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Claim) GetId() uint64 {
@@ -6797,7 +7284,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[58]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6809,7 +7296,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[58]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6822,7 +7309,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{58}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Volume) GetName() string {
@@ -7006,7 +7493,7 @@ type LeftKey struct {
 
 func (x *LeftKey) Reset() {
 	*x = LeftKey{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[59]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7018,7 +7505,7 @@ func (x *LeftKey) String() string {
 func (*LeftKey) ProtoMessage() {}
 
 func (x *LeftKey) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[59]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7031,7 +7518,7 @@ func (x *LeftKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftKey.ProtoReflect.Descriptor instead.
 func (*LeftKey) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{59}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LeftKey) GetNode() uint64 {
@@ -7065,7 +7552,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[60]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7077,7 +7564,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[60]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7090,7 +7577,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{60}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *VolumeStatus) GetState() string {
@@ -7146,7 +7633,7 @@ type HeldUp struct {
 
 func (x *HeldUp) Reset() {
 	*x = HeldUp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[61]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7158,7 +7645,7 @@ func (x *HeldUp) String() string {
 func (*HeldUp) ProtoMessage() {}
 
 func (x *HeldUp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[61]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7171,7 +7658,7 @@ func (x *HeldUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldUp.ProtoReflect.Descriptor instead.
 func (*HeldUp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{61}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *HeldUp) GetNode() uint64 {
@@ -7200,7 +7687,7 @@ type Pauses struct {
 
 func (x *Pauses) Reset() {
 	*x = Pauses{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7212,7 +7699,7 @@ func (x *Pauses) String() string {
 func (*Pauses) ProtoMessage() {}
 
 func (x *Pauses) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7225,7 +7712,7 @@ func (x *Pauses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pauses.ProtoReflect.Descriptor instead.
 func (*Pauses) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{62}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Pauses) GetCounts() []uint32 {
@@ -7290,7 +7777,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7302,7 +7789,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7315,7 +7802,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{63}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Group) GetName() string {
@@ -7567,7 +8054,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7579,7 +8066,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7592,7 +8079,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{64}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Watch) GetAgent() bool {
@@ -7665,7 +8152,7 @@ type GuestHealth struct {
 
 func (x *GuestHealth) Reset() {
 	*x = GuestHealth{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7677,7 +8164,7 @@ func (x *GuestHealth) String() string {
 func (*GuestHealth) ProtoMessage() {}
 
 func (x *GuestHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7690,7 +8177,7 @@ func (x *GuestHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestHealth.ProtoReflect.Descriptor instead.
 func (*GuestHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{65}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GuestHealth) GetAgent() Health {
@@ -7740,7 +8227,7 @@ type WatchAnswer struct {
 
 func (x *WatchAnswer) Reset() {
 	*x = WatchAnswer{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7752,7 +8239,7 @@ func (x *WatchAnswer) String() string {
 func (*WatchAnswer) ProtoMessage() {}
 
 func (x *WatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7765,7 +8252,7 @@ func (x *WatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAnswer.ProtoReflect.Descriptor instead.
 func (*WatchAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{66}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *WatchAnswer) GetAtMs() int64 {
@@ -7803,7 +8290,7 @@ type Resource struct {
 
 func (x *Resource) Reset() {
 	*x = Resource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7815,7 +8302,7 @@ func (x *Resource) String() string {
 func (*Resource) ProtoMessage() {}
 
 func (x *Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7828,7 +8315,7 @@ func (x *Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource.ProtoReflect.Descriptor instead.
 func (*Resource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{67}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Resource) GetName() string {
@@ -7875,7 +8362,7 @@ type AnyOf struct {
 
 func (x *AnyOf) Reset() {
 	*x = AnyOf{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7887,7 +8374,7 @@ func (x *AnyOf) String() string {
 func (*AnyOf) ProtoMessage() {}
 
 func (x *AnyOf) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7900,7 +8387,7 @@ func (x *AnyOf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnyOf.ProtoReflect.Descriptor instead.
 func (*AnyOf) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{68}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *AnyOf) GetResources() []string {
@@ -7928,7 +8415,7 @@ type ResourcePolicy struct {
 
 func (x *ResourcePolicy) Reset() {
 	*x = ResourcePolicy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7940,7 +8427,7 @@ func (x *ResourcePolicy) String() string {
 func (*ResourcePolicy) ProtoMessage() {}
 
 func (x *ResourcePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7953,7 +8440,7 @@ func (x *ResourcePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourcePolicy.ProtoReflect.Descriptor instead.
 func (*ResourcePolicy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{69}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ResourcePolicy) GetLooksAliveMs() int64 {
@@ -8027,7 +8514,7 @@ type ResourceStatus struct {
 
 func (x *ResourceStatus) Reset() {
 	*x = ResourceStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8039,7 +8526,7 @@ func (x *ResourceStatus) String() string {
 func (*ResourceStatus) ProtoMessage() {}
 
 func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8052,7 +8539,7 @@ func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceStatus.ProtoReflect.Descriptor instead.
 func (*ResourceStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{70}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ResourceStatus) GetName() string {
@@ -8108,7 +8595,7 @@ type Failover struct {
 
 func (x *Failover) Reset() {
 	*x = Failover{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8120,7 +8607,7 @@ func (x *Failover) String() string {
 func (*Failover) ProtoMessage() {}
 
 func (x *Failover) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8133,7 +8620,7 @@ func (x *Failover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failover.ProtoReflect.Descriptor instead.
 func (*Failover) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{71}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Failover) GetAtMs() int64 {
@@ -8171,7 +8658,7 @@ type GroupPolicy struct {
 
 func (x *GroupPolicy) Reset() {
 	*x = GroupPolicy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8183,7 +8670,7 @@ func (x *GroupPolicy) String() string {
 func (*GroupPolicy) ProtoMessage() {}
 
 func (x *GroupPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8196,7 +8683,7 @@ func (x *GroupPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPolicy.ProtoReflect.Descriptor instead.
 func (*GroupPolicy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{72}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *GroupPolicy) GetPriority() Priority {
@@ -8297,7 +8784,7 @@ type Affinity struct {
 
 func (x *Affinity) Reset() {
 	*x = Affinity{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8309,7 +8796,7 @@ func (x *Affinity) String() string {
 func (*Affinity) ProtoMessage() {}
 
 func (x *Affinity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8322,7 +8809,7 @@ func (x *Affinity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affinity.ProtoReflect.Descriptor instead.
 func (*Affinity) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{73}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Affinity) GetName() string {
@@ -8372,7 +8859,7 @@ type Saving struct {
 
 func (x *Saving) Reset() {
 	*x = Saving{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8384,7 +8871,7 @@ func (x *Saving) String() string {
 func (*Saving) ProtoMessage() {}
 
 func (x *Saving) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8397,7 +8884,7 @@ func (x *Saving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Saving.ProtoReflect.Descriptor instead.
 func (*Saving) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{74}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Saving) GetId() uint64 {
@@ -8441,7 +8928,7 @@ type SavedState struct {
 
 func (x *SavedState) Reset() {
 	*x = SavedState{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8453,7 +8940,7 @@ func (x *SavedState) String() string {
 func (*SavedState) ProtoMessage() {}
 
 func (x *SavedState) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8466,7 +8953,7 @@ func (x *SavedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedState.ProtoReflect.Descriptor instead.
 func (*SavedState) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{75}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SavedState) GetId() uint64 {
@@ -8565,14 +9052,15 @@ type Checkpoints struct {
 	FailedWhy     string             `protobuf:"bytes,12,opt,name=failed_why,json=failedWhy,proto3" json:"failed_why,omitempty"`
 	Fault         string             `protobuf:"bytes,13,opt,name=fault,proto3" json:"fault,omitempty"` // why the latest merge has failed; empty: it did not
 	FaultMs       int64              `protobuf:"varint,14,opt,name=fault_ms,json=faultMs,proto3" json:"fault_ms,omitempty"`
-	Large         int64              `protobuf:"varint,15,opt,name=large,proto3" json:"large,omitempty"` // bytes that the layers take, if that was warned of
+	Large         int64              `protobuf:"varint,15,opt,name=large,proto3" json:"large,omitempty"`                                  // bytes that the layers take, if that was warned of
+	PostponedMs   int64              `protobuf:"varint,1400,opt,name=postponed_ms,json=postponedMs,proto3" json:"postponed_ms,omitempty"` // when a merge was cancelled; 0: merges are not postponed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Checkpoints) Reset() {
 	*x = Checkpoints{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8584,7 +9072,7 @@ func (x *Checkpoints) String() string {
 func (*Checkpoints) ProtoMessage() {}
 
 func (x *Checkpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8597,7 +9085,7 @@ func (x *Checkpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoints.ProtoReflect.Descriptor instead.
 func (*Checkpoints) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{76}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Checkpoints) GetList() []*Checkpoint {
@@ -8705,6 +9193,13 @@ func (x *Checkpoints) GetLarge() int64 {
 	return 0
 }
 
+func (x *Checkpoints) GetPostponedMs() int64 {
+	if x != nil {
+		return x.PostponedMs
+	}
+	return 0
+}
+
 type Checkpoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -8723,7 +9218,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8735,7 +9230,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8748,7 +9243,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{77}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Checkpoint) GetId() uint64 {
@@ -8832,7 +9327,7 @@ type CheckpointDisk struct {
 
 func (x *CheckpointDisk) Reset() {
 	*x = CheckpointDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8844,7 +9339,7 @@ func (x *CheckpointDisk) String() string {
 func (*CheckpointDisk) ProtoMessage() {}
 
 func (x *CheckpointDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8857,7 +9352,7 @@ func (x *CheckpointDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDisk.ProtoReflect.Descriptor instead.
 func (*CheckpointDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{78}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *CheckpointDisk) GetPath() string {
@@ -8897,7 +9392,7 @@ type CheckpointRequest struct {
 
 func (x *CheckpointRequest) Reset() {
 	*x = CheckpointRequest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8909,7 +9404,7 @@ func (x *CheckpointRequest) String() string {
 func (*CheckpointRequest) ProtoMessage() {}
 
 func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8922,7 +9417,7 @@ func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CheckpointRequest) GetId() uint64 {
@@ -8988,7 +9483,7 @@ type SavedBy struct {
 
 func (x *SavedBy) Reset() {
 	*x = SavedBy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9000,7 +9495,7 @@ func (x *SavedBy) String() string {
 func (*SavedBy) ProtoMessage() {}
 
 func (x *SavedBy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9013,7 +9508,7 @@ func (x *SavedBy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedBy.ProtoReflect.Descriptor instead.
 func (*SavedBy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SavedBy) GetNode() string {
@@ -9100,17 +9595,18 @@ type StorageMove struct {
 	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"` // volume
 	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`     // volume
 	Step          StorageStep            `protobuf:"varint,4,opt,name=step,proto3,enum=quorate.cluster.v1.StorageStep" json:"step,omitempty"`
-	Begun         bool                   `protobuf:"varint,5,opt,name=begun,proto3" json:"begun,omitempty"`         // a node copies
-	Bandwidth     uint64                 `protobuf:"varint,6,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"` // bytes a second; 0: no limit
-	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`        // why it failed, or what was left
-	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`         // it lives on the other
+	Begun         bool                   `protobuf:"varint,5,opt,name=begun,proto3" json:"begun,omitempty"`            // a node copies
+	Bandwidth     uint64                 `protobuf:"varint,6,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`    // bytes a second; 0: no limit
+	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`           // why it failed, or what was left
+	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`            // it lives on the other
+	Finishing     bool                   `protobuf:"varint,1400,opt,name=finishing,proto3" json:"finishing,omitempty"` // the disks are copied, and the VM's settings must not change until the switch
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StorageMove) Reset() {
 	*x = StorageMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9122,7 +9618,7 @@ func (x *StorageMove) String() string {
 func (*StorageMove) ProtoMessage() {}
 
 func (x *StorageMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9135,7 +9631,7 @@ func (x *StorageMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMove.ProtoReflect.Descriptor instead.
 func (*StorageMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *StorageMove) GetId() uint64 {
@@ -9194,6 +9690,13 @@ func (x *StorageMove) GetMoved() bool {
 	return false
 }
 
+func (x *StorageMove) GetFinishing() bool {
+	if x != nil {
+		return x.Finishing
+	}
+	return false
+}
+
 // Cards are what a machine needs of its node beside memory and processors: the networks of its cards,
 // and hardware that the node must be able to emulate (resources/vm.Emulated).
 type Cards struct {
@@ -9206,7 +9709,7 @@ type Cards struct {
 
 func (x *Cards) Reset() {
 	*x = Cards{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9218,7 +9721,7 @@ func (x *Cards) String() string {
 func (*Cards) ProtoMessage() {}
 
 func (x *Cards) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9231,7 +9734,7 @@ func (x *Cards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cards.ProtoReflect.Descriptor instead.
 func (*Cards) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Cards) GetNetworks() []string {
@@ -9269,7 +9772,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9281,7 +9784,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9294,7 +9797,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *GroupStatus) GetState() GroupState {
@@ -9393,7 +9896,7 @@ type MachineSize struct {
 
 func (x *MachineSize) Reset() {
 	*x = MachineSize{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9405,7 +9908,7 @@ func (x *MachineSize) String() string {
 func (*MachineSize) ProtoMessage() {}
 
 func (x *MachineSize) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9418,7 +9921,7 @@ func (x *MachineSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineSize.ProtoReflect.Descriptor instead.
 func (*MachineSize) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *MachineSize) GetMemoryMib() uint64 {
@@ -9461,7 +9964,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9473,7 +9976,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9486,7 +9989,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Migration) GetId() uint64 {
@@ -9581,7 +10084,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9593,7 +10096,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9606,7 +10109,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Event) GetId() uint64 {
@@ -9668,7 +10171,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9680,7 +10183,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9693,7 +10196,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Applied) GetId() uint64 {
@@ -9721,7 +10224,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9733,7 +10236,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9746,7 +10249,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Result) GetCode() Code {
@@ -9778,6 +10281,7 @@ type Command struct {
 	By      uint64                 `protobuf:"varint,3,opt,name=by,proto3" json:"by,omitempty"`                         // the proposing node
 	Term    uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`                     // of the leader that decided it; 0 for anyone's
 	AskedBy string                 `protobuf:"bytes,5,opt,name=asked_by,json=askedBy,proto3" json:"asked_by,omitempty"` // a user, or root@NODE; empty: nobody, the cluster does it by itself
+	Claim   uint64                 `protobuf:"varint,1400,opt,name=claim,proto3" json:"claim,omitempty"`                // the task whose holder proposes it; 0: none
 	// Types that are valid to be assigned to Kind:
 	//
 	//	*Command_NodeAdd
@@ -9910,6 +10414,13 @@ type Command struct {
 	//	*Command_BackupLatest
 	//	*Command_BackupRead
 	//	*Command_NodeDisk
+	//	*Command_TaskBegin
+	//	*Command_TaskCommit
+	//	*Command_TaskEnd
+	//	*Command_TaskCancel
+	//	*Command_TaskProgress
+	//	*Command_ReplicaYield
+	//	*Command_LeftoverRemoved
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9917,7 +10428,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9929,7 +10440,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9942,7 +10453,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Command) GetId() uint64 {
@@ -9978,6 +10489,13 @@ func (x *Command) GetAskedBy() string {
 		return x.AskedBy
 	}
 	return ""
+}
+
+func (x *Command) GetClaim() uint64 {
+	if x != nil {
+		return x.Claim
+	}
+	return 0
 }
 
 func (x *Command) GetKind() isCommand_Kind {
@@ -11157,6 +11675,69 @@ func (x *Command) GetNodeDisk() *NodeDisk {
 	return nil
 }
 
+func (x *Command) GetTaskBegin() *TaskBegin {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_TaskBegin); ok {
+			return x.TaskBegin
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTaskCommit() *TaskCommit {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_TaskCommit); ok {
+			return x.TaskCommit
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTaskEnd() *TaskEnd {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_TaskEnd); ok {
+			return x.TaskEnd
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTaskCancel() *TaskCancel {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_TaskCancel); ok {
+			return x.TaskCancel
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTaskProgress() *TaskProgress {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_TaskProgress); ok {
+			return x.TaskProgress
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetReplicaYield() *ReplicaYield {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ReplicaYield); ok {
+			return x.ReplicaYield
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetLeftoverRemoved() *LeftoverRemoved {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_LeftoverRemoved); ok {
+			return x.LeftoverRemoved
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -11681,6 +12262,34 @@ type Command_NodeDisk struct {
 	NodeDisk *NodeDisk `protobuf:"bytes,1300,opt,name=node_disk,json=nodeDisk,proto3,oneof"`
 }
 
+type Command_TaskBegin struct {
+	TaskBegin *TaskBegin `protobuf:"bytes,1401,opt,name=task_begin,json=taskBegin,proto3,oneof"`
+}
+
+type Command_TaskCommit struct {
+	TaskCommit *TaskCommit `protobuf:"bytes,1402,opt,name=task_commit,json=taskCommit,proto3,oneof"`
+}
+
+type Command_TaskEnd struct {
+	TaskEnd *TaskEnd `protobuf:"bytes,1403,opt,name=task_end,json=taskEnd,proto3,oneof"`
+}
+
+type Command_TaskCancel struct {
+	TaskCancel *TaskCancel `protobuf:"bytes,1404,opt,name=task_cancel,json=taskCancel,proto3,oneof"`
+}
+
+type Command_TaskProgress struct {
+	TaskProgress *TaskProgress `protobuf:"bytes,1405,opt,name=task_progress,json=taskProgress,proto3,oneof"`
+}
+
+type Command_ReplicaYield struct {
+	ReplicaYield *ReplicaYield `protobuf:"bytes,1406,opt,name=replica_yield,json=replicaYield,proto3,oneof"`
+}
+
+type Command_LeftoverRemoved struct {
+	LeftoverRemoved *LeftoverRemoved `protobuf:"bytes,1407,opt,name=leftover_removed,json=leftoverRemoved,proto3,oneof"`
+}
+
 func (*Command_NodeAdd) isCommand_Kind() {}
 
 func (*Command_NodeDown) isCommand_Kind() {}
@@ -11941,6 +12550,481 @@ func (*Command_BackupRead) isCommand_Kind() {}
 
 func (*Command_NodeDisk) isCommand_Kind() {}
 
+func (*Command_TaskBegin) isCommand_Kind() {}
+
+func (*Command_TaskCommit) isCommand_Kind() {}
+
+func (*Command_TaskEnd) isCommand_Kind() {}
+
+func (*Command_TaskCancel) isCommand_Kind() {}
+
+func (*Command_TaskProgress) isCommand_Kind() {}
+
+func (*Command_ReplicaYield) isCommand_Kind() {}
+
+func (*Command_LeftoverRemoved) isCommand_Kind() {}
+
+// TaskBegin claims a VM, or a name for a new one. The result has the ID of the task.
+type TaskBegin struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Operation     Operation              `protobuf:"varint,1,opt,name=operation,proto3,enum=quorate.cluster.v1.Operation" json:"operation,omitempty"`
+	Machine       string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
+	NewName       string                 `protobuf:"bytes,3,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"`
+	Detail        string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
+	Node          uint64                 `protobuf:"varint,5,opt,name=node,proto3" json:"node,omitempty"`
+	NodeEpoch     uint64                 `protobuf:"varint,6,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`
+	Token         uint64                 `protobuf:"varint,7,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskBegin) Reset() {
+	*x = TaskBegin{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskBegin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskBegin) ProtoMessage() {}
+
+func (x *TaskBegin) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskBegin.ProtoReflect.Descriptor instead.
+func (*TaskBegin) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{93}
+}
+
+func (x *TaskBegin) GetOperation() Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return Operation_OPERATION_UNSPECIFIED
+}
+
+func (x *TaskBegin) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *TaskBegin) GetNewName() string {
+	if x != nil {
+		return x.NewName
+	}
+	return ""
+}
+
+func (x *TaskBegin) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *TaskBegin) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *TaskBegin) GetNodeEpoch() uint64 {
+	if x != nil {
+		return x.NodeEpoch
+	}
+	return 0
+}
+
+func (x *TaskBegin) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+// TaskCommit comes before the holder of a claim makes a change that it cannot undo.
+type TaskCommit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskCommit) Reset() {
+	*x = TaskCommit{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskCommit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskCommit) ProtoMessage() {}
+
+func (x *TaskCommit) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskCommit.ProtoReflect.Descriptor instead.
+func (*TaskCommit) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *TaskCommit) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+// TaskEnd releases a claim.
+type TaskEnd struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // why it failed; empty: it is done
+	Cancelled     bool                   `protobuf:"varint,3,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskEnd) Reset() {
+	*x = TaskEnd{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskEnd) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskEnd) ProtoMessage() {}
+
+func (x *TaskEnd) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskEnd.ProtoReflect.Descriptor instead.
+func (*TaskEnd) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *TaskEnd) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *TaskEnd) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *TaskEnd) GetCancelled() bool {
+	if x != nil {
+		return x.Cancelled
+	}
+	return false
+}
+
+type TaskCancel struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"` // release a claim without waiting for its holder
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskCancel) Reset() {
+	*x = TaskCancel{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskCancel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskCancel) ProtoMessage() {}
+
+func (x *TaskCancel) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskCancel.ProtoReflect.Descriptor instead.
+func (*TaskCancel) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{96}
+}
+
+func (x *TaskCancel) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *TaskCancel) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+// TaskProgress reports how far the tasks of a node are.
+type TaskProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tasks         []*TaskBytes           `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskProgress) Reset() {
+	*x = TaskProgress{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskProgress) ProtoMessage() {}
+
+func (x *TaskProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskProgress.ProtoReflect.Descriptor instead.
+func (*TaskProgress) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *TaskProgress) GetTasks() []*TaskBytes {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+type TaskBytes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Done          int64                  `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
+	Total         int64                  `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskBytes) Reset() {
+	*x = TaskBytes{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskBytes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskBytes) ProtoMessage() {}
+
+func (x *TaskBytes) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskBytes.ProtoReflect.Descriptor instead.
+func (*TaskBytes) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{98}
+}
+
+func (x *TaskBytes) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *TaskBytes) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *TaskBytes) GetDone() int64 {
+	if x != nil {
+		return x.Done
+	}
+	return 0
+}
+
+func (x *TaskBytes) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+// ReplicaYield interrupts a long transfer to a peer for a backup.
+type ReplicaYield struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
+	Attempt       uint64                 `protobuf:"varint,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaYield) Reset() {
+	*x = ReplicaYield{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaYield) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaYield) ProtoMessage() {}
+
+func (x *ReplicaYield) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaYield.ProtoReflect.Descriptor instead.
+func (*ReplicaYield) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{99}
+}
+
+func (x *ReplicaYield) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *ReplicaYield) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+type LeftoverRemoved struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Move          uint64                 `protobuf:"varint,1,opt,name=move,proto3" json:"move,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeftoverRemoved) Reset() {
+	*x = LeftoverRemoved{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeftoverRemoved) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeftoverRemoved) ProtoMessage() {}
+
+func (x *LeftoverRemoved) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeftoverRemoved.ProtoReflect.Descriptor instead.
+func (*LeftoverRemoved) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{100}
+}
+
+func (x *LeftoverRemoved) GetMove() uint64 {
+	if x != nil {
+		return x.Move
+	}
+	return 0
+}
+
 // NotifyAdd has a target get the events from now on.
 type NotifyAdd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11951,7 +13035,7 @@ type NotifyAdd struct {
 
 func (x *NotifyAdd) Reset() {
 	*x = NotifyAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11963,7 +13047,7 @@ func (x *NotifyAdd) String() string {
 func (*NotifyAdd) ProtoMessage() {}
 
 func (x *NotifyAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11976,7 +13060,7 @@ func (x *NotifyAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAdd.ProtoReflect.Descriptor instead.
 func (*NotifyAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *NotifyAdd) GetTarget() *NotifyTarget {
@@ -11995,7 +13079,7 @@ type NotifyRemove struct {
 
 func (x *NotifyRemove) Reset() {
 	*x = NotifyRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12007,7 +13091,7 @@ func (x *NotifyRemove) String() string {
 func (*NotifyRemove) ProtoMessage() {}
 
 func (x *NotifyRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12020,7 +13104,7 @@ func (x *NotifyRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRemove.ProtoReflect.Descriptor instead.
 func (*NotifyRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *NotifyRemove) GetName() string {
@@ -12042,7 +13126,7 @@ type NotifyAdvance struct {
 
 func (x *NotifyAdvance) Reset() {
 	*x = NotifyAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12054,7 +13138,7 @@ func (x *NotifyAdvance) String() string {
 func (*NotifyAdvance) ProtoMessage() {}
 
 func (x *NotifyAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12067,7 +13151,7 @@ func (x *NotifyAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAdvance.ProtoReflect.Descriptor instead.
 func (*NotifyAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *NotifyAdvance) GetName() string {
@@ -12103,7 +13187,7 @@ type BackupTargetSet struct {
 
 func (x *BackupTargetSet) Reset() {
 	*x = BackupTargetSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12115,7 +13199,7 @@ func (x *BackupTargetSet) String() string {
 func (*BackupTargetSet) ProtoMessage() {}
 
 func (x *BackupTargetSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12128,7 +13212,7 @@ func (x *BackupTargetSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSet.ProtoReflect.Descriptor instead.
 func (*BackupTargetSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *BackupTargetSet) GetTarget() *BackupTarget {
@@ -12161,7 +13245,7 @@ type BackupTargetRemove struct {
 
 func (x *BackupTargetRemove) Reset() {
 	*x = BackupTargetRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12173,7 +13257,7 @@ func (x *BackupTargetRemove) String() string {
 func (*BackupTargetRemove) ProtoMessage() {}
 
 func (x *BackupTargetRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12186,7 +13270,7 @@ func (x *BackupTargetRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemove.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *BackupTargetRemove) GetName() string {
@@ -12206,7 +13290,7 @@ type BackupScheduleSet struct {
 
 func (x *BackupScheduleSet) Reset() {
 	*x = BackupScheduleSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12218,7 +13302,7 @@ func (x *BackupScheduleSet) String() string {
 func (*BackupScheduleSet) ProtoMessage() {}
 
 func (x *BackupScheduleSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12231,7 +13315,7 @@ func (x *BackupScheduleSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleSet.ProtoReflect.Descriptor instead.
 func (*BackupScheduleSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *BackupScheduleSet) GetSchedule() *BackupSchedule {
@@ -12250,7 +13334,7 @@ type BackupScheduleRemove struct {
 
 func (x *BackupScheduleRemove) Reset() {
 	*x = BackupScheduleRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12262,7 +13346,7 @@ func (x *BackupScheduleRemove) String() string {
 func (*BackupScheduleRemove) ProtoMessage() {}
 
 func (x *BackupScheduleRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12275,7 +13359,7 @@ func (x *BackupScheduleRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemove.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *BackupScheduleRemove) GetName() string {
@@ -12300,7 +13384,7 @@ type BackupSlot struct {
 
 func (x *BackupSlot) Reset() {
 	*x = BackupSlot{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12312,7 +13396,7 @@ func (x *BackupSlot) String() string {
 func (*BackupSlot) ProtoMessage() {}
 
 func (x *BackupSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12325,7 +13409,7 @@ func (x *BackupSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSlot.ProtoReflect.Descriptor instead.
 func (*BackupSlot) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *BackupSlot) GetSchedule() string {
@@ -12374,7 +13458,7 @@ type BackupRun struct {
 
 func (x *BackupRun) Reset() {
 	*x = BackupRun{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12386,7 +13470,7 @@ func (x *BackupRun) String() string {
 func (*BackupRun) ProtoMessage() {}
 
 func (x *BackupRun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12399,7 +13483,7 @@ func (x *BackupRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRun.ProtoReflect.Descriptor instead.
 func (*BackupRun) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *BackupRun) GetMachines() []string {
@@ -12426,7 +13510,7 @@ type BackupCancel struct {
 
 func (x *BackupCancel) Reset() {
 	*x = BackupCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12438,7 +13522,7 @@ func (x *BackupCancel) String() string {
 func (*BackupCancel) ProtoMessage() {}
 
 func (x *BackupCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12451,7 +13535,7 @@ func (x *BackupCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancel.ProtoReflect.Descriptor instead.
 func (*BackupCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *BackupCancel) GetMachine() string {
@@ -12482,7 +13566,7 @@ type BackupBegin struct {
 
 func (x *BackupBegin) Reset() {
 	*x = BackupBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12494,7 +13578,7 @@ func (x *BackupBegin) String() string {
 func (*BackupBegin) ProtoMessage() {}
 
 func (x *BackupBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12507,7 +13591,7 @@ func (x *BackupBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupBegin.ProtoReflect.Descriptor instead.
 func (*BackupBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *BackupBegin) GetMachine() string {
@@ -12560,7 +13644,7 @@ type BackupEnd struct {
 
 func (x *BackupEnd) Reset() {
 	*x = BackupEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12572,7 +13656,7 @@ func (x *BackupEnd) String() string {
 func (*BackupEnd) ProtoMessage() {}
 
 func (x *BackupEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12585,7 +13669,7 @@ func (x *BackupEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupEnd.ProtoReflect.Descriptor instead.
 func (*BackupEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *BackupEnd) GetMachine() string {
@@ -12643,7 +13727,7 @@ type BackupRead struct {
 
 func (x *BackupRead) Reset() {
 	*x = BackupRead{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12655,7 +13739,7 @@ func (x *BackupRead) String() string {
 func (*BackupRead) ProtoMessage() {}
 
 func (x *BackupRead) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12668,7 +13752,7 @@ func (x *BackupRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRead.ProtoReflect.Descriptor instead.
 func (*BackupRead) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *BackupRead) GetMachine() string {
@@ -12712,7 +13796,7 @@ type BackupLatest struct {
 
 func (x *BackupLatest) Reset() {
 	*x = BackupLatest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12724,7 +13808,7 @@ func (x *BackupLatest) String() string {
 func (*BackupLatest) ProtoMessage() {}
 
 func (x *BackupLatest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12737,7 +13821,7 @@ func (x *BackupLatest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLatest.ProtoReflect.Descriptor instead.
 func (*BackupLatest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *BackupLatest) GetMachine() string {
@@ -12778,7 +13862,7 @@ type PeerInvite struct {
 
 func (x *PeerInvite) Reset() {
 	*x = PeerInvite{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12790,7 +13874,7 @@ func (x *PeerInvite) String() string {
 func (*PeerInvite) ProtoMessage() {}
 
 func (x *PeerInvite) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12803,7 +13887,7 @@ func (x *PeerInvite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInvite.ProtoReflect.Descriptor instead.
 func (*PeerInvite) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *PeerInvite) GetInvitation() *Invitation {
@@ -12823,7 +13907,7 @@ type PeerAdd struct {
 
 func (x *PeerAdd) Reset() {
 	*x = PeerAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12835,7 +13919,7 @@ func (x *PeerAdd) String() string {
 func (*PeerAdd) ProtoMessage() {}
 
 func (x *PeerAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12848,7 +13932,7 @@ func (x *PeerAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAdd.ProtoReflect.Descriptor instead.
 func (*PeerAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PeerAdd) GetPeer() *Peer {
@@ -12876,7 +13960,7 @@ type PeerSet struct {
 
 func (x *PeerSet) Reset() {
 	*x = PeerSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12888,7 +13972,7 @@ func (x *PeerSet) String() string {
 func (*PeerSet) ProtoMessage() {}
 
 func (x *PeerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12901,7 +13985,7 @@ func (x *PeerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSet.ProtoReflect.Descriptor instead.
 func (*PeerSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *PeerSet) GetName() string {
@@ -12934,7 +14018,7 @@ type PeerRemove struct {
 
 func (x *PeerRemove) Reset() {
 	*x = PeerRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12946,7 +14030,7 @@ func (x *PeerRemove) String() string {
 func (*PeerRemove) ProtoMessage() {}
 
 func (x *PeerRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12959,7 +14043,7 @@ func (x *PeerRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRemove.ProtoReflect.Descriptor instead.
 func (*PeerRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *PeerRemove) GetName() string {
@@ -12984,7 +14068,7 @@ type PeerHeard struct {
 
 func (x *PeerHeard) Reset() {
 	*x = PeerHeard{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12996,7 +14080,7 @@ func (x *PeerHeard) String() string {
 func (*PeerHeard) ProtoMessage() {}
 
 func (x *PeerHeard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13009,7 +14093,7 @@ func (x *PeerHeard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerHeard.ProtoReflect.Descriptor instead.
 func (*PeerHeard) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *PeerHeard) GetPeer() string {
@@ -13062,7 +14146,7 @@ type SiteAlive struct {
 
 func (x *SiteAlive) Reset() {
 	*x = SiteAlive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13074,7 +14158,7 @@ func (x *SiteAlive) String() string {
 func (*SiteAlive) ProtoMessage() {}
 
 func (x *SiteAlive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13087,7 +14171,7 @@ func (x *SiteAlive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAlive.ProtoReflect.Descriptor instead.
 func (*SiteAlive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 type ReplicaEnable struct {
@@ -13103,7 +14187,7 @@ type ReplicaEnable struct {
 
 func (x *ReplicaEnable) Reset() {
 	*x = ReplicaEnable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13115,7 +14199,7 @@ func (x *ReplicaEnable) String() string {
 func (*ReplicaEnable) ProtoMessage() {}
 
 func (x *ReplicaEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13128,7 +14212,7 @@ func (x *ReplicaEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnable.ProtoReflect.Descriptor instead.
 func (*ReplicaEnable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ReplicaEnable) GetMachine() string {
@@ -13175,7 +14259,7 @@ type ReplicaDisable struct {
 
 func (x *ReplicaDisable) Reset() {
 	*x = ReplicaDisable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13187,7 +14271,7 @@ func (x *ReplicaDisable) String() string {
 func (*ReplicaDisable) ProtoMessage() {}
 
 func (x *ReplicaDisable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13200,7 +14284,7 @@ func (x *ReplicaDisable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDisable.ProtoReflect.Descriptor instead.
 func (*ReplicaDisable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ReplicaDisable) GetMachine() string {
@@ -13220,7 +14304,7 @@ type ReplicaDue struct {
 
 func (x *ReplicaDue) Reset() {
 	*x = ReplicaDue{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13232,7 +14316,7 @@ func (x *ReplicaDue) String() string {
 func (*ReplicaDue) ProtoMessage() {}
 
 func (x *ReplicaDue) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13245,7 +14329,7 @@ func (x *ReplicaDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDue.ProtoReflect.Descriptor instead.
 func (*ReplicaDue) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ReplicaDue) GetMachine() string {
@@ -13264,7 +14348,7 @@ type ReplicaLate struct {
 
 func (x *ReplicaLate) Reset() {
 	*x = ReplicaLate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13276,7 +14360,7 @@ func (x *ReplicaLate) String() string {
 func (*ReplicaLate) ProtoMessage() {}
 
 func (x *ReplicaLate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13289,7 +14373,7 @@ func (x *ReplicaLate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLate.ProtoReflect.Descriptor instead.
 func (*ReplicaLate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ReplicaLate) GetMachine() string {
@@ -13313,7 +14397,7 @@ type ReplicaReceive struct {
 
 func (x *ReplicaReceive) Reset() {
 	*x = ReplicaReceive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13325,7 +14409,7 @@ func (x *ReplicaReceive) String() string {
 func (*ReplicaReceive) ProtoMessage() {}
 
 func (x *ReplicaReceive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13338,7 +14422,7 @@ func (x *ReplicaReceive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReceive.ProtoReflect.Descriptor instead.
 func (*ReplicaReceive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ReplicaReceive) GetPeer() string {
@@ -13388,7 +14472,7 @@ type ReplicaLeave struct {
 
 func (x *ReplicaLeave) Reset() {
 	*x = ReplicaLeave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13400,7 +14484,7 @@ func (x *ReplicaLeave) String() string {
 func (*ReplicaLeave) ProtoMessage() {}
 
 func (x *ReplicaLeave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13413,7 +14497,7 @@ func (x *ReplicaLeave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLeave.ProtoReflect.Descriptor instead.
 func (*ReplicaLeave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ReplicaLeave) GetMachine() string {
@@ -13448,7 +14532,7 @@ type ReplicaTake struct {
 
 func (x *ReplicaTake) Reset() {
 	*x = ReplicaTake{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13460,7 +14544,7 @@ func (x *ReplicaTake) String() string {
 func (*ReplicaTake) ProtoMessage() {}
 
 func (x *ReplicaTake) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13473,7 +14557,7 @@ func (x *ReplicaTake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTake.ProtoReflect.Descriptor instead.
 func (*ReplicaTake) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ReplicaTake) GetMachine() string {
@@ -13507,7 +14591,7 @@ type ReplicaRestore struct {
 
 func (x *ReplicaRestore) Reset() {
 	*x = ReplicaRestore{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13519,7 +14603,7 @@ func (x *ReplicaRestore) String() string {
 func (*ReplicaRestore) ProtoMessage() {}
 
 func (x *ReplicaRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13532,7 +14616,7 @@ func (x *ReplicaRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRestore.ProtoReflect.Descriptor instead.
 func (*ReplicaRestore) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ReplicaRestore) GetReplica() *Replica {
@@ -13553,7 +14637,7 @@ type AuthorityAdd struct {
 
 func (x *AuthorityAdd) Reset() {
 	*x = AuthorityAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13565,7 +14649,7 @@ func (x *AuthorityAdd) String() string {
 func (*AuthorityAdd) ProtoMessage() {}
 
 func (x *AuthorityAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13578,7 +14662,7 @@ func (x *AuthorityAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityAdd.ProtoReflect.Descriptor instead.
 func (*AuthorityAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AuthorityAdd) GetCertificate() []byte {
@@ -13606,7 +14690,7 @@ type AuthorityAdvance struct {
 
 func (x *AuthorityAdvance) Reset() {
 	*x = AuthorityAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13618,7 +14702,7 @@ func (x *AuthorityAdvance) String() string {
 func (*AuthorityAdvance) ProtoMessage() {}
 
 func (x *AuthorityAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13631,7 +14715,7 @@ func (x *AuthorityAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityAdvance.ProtoReflect.Descriptor instead.
 func (*AuthorityAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *AuthorityAdvance) GetId() uint64 {
@@ -13660,7 +14744,7 @@ type AdministratorAdd struct {
 
 func (x *AdministratorAdd) Reset() {
 	*x = AdministratorAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13672,7 +14756,7 @@ func (x *AdministratorAdd) String() string {
 func (*AdministratorAdd) ProtoMessage() {}
 
 func (x *AdministratorAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13685,7 +14769,7 @@ func (x *AdministratorAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorAdd.ProtoReflect.Descriptor instead.
 func (*AdministratorAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *AdministratorAdd) GetAdministrator() *Administrator {
@@ -13712,7 +14796,7 @@ type AdministratorRemove struct {
 
 func (x *AdministratorRemove) Reset() {
 	*x = AdministratorRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13724,7 +14808,7 @@ func (x *AdministratorRemove) String() string {
 func (*AdministratorRemove) ProtoMessage() {}
 
 func (x *AdministratorRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13737,7 +14821,7 @@ func (x *AdministratorRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorRemove.ProtoReflect.Descriptor instead.
 func (*AdministratorRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AdministratorRemove) GetUser() string {
@@ -13758,7 +14842,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13770,7 +14854,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13783,7 +14867,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *GossipKey) GetGeneration() uint64 {
@@ -13810,7 +14894,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13822,7 +14906,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13835,7 +14919,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ClusterUpgrade) GetFormat() uint32 {
@@ -13854,7 +14938,7 @@ type NodeAdd struct {
 
 func (x *NodeAdd) Reset() {
 	*x = NodeAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13866,7 +14950,7 @@ func (x *NodeAdd) String() string {
 func (*NodeAdd) ProtoMessage() {}
 
 func (x *NodeAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13879,7 +14963,7 @@ func (x *NodeAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAdd.ProtoReflect.Descriptor instead.
 func (*NodeAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *NodeAdd) GetNode() *Node {
@@ -13898,7 +14982,7 @@ type NodeRemove struct {
 
 func (x *NodeRemove) Reset() {
 	*x = NodeRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13910,7 +14994,7 @@ func (x *NodeRemove) String() string {
 func (*NodeRemove) ProtoMessage() {}
 
 func (x *NodeRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13923,7 +15007,7 @@ func (x *NodeRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemove.ProtoReflect.Descriptor instead.
 func (*NodeRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *NodeRemove) GetNode() uint64 {
@@ -13943,7 +15027,7 @@ type NodeLeave struct {
 
 func (x *NodeLeave) Reset() {
 	*x = NodeLeave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13955,7 +15039,7 @@ func (x *NodeLeave) String() string {
 func (*NodeLeave) ProtoMessage() {}
 
 func (x *NodeLeave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13968,7 +15052,7 @@ func (x *NodeLeave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLeave.ProtoReflect.Descriptor instead.
 func (*NodeLeave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *NodeLeave) GetNode() uint64 {
@@ -13995,7 +15079,7 @@ type NodeSet struct {
 
 func (x *NodeSet) Reset() {
 	*x = NodeSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14007,7 +15091,7 @@ func (x *NodeSet) String() string {
 func (*NodeSet) ProtoMessage() {}
 
 func (x *NodeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14020,7 +15104,7 @@ func (x *NodeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSet.ProtoReflect.Descriptor instead.
 func (*NodeSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *NodeSet) GetNode() uint64 {
@@ -14055,7 +15139,7 @@ type NodeDown struct {
 
 func (x *NodeDown) Reset() {
 	*x = NodeDown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14067,7 +15151,7 @@ func (x *NodeDown) String() string {
 func (*NodeDown) ProtoMessage() {}
 
 func (x *NodeDown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14080,7 +15164,7 @@ func (x *NodeDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDown.ProtoReflect.Descriptor instead.
 func (*NodeDown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *NodeDown) GetNode() uint64 {
@@ -14157,7 +15241,7 @@ type FenceProof struct {
 
 func (x *FenceProof) Reset() {
 	*x = FenceProof{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14169,7 +15253,7 @@ func (x *FenceProof) String() string {
 func (*FenceProof) ProtoMessage() {}
 
 func (x *FenceProof) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14182,7 +15266,7 @@ func (x *FenceProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceProof.ProtoReflect.Descriptor instead.
 func (*FenceProof) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *FenceProof) GetNode() uint64 {
@@ -14217,7 +15301,7 @@ type PowerSet struct {
 
 func (x *PowerSet) Reset() {
 	*x = PowerSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14229,7 +15313,7 @@ func (x *PowerSet) String() string {
 func (*PowerSet) ProtoMessage() {}
 
 func (x *PowerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14242,7 +15326,7 @@ func (x *PowerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerSet.ProtoReflect.Descriptor instead.
 func (*PowerSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *PowerSet) GetNode() uint64 {
@@ -14271,7 +15355,7 @@ type PowerCut struct {
 
 func (x *PowerCut) Reset() {
 	*x = PowerCut{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14283,7 +15367,7 @@ func (x *PowerCut) String() string {
 func (*PowerCut) ProtoMessage() {}
 
 func (x *PowerCut) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14296,7 +15380,7 @@ func (x *PowerCut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerCut.ProtoReflect.Descriptor instead.
 func (*PowerCut) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *PowerCut) GetNode() uint64 {
@@ -14332,7 +15416,7 @@ type PowerFailed struct {
 
 func (x *PowerFailed) Reset() {
 	*x = PowerFailed{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14344,7 +15428,7 @@ func (x *PowerFailed) String() string {
 func (*PowerFailed) ProtoMessage() {}
 
 func (x *PowerFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14357,7 +15441,7 @@ func (x *PowerFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerFailed.ProtoReflect.Descriptor instead.
 func (*PowerFailed) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *PowerFailed) GetNode() uint64 {
@@ -14392,7 +15476,7 @@ type PowerRestored struct {
 
 func (x *PowerRestored) Reset() {
 	*x = PowerRestored{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14404,7 +15488,7 @@ func (x *PowerRestored) String() string {
 func (*PowerRestored) ProtoMessage() {}
 
 func (x *PowerRestored) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14417,7 +15501,7 @@ func (x *PowerRestored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerRestored.ProtoReflect.Descriptor instead.
 func (*PowerRestored) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *PowerRestored) GetNode() uint64 {
@@ -14444,7 +15528,7 @@ type NodeUp struct {
 
 func (x *NodeUp) Reset() {
 	*x = NodeUp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14456,7 +15540,7 @@ func (x *NodeUp) String() string {
 func (*NodeUp) ProtoMessage() {}
 
 func (x *NodeUp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14469,7 +15553,7 @@ func (x *NodeUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUp.ProtoReflect.Descriptor instead.
 func (*NodeUp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *NodeUp) GetNode() uint64 {
@@ -14498,7 +15582,7 @@ type NodeReport struct {
 
 func (x *NodeReport) Reset() {
 	*x = NodeReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14510,7 +15594,7 @@ func (x *NodeReport) String() string {
 func (*NodeReport) ProtoMessage() {}
 
 func (x *NodeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14523,7 +15607,7 @@ func (x *NodeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
 func (*NodeReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *NodeReport) GetNode() uint64 {
@@ -14563,7 +15647,7 @@ type DiskAdd struct {
 
 func (x *DiskAdd) Reset() {
 	*x = DiskAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14575,7 +15659,7 @@ func (x *DiskAdd) String() string {
 func (*DiskAdd) ProtoMessage() {}
 
 func (x *DiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14588,7 +15672,7 @@ func (x *DiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAdd.ProtoReflect.Descriptor instead.
 func (*DiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DiskAdd) GetDisk() *Disk {
@@ -14610,7 +15694,7 @@ type DiskClaim struct {
 
 func (x *DiskClaim) Reset() {
 	*x = DiskClaim{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14622,7 +15706,7 @@ func (x *DiskClaim) String() string {
 func (*DiskClaim) ProtoMessage() {}
 
 func (x *DiskClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14635,7 +15719,7 @@ func (x *DiskClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskClaim.ProtoReflect.Descriptor instead.
 func (*DiskClaim) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *DiskClaim) GetDisk() string {
@@ -14668,7 +15752,7 @@ type PortalAdd struct {
 
 func (x *PortalAdd) Reset() {
 	*x = PortalAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14680,7 +15764,7 @@ func (x *PortalAdd) String() string {
 func (*PortalAdd) ProtoMessage() {}
 
 func (x *PortalAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14693,7 +15777,7 @@ func (x *PortalAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortalAdd.ProtoReflect.Descriptor instead.
 func (*PortalAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *PortalAdd) GetPortal() string {
@@ -14716,7 +15800,7 @@ type QuorumSet struct {
 
 func (x *QuorumSet) Reset() {
 	*x = QuorumSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14728,7 +15812,7 @@ func (x *QuorumSet) String() string {
 func (*QuorumSet) ProtoMessage() {}
 
 func (x *QuorumSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14741,7 +15825,7 @@ func (x *QuorumSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSet.ProtoReflect.Descriptor instead.
 func (*QuorumSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *QuorumSet) GetMode() QuorumMode {
@@ -14790,7 +15874,7 @@ type WitnessHosted struct {
 
 func (x *WitnessHosted) Reset() {
 	*x = WitnessHosted{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14802,7 +15886,7 @@ func (x *WitnessHosted) String() string {
 func (*WitnessHosted) ProtoMessage() {}
 
 func (x *WitnessHosted) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14815,7 +15899,7 @@ func (x *WitnessHosted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessHosted.ProtoReflect.Descriptor instead.
 func (*WitnessHosted) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *WitnessHosted) GetNode() uint64 {
@@ -14848,7 +15932,7 @@ type WitnessDropped struct {
 
 func (x *WitnessDropped) Reset() {
 	*x = WitnessDropped{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14860,7 +15944,7 @@ func (x *WitnessDropped) String() string {
 func (*WitnessDropped) ProtoMessage() {}
 
 func (x *WitnessDropped) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14873,7 +15957,7 @@ func (x *WitnessDropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessDropped.ProtoReflect.Descriptor instead.
 func (*WitnessDropped) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *WitnessDropped) GetVoter() uint64 {
@@ -14892,7 +15976,7 @@ type CsvEnable struct {
 
 func (x *CsvEnable) Reset() {
 	*x = CsvEnable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14904,7 +15988,7 @@ func (x *CsvEnable) String() string {
 func (*CsvEnable) ProtoMessage() {}
 
 func (x *CsvEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14917,7 +16001,7 @@ func (x *CsvEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnable.ProtoReflect.Descriptor instead.
 func (*CsvEnable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CsvEnable) GetEnabled() bool {
@@ -14942,7 +16026,7 @@ type VolumeAdd struct {
 
 func (x *VolumeAdd) Reset() {
 	*x = VolumeAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14954,7 +16038,7 @@ func (x *VolumeAdd) String() string {
 func (*VolumeAdd) ProtoMessage() {}
 
 func (x *VolumeAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14967,7 +16051,7 @@ func (x *VolumeAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeAdd.ProtoReflect.Descriptor instead.
 func (*VolumeAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *VolumeAdd) GetName() string {
@@ -15031,7 +16115,7 @@ type VolumeAssign struct {
 
 func (x *VolumeAssign) Reset() {
 	*x = VolumeAssign{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15043,7 +16127,7 @@ func (x *VolumeAssign) String() string {
 func (*VolumeAssign) ProtoMessage() {}
 
 func (x *VolumeAssign) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15056,7 +16140,7 @@ func (x *VolumeAssign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeAssign.ProtoReflect.Descriptor instead.
 func (*VolumeAssign) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *VolumeAssign) GetName() string {
@@ -15104,7 +16188,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15116,7 +16200,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15129,7 +16213,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *VolumeReport) GetName() string {
@@ -15208,7 +16292,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15220,7 +16304,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15233,7 +16317,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *VolumeMove) GetName() string {
@@ -15280,7 +16364,7 @@ type VolumeReleased struct {
 
 func (x *VolumeReleased) Reset() {
 	*x = VolumeReleased{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15292,7 +16376,7 @@ func (x *VolumeReleased) String() string {
 func (*VolumeReleased) ProtoMessage() {}
 
 func (x *VolumeReleased) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15305,7 +16389,7 @@ func (x *VolumeReleased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReleased.ProtoReflect.Descriptor instead.
 func (*VolumeReleased) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *VolumeReleased) GetName() string {
@@ -15356,7 +16440,7 @@ type VolumeMaintenance struct {
 
 func (x *VolumeMaintenance) Reset() {
 	*x = VolumeMaintenance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15368,7 +16452,7 @@ func (x *VolumeMaintenance) String() string {
 func (*VolumeMaintenance) ProtoMessage() {}
 
 func (x *VolumeMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15381,7 +16465,7 @@ func (x *VolumeMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMaintenance.ProtoReflect.Descriptor instead.
 func (*VolumeMaintenance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *VolumeMaintenance) GetName() string {
@@ -15422,7 +16506,7 @@ type VolumeRemove struct {
 
 func (x *VolumeRemove) Reset() {
 	*x = VolumeRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15434,7 +16518,7 @@ func (x *VolumeRemove) String() string {
 func (*VolumeRemove) ProtoMessage() {}
 
 func (x *VolumeRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15447,7 +16531,7 @@ func (x *VolumeRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRemove.ProtoReflect.Descriptor instead.
 func (*VolumeRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *VolumeRemove) GetName() string {
@@ -15467,7 +16551,7 @@ type VolumeRemoved struct {
 
 func (x *VolumeRemoved) Reset() {
 	*x = VolumeRemoved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15479,7 +16563,7 @@ func (x *VolumeRemoved) String() string {
 func (*VolumeRemoved) ProtoMessage() {}
 
 func (x *VolumeRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15492,7 +16576,7 @@ func (x *VolumeRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRemoved.ProtoReflect.Descriptor instead.
 func (*VolumeRemoved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *VolumeRemoved) GetName() string {
@@ -15519,7 +16603,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15531,7 +16615,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15544,7 +16628,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -15574,7 +16658,7 @@ type VolumeGrown struct {
 
 func (x *VolumeGrown) Reset() {
 	*x = VolumeGrown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15586,7 +16670,7 @@ func (x *VolumeGrown) String() string {
 func (*VolumeGrown) ProtoMessage() {}
 
 func (x *VolumeGrown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15599,7 +16683,7 @@ func (x *VolumeGrown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeGrown.ProtoReflect.Descriptor instead.
 func (*VolumeGrown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *VolumeGrown) GetName() string {
@@ -15639,7 +16723,7 @@ type GroupAdd struct {
 
 func (x *GroupAdd) Reset() {
 	*x = GroupAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15651,7 +16735,7 @@ func (x *GroupAdd) String() string {
 func (*GroupAdd) ProtoMessage() {}
 
 func (x *GroupAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15664,7 +16748,7 @@ func (x *GroupAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAdd.ProtoReflect.Descriptor instead.
 func (*GroupAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *GroupAdd) GetGroup() *Group {
@@ -15686,7 +16770,7 @@ type GroupPolicySet struct {
 
 func (x *GroupPolicySet) Reset() {
 	*x = GroupPolicySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15698,7 +16782,7 @@ func (x *GroupPolicySet) String() string {
 func (*GroupPolicySet) ProtoMessage() {}
 
 func (x *GroupPolicySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15711,7 +16795,7 @@ func (x *GroupPolicySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPolicySet.ProtoReflect.Descriptor instead.
 func (*GroupPolicySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *GroupPolicySet) GetName() string {
@@ -15751,7 +16835,7 @@ type ResourceSet struct {
 
 func (x *ResourceSet) Reset() {
 	*x = ResourceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15763,7 +16847,7 @@ func (x *ResourceSet) String() string {
 func (*ResourceSet) ProtoMessage() {}
 
 func (x *ResourceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15776,7 +16860,7 @@ func (x *ResourceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSet.ProtoReflect.Descriptor instead.
 func (*ResourceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ResourceSet) GetGroup() string {
@@ -15824,7 +16908,7 @@ type ResourceRemove struct {
 
 func (x *ResourceRemove) Reset() {
 	*x = ResourceRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15836,7 +16920,7 @@ func (x *ResourceRemove) String() string {
 func (*ResourceRemove) ProtoMessage() {}
 
 func (x *ResourceRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15849,7 +16933,7 @@ func (x *ResourceRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemove.ProtoReflect.Descriptor instead.
 func (*ResourceRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ResourceRemove) GetGroup() string {
@@ -15878,7 +16962,7 @@ type GroupHealth struct {
 
 func (x *GroupHealth) Reset() {
 	*x = GroupHealth{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15890,7 +16974,7 @@ func (x *GroupHealth) String() string {
 func (*GroupHealth) ProtoMessage() {}
 
 func (x *GroupHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15903,7 +16987,7 @@ func (x *GroupHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupHealth.ProtoReflect.Descriptor instead.
 func (*GroupHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *GroupHealth) GetName() string {
@@ -15941,7 +17025,7 @@ type GroupAnswer struct {
 
 func (x *GroupAnswer) Reset() {
 	*x = GroupAnswer{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15953,7 +17037,7 @@ func (x *GroupAnswer) String() string {
 func (*GroupAnswer) ProtoMessage() {}
 
 func (x *GroupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15966,7 +17050,7 @@ func (x *GroupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAnswer.ProtoReflect.Descriptor instead.
 func (*GroupAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *GroupAnswer) GetName() string {
@@ -16014,7 +17098,7 @@ type AffinitySet struct {
 
 func (x *AffinitySet) Reset() {
 	*x = AffinitySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16026,7 +17110,7 @@ func (x *AffinitySet) String() string {
 func (*AffinitySet) ProtoMessage() {}
 
 func (x *AffinitySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16039,7 +17123,7 @@ func (x *AffinitySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffinitySet.ProtoReflect.Descriptor instead.
 func (*AffinitySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *AffinitySet) GetAffinity() *Affinity {
@@ -16058,7 +17142,7 @@ type AffinityRemove struct {
 
 func (x *AffinityRemove) Reset() {
 	*x = AffinityRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16070,7 +17154,7 @@ func (x *AffinityRemove) String() string {
 func (*AffinityRemove) ProtoMessage() {}
 
 func (x *AffinityRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16083,7 +17167,7 @@ func (x *AffinityRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffinityRemove.ProtoReflect.Descriptor instead.
 func (*AffinityRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *AffinityRemove) GetName() string {
@@ -16105,7 +17189,7 @@ type PlacementSet struct {
 
 func (x *PlacementSet) Reset() {
 	*x = PlacementSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16117,7 +17201,7 @@ func (x *PlacementSet) String() string {
 func (*PlacementSet) ProtoMessage() {}
 
 func (x *PlacementSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16130,7 +17214,7 @@ func (x *PlacementSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSet.ProtoReflect.Descriptor instead.
 func (*PlacementSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *PlacementSet) GetSettings() *PlacementSettings {
@@ -16158,7 +17242,7 @@ type QuarantineEnd struct {
 
 func (x *QuarantineEnd) Reset() {
 	*x = QuarantineEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16170,7 +17254,7 @@ func (x *QuarantineEnd) String() string {
 func (*QuarantineEnd) ProtoMessage() {}
 
 func (x *QuarantineEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16183,7 +17267,7 @@ func (x *QuarantineEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineEnd.ProtoReflect.Descriptor instead.
 func (*QuarantineEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *QuarantineEnd) GetNode() uint64 {
@@ -16211,7 +17295,7 @@ type BalanceSet struct {
 
 func (x *BalanceSet) Reset() {
 	*x = BalanceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16223,7 +17307,7 @@ func (x *BalanceSet) String() string {
 func (*BalanceSet) ProtoMessage() {}
 
 func (x *BalanceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16236,7 +17320,7 @@ func (x *BalanceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceSet.ProtoReflect.Descriptor instead.
 func (*BalanceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *BalanceSet) GetSettings() *BalanceSettings {
@@ -16264,7 +17348,7 @@ type NodeClassify struct {
 
 func (x *NodeClassify) Reset() {
 	*x = NodeClassify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16276,7 +17360,7 @@ func (x *NodeClassify) String() string {
 func (*NodeClassify) ProtoMessage() {}
 
 func (x *NodeClassify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16289,7 +17373,7 @@ func (x *NodeClassify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClassify.ProtoReflect.Descriptor instead.
 func (*NodeClassify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *NodeClassify) GetNode() uint64 {
@@ -16316,7 +17400,7 @@ type UpdateStart struct {
 
 func (x *UpdateStart) Reset() {
 	*x = UpdateStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16328,7 +17412,7 @@ func (x *UpdateStart) String() string {
 func (*UpdateStart) ProtoMessage() {}
 
 func (x *UpdateStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16341,7 +17425,7 @@ func (x *UpdateStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStart.ProtoReflect.Descriptor instead.
 func (*UpdateStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *UpdateStart) GetUpdate() *Update {
@@ -16363,7 +17447,7 @@ type UpdateAdvance struct {
 
 func (x *UpdateAdvance) Reset() {
 	*x = UpdateAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16375,7 +17459,7 @@ func (x *UpdateAdvance) String() string {
 func (*UpdateAdvance) ProtoMessage() {}
 
 func (x *UpdateAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16388,7 +17472,7 @@ func (x *UpdateAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAdvance.ProtoReflect.Descriptor instead.
 func (*UpdateAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *UpdateAdvance) GetId() uint64 {
@@ -16426,7 +17510,7 @@ type UpdateEnd struct {
 
 func (x *UpdateEnd) Reset() {
 	*x = UpdateEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16438,7 +17522,7 @@ func (x *UpdateEnd) String() string {
 func (*UpdateEnd) ProtoMessage() {}
 
 func (x *UpdateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16451,7 +17535,7 @@ func (x *UpdateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateEnd.ProtoReflect.Descriptor instead.
 func (*UpdateEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *UpdateEnd) GetId() uint64 {
@@ -16492,7 +17576,7 @@ type UpdateResume struct {
 
 func (x *UpdateResume) Reset() {
 	*x = UpdateResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16504,7 +17588,7 @@ func (x *UpdateResume) String() string {
 func (*UpdateResume) ProtoMessage() {}
 
 func (x *UpdateResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16517,7 +17601,7 @@ func (x *UpdateResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateResume.ProtoReflect.Descriptor instead.
 func (*UpdateResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *UpdateResume) GetSkip() bool {
@@ -16540,7 +17624,7 @@ type UpdateBegun struct {
 
 func (x *UpdateBegun) Reset() {
 	*x = UpdateBegun{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16552,7 +17636,7 @@ func (x *UpdateBegun) String() string {
 func (*UpdateBegun) ProtoMessage() {}
 
 func (x *UpdateBegun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16565,7 +17649,7 @@ func (x *UpdateBegun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBegun.ProtoReflect.Descriptor instead.
 func (*UpdateBegun) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *UpdateBegun) GetId() uint64 {
@@ -16611,7 +17695,7 @@ type UpdateRan struct {
 
 func (x *UpdateRan) Reset() {
 	*x = UpdateRan{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16623,7 +17707,7 @@ func (x *UpdateRan) String() string {
 func (*UpdateRan) ProtoMessage() {}
 
 func (x *UpdateRan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16636,7 +17720,7 @@ func (x *UpdateRan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRan.ProtoReflect.Descriptor instead.
 func (*UpdateRan) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *UpdateRan) GetId() uint64 {
@@ -16691,7 +17775,7 @@ type RoomReport struct {
 
 func (x *RoomReport) Reset() {
 	*x = RoomReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16703,7 +17787,7 @@ func (x *RoomReport) String() string {
 func (*RoomReport) ProtoMessage() {}
 
 func (x *RoomReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16716,7 +17800,7 @@ func (x *RoomReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomReport.ProtoReflect.Descriptor instead.
 func (*RoomReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RoomReport) GetShortages() []*Shortage {
@@ -16736,7 +17820,7 @@ type GroupRemove struct {
 
 func (x *GroupRemove) Reset() {
 	*x = GroupRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16748,7 +17832,7 @@ func (x *GroupRemove) String() string {
 func (*GroupRemove) ProtoMessage() {}
 
 func (x *GroupRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16761,7 +17845,7 @@ func (x *GroupRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRemove.ProtoReflect.Descriptor instead.
 func (*GroupRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *GroupRemove) GetName() string {
@@ -16791,7 +17875,7 @@ type GroupDesire struct {
 
 func (x *GroupDesire) Reset() {
 	*x = GroupDesire{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16803,7 +17887,7 @@ func (x *GroupDesire) String() string {
 func (*GroupDesire) ProtoMessage() {}
 
 func (x *GroupDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16816,7 +17900,7 @@ func (x *GroupDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDesire.ProtoReflect.Descriptor instead.
 func (*GroupDesire) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *GroupDesire) GetName() string {
@@ -16866,7 +17950,7 @@ type GroupAssign struct {
 
 func (x *GroupAssign) Reset() {
 	*x = GroupAssign{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16878,7 +17962,7 @@ func (x *GroupAssign) String() string {
 func (*GroupAssign) ProtoMessage() {}
 
 func (x *GroupAssign) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16891,7 +17975,7 @@ func (x *GroupAssign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAssign.ProtoReflect.Descriptor instead.
 func (*GroupAssign) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *GroupAssign) GetName() string {
@@ -16935,7 +18019,7 @@ type GroupReport struct {
 
 func (x *GroupReport) Reset() {
 	*x = GroupReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16947,7 +18031,7 @@ func (x *GroupReport) String() string {
 func (*GroupReport) ProtoMessage() {}
 
 func (x *GroupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16960,7 +18044,7 @@ func (x *GroupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReport.ProtoReflect.Descriptor instead.
 func (*GroupReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *GroupReport) GetName() string {
@@ -17009,7 +18093,7 @@ type GroupSave struct {
 
 func (x *GroupSave) Reset() {
 	*x = GroupSave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17021,7 +18105,7 @@ func (x *GroupSave) String() string {
 func (*GroupSave) ProtoMessage() {}
 
 func (x *GroupSave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17034,7 +18118,7 @@ func (x *GroupSave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSave.ProtoReflect.Descriptor instead.
 func (*GroupSave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *GroupSave) GetName() string {
@@ -17068,7 +18152,7 @@ type GroupSaved struct {
 
 func (x *GroupSaved) Reset() {
 	*x = GroupSaved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17080,7 +18164,7 @@ func (x *GroupSaved) String() string {
 func (*GroupSaved) ProtoMessage() {}
 
 func (x *GroupSaved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17093,7 +18177,7 @@ func (x *GroupSaved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSaved.ProtoReflect.Descriptor instead.
 func (*GroupSaved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *GroupSaved) GetName() string {
@@ -17157,7 +18241,7 @@ type GroupSaveEnd struct {
 
 func (x *GroupSaveEnd) Reset() {
 	*x = GroupSaveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17169,7 +18253,7 @@ func (x *GroupSaveEnd) String() string {
 func (*GroupSaveEnd) ProtoMessage() {}
 
 func (x *GroupSaveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17182,7 +18266,7 @@ func (x *GroupSaveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSaveEnd.ProtoReflect.Descriptor instead.
 func (*GroupSaveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{178}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *GroupSaveEnd) GetName() string {
@@ -17221,7 +18305,7 @@ type GroupResume struct {
 
 func (x *GroupResume) Reset() {
 	*x = GroupResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17233,7 +18317,7 @@ func (x *GroupResume) String() string {
 func (*GroupResume) ProtoMessage() {}
 
 func (x *GroupResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17246,7 +18330,7 @@ func (x *GroupResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupResume.ProtoReflect.Descriptor instead.
 func (*GroupResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{179}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *GroupResume) GetName() string {
@@ -17294,7 +18378,7 @@ type GroupDiscard struct {
 
 func (x *GroupDiscard) Reset() {
 	*x = GroupDiscard{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17306,7 +18390,7 @@ func (x *GroupDiscard) String() string {
 func (*GroupDiscard) ProtoMessage() {}
 
 func (x *GroupDiscard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17319,7 +18403,7 @@ func (x *GroupDiscard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDiscard.ProtoReflect.Descriptor instead.
 func (*GroupDiscard) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{180}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *GroupDiscard) GetName() string {
@@ -17340,7 +18424,7 @@ type CheckpointCreate struct {
 
 func (x *CheckpointCreate) Reset() {
 	*x = CheckpointCreate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17352,7 +18436,7 @@ func (x *CheckpointCreate) String() string {
 func (*CheckpointCreate) ProtoMessage() {}
 
 func (x *CheckpointCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17365,7 +18449,7 @@ func (x *CheckpointCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreate.ProtoReflect.Descriptor instead.
 func (*CheckpointCreate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{181}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *CheckpointCreate) GetGroup() string {
@@ -17401,7 +18485,7 @@ type CheckpointRevert struct {
 
 func (x *CheckpointRevert) Reset() {
 	*x = CheckpointRevert{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17413,7 +18497,7 @@ func (x *CheckpointRevert) String() string {
 func (*CheckpointRevert) ProtoMessage() {}
 
 func (x *CheckpointRevert) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17426,7 +18510,7 @@ func (x *CheckpointRevert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevert.ProtoReflect.Descriptor instead.
 func (*CheckpointRevert) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{182}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *CheckpointRevert) GetGroup() string {
@@ -17460,7 +18544,7 @@ type CheckpointDelete struct {
 
 func (x *CheckpointDelete) Reset() {
 	*x = CheckpointDelete{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17472,7 +18556,7 @@ func (x *CheckpointDelete) String() string {
 func (*CheckpointDelete) ProtoMessage() {}
 
 func (x *CheckpointDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17485,7 +18569,7 @@ func (x *CheckpointDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDelete.ProtoReflect.Descriptor instead.
 func (*CheckpointDelete) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{183}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *CheckpointDelete) GetGroup() string {
@@ -17514,7 +18598,7 @@ type CheckpointsBegin struct {
 
 func (x *CheckpointsBegin) Reset() {
 	*x = CheckpointsBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17526,7 +18610,7 @@ func (x *CheckpointsBegin) String() string {
 func (*CheckpointsBegin) ProtoMessage() {}
 
 func (x *CheckpointsBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17539,7 +18623,7 @@ func (x *CheckpointsBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsBegin.ProtoReflect.Descriptor instead.
 func (*CheckpointsBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{184}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *CheckpointsBegin) GetGroup() string {
@@ -17573,7 +18657,7 @@ type CheckpointsStep struct {
 
 func (x *CheckpointsStep) Reset() {
 	*x = CheckpointsStep{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17585,7 +18669,7 @@ func (x *CheckpointsStep) String() string {
 func (*CheckpointsStep) ProtoMessage() {}
 
 func (x *CheckpointsStep) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17598,7 +18682,7 @@ func (x *CheckpointsStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsStep.ProtoReflect.Descriptor instead.
 func (*CheckpointsStep) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{185}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *CheckpointsStep) GetGroup() string {
@@ -17682,7 +18766,7 @@ type LayerMade struct {
 
 func (x *LayerMade) Reset() {
 	*x = LayerMade{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17694,7 +18778,7 @@ func (x *LayerMade) String() string {
 func (*LayerMade) ProtoMessage() {}
 
 func (x *LayerMade) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17707,7 +18791,7 @@ func (x *LayerMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerMade.ProtoReflect.Descriptor instead.
 func (*LayerMade) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{186}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *LayerMade) GetRequest() uint64 {
@@ -17735,7 +18819,7 @@ type CheckpointTaken struct {
 
 func (x *CheckpointTaken) Reset() {
 	*x = CheckpointTaken{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17747,7 +18831,7 @@ func (x *CheckpointTaken) String() string {
 func (*CheckpointTaken) ProtoMessage() {}
 
 func (x *CheckpointTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17760,7 +18844,7 @@ func (x *CheckpointTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointTaken.ProtoReflect.Descriptor instead.
 func (*CheckpointTaken) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{187}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *CheckpointTaken) GetId() uint64 {
@@ -17793,7 +18877,7 @@ type CheckpointsEnd struct {
 
 func (x *CheckpointsEnd) Reset() {
 	*x = CheckpointsEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17805,7 +18889,7 @@ func (x *CheckpointsEnd) String() string {
 func (*CheckpointsEnd) ProtoMessage() {}
 
 func (x *CheckpointsEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17818,7 +18902,7 @@ func (x *CheckpointsEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsEnd.ProtoReflect.Descriptor instead.
 func (*CheckpointsEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{188}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *CheckpointsEnd) GetGroup() string {
@@ -17875,7 +18959,7 @@ type CheckpointsAdopt struct {
 
 func (x *CheckpointsAdopt) Reset() {
 	*x = CheckpointsAdopt{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17887,7 +18971,7 @@ func (x *CheckpointsAdopt) String() string {
 func (*CheckpointsAdopt) ProtoMessage() {}
 
 func (x *CheckpointsAdopt) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17900,7 +18984,7 @@ func (x *CheckpointsAdopt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsAdopt.ProtoReflect.Descriptor instead.
 func (*CheckpointsAdopt) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{189}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *CheckpointsAdopt) GetGroup() string {
@@ -17929,7 +19013,7 @@ type CheckpointsWarn struct {
 
 func (x *CheckpointsWarn) Reset() {
 	*x = CheckpointsWarn{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17941,7 +19025,7 @@ func (x *CheckpointsWarn) String() string {
 func (*CheckpointsWarn) ProtoMessage() {}
 
 func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17954,7 +19038,7 @@ func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsWarn.ProtoReflect.Descriptor instead.
 func (*CheckpointsWarn) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{190}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *CheckpointsWarn) GetGroup() string {
@@ -17989,7 +19073,7 @@ type GroupRename struct {
 
 func (x *GroupRename) Reset() {
 	*x = GroupRename{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18001,7 +19085,7 @@ func (x *GroupRename) String() string {
 func (*GroupRename) ProtoMessage() {}
 
 func (x *GroupRename) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18014,7 +19098,7 @@ func (x *GroupRename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRename.ProtoReflect.Descriptor instead.
 func (*GroupRename) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{191}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *GroupRename) GetName() string {
@@ -18042,7 +19126,7 @@ type GroupMove struct {
 
 func (x *GroupMove) Reset() {
 	*x = GroupMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18054,7 +19138,7 @@ func (x *GroupMove) String() string {
 func (*GroupMove) ProtoMessage() {}
 
 func (x *GroupMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18067,7 +19151,7 @@ func (x *GroupMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMove.ProtoReflect.Descriptor instead.
 func (*GroupMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{192}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *GroupMove) GetName() string {
@@ -18100,7 +19184,7 @@ type MigrationStart struct {
 
 func (x *MigrationStart) Reset() {
 	*x = MigrationStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18112,7 +19196,7 @@ func (x *MigrationStart) String() string {
 func (*MigrationStart) ProtoMessage() {}
 
 func (x *MigrationStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18125,7 +19209,7 @@ func (x *MigrationStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationStart.ProtoReflect.Descriptor instead.
 func (*MigrationStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{193}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *MigrationStart) GetGroup() string {
@@ -18195,7 +19279,7 @@ type MigrationBegin struct {
 
 func (x *MigrationBegin) Reset() {
 	*x = MigrationBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18207,7 +19291,7 @@ func (x *MigrationBegin) String() string {
 func (*MigrationBegin) ProtoMessage() {}
 
 func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18220,7 +19304,7 @@ func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationBegin.ProtoReflect.Descriptor instead.
 func (*MigrationBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{194}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *MigrationBegin) GetGroup() string {
@@ -18246,7 +19330,7 @@ type MigrationSet struct {
 
 func (x *MigrationSet) Reset() {
 	*x = MigrationSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18258,7 +19342,7 @@ func (x *MigrationSet) String() string {
 func (*MigrationSet) ProtoMessage() {}
 
 func (x *MigrationSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18271,7 +19355,7 @@ func (x *MigrationSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSet.ProtoReflect.Descriptor instead.
 func (*MigrationSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{195}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *MigrationSet) GetSettings() *MigrationSettings {
@@ -18292,7 +19376,7 @@ type StorageMoveStart struct {
 
 func (x *StorageMoveStart) Reset() {
 	*x = StorageMoveStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18304,7 +19388,7 @@ func (x *StorageMoveStart) String() string {
 func (*StorageMoveStart) ProtoMessage() {}
 
 func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18317,7 +19401,7 @@ func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveStart.ProtoReflect.Descriptor instead.
 func (*StorageMoveStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{196}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *StorageMoveStart) GetGroup() string {
@@ -18345,13 +19429,14 @@ type StorageMoveBegin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Finishing     bool                   `protobuf:"varint,1400,opt,name=finishing,proto3" json:"finishing,omitempty"` // the last step of the copy begins; refused while the settings are being changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StorageMoveBegin) Reset() {
 	*x = StorageMoveBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18363,7 +19448,7 @@ func (x *StorageMoveBegin) String() string {
 func (*StorageMoveBegin) ProtoMessage() {}
 
 func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18376,7 +19461,7 @@ func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveBegin.ProtoReflect.Descriptor instead.
 func (*StorageMoveBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{197}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *StorageMoveBegin) GetGroup() string {
@@ -18393,6 +19478,13 @@ func (x *StorageMoveBegin) GetId() uint64 {
 	return 0
 }
 
+func (x *StorageMoveBegin) GetFinishing() bool {
+	if x != nil {
+		return x.Finishing
+	}
+	return false
+}
+
 type StorageMoveSwitch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -18404,7 +19496,7 @@ type StorageMoveSwitch struct {
 
 func (x *StorageMoveSwitch) Reset() {
 	*x = StorageMoveSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18416,7 +19508,7 @@ func (x *StorageMoveSwitch) String() string {
 func (*StorageMoveSwitch) ProtoMessage() {}
 
 func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18429,7 +19521,7 @@ func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveSwitch.ProtoReflect.Descriptor instead.
 func (*StorageMoveSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{198}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *StorageMoveSwitch) GetGroup() string {
@@ -18464,7 +19556,7 @@ type StorageMoveFail struct {
 
 func (x *StorageMoveFail) Reset() {
 	*x = StorageMoveFail{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18476,7 +19568,7 @@ func (x *StorageMoveFail) String() string {
 func (*StorageMoveFail) ProtoMessage() {}
 
 func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18489,7 +19581,7 @@ func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveFail.ProtoReflect.Descriptor instead.
 func (*StorageMoveFail) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{199}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *StorageMoveFail) GetGroup() string {
@@ -18517,13 +19609,14 @@ type StorageMoveEnd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Left          bool                   `protobuf:"varint,1400,opt,name=left,proto3" json:"left,omitempty"` // the directory is still there, and becomes a Leftover
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StorageMoveEnd) Reset() {
 	*x = StorageMoveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18535,7 +19628,7 @@ func (x *StorageMoveEnd) String() string {
 func (*StorageMoveEnd) ProtoMessage() {}
 
 func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18548,7 +19641,7 @@ func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveEnd.ProtoReflect.Descriptor instead.
 func (*StorageMoveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{200}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *StorageMoveEnd) GetGroup() string {
@@ -18565,6 +19658,13 @@ func (x *StorageMoveEnd) GetId() uint64 {
 	return 0
 }
 
+func (x *StorageMoveEnd) GetLeft() bool {
+	if x != nil {
+		return x.Left
+	}
+	return false
+}
+
 type MigrationSwitch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -18576,7 +19676,7 @@ type MigrationSwitch struct {
 
 func (x *MigrationSwitch) Reset() {
 	*x = MigrationSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18588,7 +19688,7 @@ func (x *MigrationSwitch) String() string {
 func (*MigrationSwitch) ProtoMessage() {}
 
 func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18601,7 +19701,7 @@ func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSwitch.ProtoReflect.Descriptor instead.
 func (*MigrationSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{201}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *MigrationSwitch) GetGroup() string {
@@ -18636,7 +19736,7 @@ type MigrationEnd struct {
 
 func (x *MigrationEnd) Reset() {
 	*x = MigrationEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18648,7 +19748,7 @@ func (x *MigrationEnd) String() string {
 func (*MigrationEnd) ProtoMessage() {}
 
 func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18661,7 +19761,7 @@ func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationEnd.ProtoReflect.Descriptor instead.
 func (*MigrationEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{202}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *MigrationEnd) GetGroup() string {
@@ -18695,7 +19795,7 @@ type MigrationCancel struct {
 
 func (x *MigrationCancel) Reset() {
 	*x = MigrationCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18707,7 +19807,7 @@ func (x *MigrationCancel) String() string {
 func (*MigrationCancel) ProtoMessage() {}
 
 func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18720,7 +19820,7 @@ func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancel.ProtoReflect.Descriptor instead.
 func (*MigrationCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{203}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *MigrationCancel) GetGroup() string {
@@ -18749,7 +19849,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18761,7 +19861,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18774,7 +19874,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{204}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *Note) GetLevel() string {
@@ -18818,7 +19918,7 @@ type NetworkSet struct {
 
 func (x *NetworkSet) Reset() {
 	*x = NetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18830,7 +19930,7 @@ func (x *NetworkSet) String() string {
 func (*NetworkSet) ProtoMessage() {}
 
 func (x *NetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18843,7 +19943,7 @@ func (x *NetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSet.ProtoReflect.Descriptor instead.
 func (*NetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{205}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *NetworkSet) GetNetwork() string {
@@ -18890,7 +19990,7 @@ type MigrationOrder struct {
 
 func (x *MigrationOrder) Reset() {
 	*x = MigrationOrder{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18902,7 +20002,7 @@ func (x *MigrationOrder) String() string {
 func (*MigrationOrder) ProtoMessage() {}
 
 func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18915,7 +20015,7 @@ func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOrder.ProtoReflect.Descriptor instead.
 func (*MigrationOrder) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{206}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *MigrationOrder) GetOrder() uint32 {
@@ -18936,7 +20036,7 @@ type PathsReport struct {
 
 func (x *PathsReport) Reset() {
 	*x = PathsReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18948,7 +20048,7 @@ func (x *PathsReport) String() string {
 func (*PathsReport) ProtoMessage() {}
 
 func (x *PathsReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18961,7 +20061,7 @@ func (x *PathsReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathsReport.ProtoReflect.Descriptor instead.
 func (*PathsReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{207}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *PathsReport) GetNode() uint64 {
@@ -18997,7 +20097,7 @@ type ClusterSet struct {
 
 func (x *ClusterSet) Reset() {
 	*x = ClusterSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19009,7 +20109,7 @@ func (x *ClusterSet) String() string {
 func (*ClusterSet) ProtoMessage() {}
 
 func (x *ClusterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19022,7 +20122,7 @@ func (x *ClusterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSet.ProtoReflect.Descriptor instead.
 func (*ClusterSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{208}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *ClusterSet) GetAddress() string {
@@ -19063,7 +20163,7 @@ type ProfileReport struct {
 
 func (x *ProfileReport) Reset() {
 	*x = ProfileReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19075,7 +20175,7 @@ func (x *ProfileReport) String() string {
 func (*ProfileReport) ProtoMessage() {}
 
 func (x *ProfileReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19088,7 +20188,7 @@ func (x *ProfileReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileReport.ProtoReflect.Descriptor instead.
 func (*ProfileReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{209}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *ProfileReport) GetNode() uint64 {
@@ -19119,7 +20219,7 @@ type VirtualNetworkSet struct {
 
 func (x *VirtualNetworkSet) Reset() {
 	*x = VirtualNetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19131,7 +20231,7 @@ func (x *VirtualNetworkSet) String() string {
 func (*VirtualNetworkSet) ProtoMessage() {}
 
 func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19144,7 +20244,7 @@ func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSet.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{210}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *VirtualNetworkSet) GetName() string {
@@ -19198,7 +20298,7 @@ type VlanList struct {
 
 func (x *VlanList) Reset() {
 	*x = VlanList{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19210,7 +20310,7 @@ func (x *VlanList) String() string {
 func (*VlanList) ProtoMessage() {}
 
 func (x *VlanList) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19223,7 +20323,7 @@ func (x *VlanList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VlanList.ProtoReflect.Descriptor instead.
 func (*VlanList) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{211}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *VlanList) GetIds() []uint32 {
@@ -19244,7 +20344,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19256,7 +20356,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19269,7 +20369,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{212}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *NodeDisk) GetNode() uint64 {
@@ -19295,7 +20395,7 @@ type VirtualNetworkRemove struct {
 
 func (x *VirtualNetworkRemove) Reset() {
 	*x = VirtualNetworkRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19307,7 +20407,7 @@ func (x *VirtualNetworkRemove) String() string {
 func (*VirtualNetworkRemove) ProtoMessage() {}
 
 func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19320,7 +20420,7 @@ func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemove.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{213}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *VirtualNetworkRemove) GetName() string {
@@ -19343,7 +20443,7 @@ type NodeDrain struct {
 
 func (x *NodeDrain) Reset() {
 	*x = NodeDrain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19355,7 +20455,7 @@ func (x *NodeDrain) String() string {
 func (*NodeDrain) ProtoMessage() {}
 
 func (x *NodeDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19368,7 +20468,7 @@ func (x *NodeDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrain.ProtoReflect.Descriptor instead.
 func (*NodeDrain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{214}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *NodeDrain) GetNode() uint64 {
@@ -19411,7 +20511,7 @@ type NodeDrained struct {
 
 func (x *NodeDrained) Reset() {
 	*x = NodeDrained{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19423,7 +20523,7 @@ func (x *NodeDrained) String() string {
 func (*NodeDrained) ProtoMessage() {}
 
 func (x *NodeDrained) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19436,7 +20536,7 @@ func (x *NodeDrained) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrained.ProtoReflect.Descriptor instead.
 func (*NodeDrained) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{215}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *NodeDrained) GetNode() uint64 {
@@ -19464,7 +20564,7 @@ type NodeResume struct {
 
 func (x *NodeResume) Reset() {
 	*x = NodeResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19476,7 +20576,7 @@ func (x *NodeResume) String() string {
 func (*NodeResume) ProtoMessage() {}
 
 func (x *NodeResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19489,7 +20589,7 @@ func (x *NodeResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResume.ProtoReflect.Descriptor instead.
 func (*NodeResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{216}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *NodeResume) GetNode() uint64 {
@@ -19520,7 +20620,7 @@ type DrainHold struct {
 
 func (x *DrainHold) Reset() {
 	*x = DrainHold{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19532,7 +20632,7 @@ func (x *DrainHold) String() string {
 func (*DrainHold) ProtoMessage() {}
 
 func (x *DrainHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19545,7 +20645,7 @@ func (x *DrainHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainHold.ProtoReflect.Descriptor instead.
 func (*DrainHold) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{217}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *DrainHold) GetNode() uint64 {
@@ -19587,7 +20687,7 @@ type DrainWaits struct {
 
 func (x *DrainWaits) Reset() {
 	*x = DrainWaits{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19599,7 +20699,7 @@ func (x *DrainWaits) String() string {
 func (*DrainWaits) ProtoMessage() {}
 
 func (x *DrainWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19612,7 +20712,7 @@ func (x *DrainWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWaits.ProtoReflect.Descriptor instead.
 func (*DrainWaits) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{218}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *DrainWaits) GetNode() uint64 {
@@ -19640,7 +20740,7 @@ type NodeReturned struct {
 
 func (x *NodeReturned) Reset() {
 	*x = NodeReturned{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19652,7 +20752,7 @@ func (x *NodeReturned) String() string {
 func (*NodeReturned) ProtoMessage() {}
 
 func (x *NodeReturned) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19665,7 +20765,7 @@ func (x *NodeReturned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReturned.ProtoReflect.Descriptor instead.
 func (*NodeReturned) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{219}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *NodeReturned) GetNode() uint64 {
@@ -19693,7 +20793,7 @@ type Disarm struct {
 
 func (x *Disarm) Reset() {
 	*x = Disarm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19705,7 +20805,7 @@ func (x *Disarm) String() string {
 func (*Disarm) ProtoMessage() {}
 
 func (x *Disarm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19718,7 +20818,7 @@ func (x *Disarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disarm.ProtoReflect.Descriptor instead.
 func (*Disarm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{220}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *Disarm) GetForMs() int64 {
@@ -19746,7 +20846,7 @@ type DisarmLeft struct {
 
 func (x *DisarmLeft) Reset() {
 	*x = DisarmLeft{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19758,7 +20858,7 @@ func (x *DisarmLeft) String() string {
 func (*DisarmLeft) ProtoMessage() {}
 
 func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19771,7 +20871,7 @@ func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmLeft.ProtoReflect.Descriptor instead.
 func (*DisarmLeft) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{221}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *DisarmLeft) GetId() uint64 {
@@ -19798,7 +20898,7 @@ type Arm struct {
 
 func (x *Arm) Reset() {
 	*x = Arm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19810,7 +20910,7 @@ func (x *Arm) String() string {
 func (*Arm) ProtoMessage() {}
 
 func (x *Arm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19823,7 +20923,7 @@ func (x *Arm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Arm.ProtoReflect.Descriptor instead.
 func (*Arm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{222}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *Arm) GetId() uint64 {
@@ -19846,7 +20946,7 @@ type NodeHeld struct {
 
 func (x *NodeHeld) Reset() {
 	*x = NodeHeld{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19858,7 +20958,7 @@ func (x *NodeHeld) String() string {
 func (*NodeHeld) ProtoMessage() {}
 
 func (x *NodeHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19871,7 +20971,7 @@ func (x *NodeHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHeld.ProtoReflect.Descriptor instead.
 func (*NodeHeld) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *NodeHeld) GetNode() uint64 {
@@ -19987,7 +21087,7 @@ var File_cluster_clusterpb_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\"\xdf\x14\n" +
+	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\"\xbb\x17\n" +
 	"\x05State\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.ClusterR\acluster\x12:\n" +
 	"\x05nodes\x18\x02 \x03(\v2$.quorate.cluster.v1.State.NodesEntryR\x05nodes\x122\n" +
@@ -20022,7 +21122,18 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x10backup_schedules\x18\xfd\a \x03(\v2..quorate.cluster.v1.State.BackupSchedulesEntryR\x0fbackupSchedules\x12C\n" +
 	"\rended_backups\x18\xfe\a \x03(\v2\x1d.quorate.cluster.v1.BackupJobR\fendedBackups\x12 \n" +
 	"\vnext_backup\x18\xff\a \x01(\x04R\n" +
-	"nextBackup\x1aR\n" +
+	"nextBackup\x12;\n" +
+	"\x05tasks\x18\xf8\n" +
+	" \x03(\v2$.quorate.cluster.v1.State.TasksEntryR\x05tasks\x121\n" +
+	"\x06claims\x18\xf9\n" +
+	" \x03(\v2\x18.quorate.cluster.v1.TaskR\x06claims\x12:\n" +
+	"\vended_tasks\x18\xfa\n" +
+	" \x03(\v2\x18.quorate.cluster.v1.TaskR\n" +
+	"endedTasks\x12\x1c\n" +
+	"\tnext_task\x18\xfb\n" +
+	" \x01(\x04R\bnextTask\x12;\n" +
+	"\tleftovers\x18\xfc\n" +
+	" \x03(\v2\x1c.quorate.cluster.v1.LeftoverR\tleftovers\x1aR\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12.\n" +
@@ -20061,7 +21172,38 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2 .quorate.cluster.v1.BackupTargetR\x05value:\x028\x01\x1af\n" +
 	"\x14BackupSchedulesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
-	"\x05value\x18\x02 \x01(\v2\".quorate.cluster.v1.BackupScheduleR\x05value:\x028\x01\"\x84\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\".quorate.cluster.v1.BackupScheduleR\x05value:\x028\x01\x1aS\n" +
+	"\n" +
+	"TasksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.quorate.cluster.v1.TasksR\x05value:\x028\x01\"\x83\x04\n" +
+	"\x04Task\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12;\n" +
+	"\toperation\x18\x02 \x01(\x0e2\x1d.quorate.cluster.v1.OperationR\toperation\x12\x18\n" +
+	"\amachine\x18\x03 \x01(\tR\amachine\x12\x19\n" +
+	"\bnew_name\x18\x04 \x01(\tR\anewName\x12\x16\n" +
+	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x0e\n" +
+	"\x02by\x18\x06 \x01(\tR\x02by\x12\x19\n" +
+	"\bbegun_ms\x18\a \x01(\x03R\abegunMs\x12\x12\n" +
+	"\x04node\x18\b \x01(\x04R\x04node\x12\x10\n" +
+	"\x03ref\x18\t \x01(\x04R\x03ref\x12\x12\n" +
+	"\x04done\x18\n" +
+	" \x01(\x03R\x04done\x12\x14\n" +
+	"\x05total\x18\v \x01(\x03R\x05total\x12!\n" +
+	"\fcancelled_by\x18\f \x01(\tR\vcancelledBy\x129\n" +
+	"\aoutcome\x18\r \x01(\x0e2\x1f.quorate.cluster.v1.TaskOutcomeR\aoutcome\x12\x16\n" +
+	"\x06reason\x18\x0e \x01(\tR\x06reason\x12\x19\n" +
+	"\bended_ms\x18\x0f \x01(\x03R\aendedMs\x12\x1d\n" +
+	"\n" +
+	"node_epoch\x18\x10 \x01(\x04R\tnodeEpoch\x12\x18\n" +
+	"\awaiting\x18\x11 \x01(\bR\awaiting\x12\x1c\n" +
+	"\tcommitted\x18\x12 \x01(\bR\tcommitted\"5\n" +
+	"\x05Tasks\x12,\n" +
+	"\x04list\x18\x01 \x03(\v2\x18.quorate.cluster.v1.TaskR\x04list\"N\n" +
+	"\bLeftover\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
+	"\x06folder\x18\x02 \x01(\tR\x06folder\x12\x12\n" +
+	"\x04move\x18\x03 \x01(\x04R\x04move\"\x84\x02\n" +
 	"\fNotifyTarget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12,\n" +
@@ -20775,7 +21917,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x02by\x18\t \x01(\v2\x1b.quorate.cluster.v1.SavedByR\x02by\x12\x12\n" +
 	"\x04move\x18\n" +
 	" \x01(\x04R\x04move\x12\x1d\n" +
-	"\x06revert\x18\xe8\a \x01(\x04B\x04\x88\xb5\x18\rR\x06revert\"\xe0\x03\n" +
+	"\x06revert\x18\xe8\a \x01(\x04B\x04\x88\xb5\x18\rR\x06revert\"\x8a\x04\n" +
 	"\vCheckpoints\x122\n" +
 	"\x04list\x18\x01 \x03(\v2\x1e.quorate.cluster.v1.CheckpointR\x04list\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\x04R\acurrent\x12\x10\n" +
@@ -20793,7 +21935,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"failed_why\x18\f \x01(\tR\tfailedWhy\x12\x14\n" +
 	"\x05fault\x18\r \x01(\tR\x05fault\x12\x19\n" +
 	"\bfault_ms\x18\x0e \x01(\x03R\afaultMs\x12\x14\n" +
-	"\x05large\x18\x0f \x01(\x03R\x05large\"\x89\x02\n" +
+	"\x05large\x18\x0f \x01(\x03R\x05large\x12(\n" +
+	"\fpostponed_ms\x18\xf8\n" +
+	" \x01(\x03B\x04\x88\xb5\x18\x10R\vpostponedMs\"\x89\x02\n" +
 	"\n" +
 	"Checkpoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
@@ -20833,7 +21977,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vcpu_missing\x18\n" +
 	" \x03(\tR\n" +
 	"cpuMissing\x12!\n" +
-	"\fcpu_features\x18\v \x03(\tR\vcpuFeatures\"\xd8\x01\n" +
+	"\fcpu_features\x18\v \x03(\tR\vcpuFeatures\"\xfd\x01\n" +
 	"\vStorageMove\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -20842,7 +21986,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05begun\x18\x05 \x01(\bR\x05begun\x12\x1c\n" +
 	"\tbandwidth\x18\x06 \x01(\x04R\tbandwidth\x12\x16\n" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x14\n" +
-	"\x05moved\x18\b \x01(\bR\x05moved\"F\n" +
+	"\x05moved\x18\b \x01(\bR\x05moved\x12#\n" +
+	"\tfinishing\x18\xf8\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\tfinishing\"F\n" +
 	"\x05Cards\x12\x1a\n" +
 	"\bnetworks\x18\x01 \x03(\tR\bnetworks\x12!\n" +
 	"\bhardware\x18\xd0\x05 \x03(\tB\x04\x90\xb5\x18\x01R\bhardware\"\x82\x04\n" +
@@ -20891,13 +22037,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06Result\x12,\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xe7L\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\x99Q\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\x04R\x02by\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x1f\n" +
-	"\basked_by\x18\x05 \x01(\tB\x04\x88\xb5\x18\fR\aaskedBy\x128\n" +
+	"\basked_by\x18\x05 \x01(\tB\x04\x88\xb5\x18\fR\aaskedBy\x12\x1b\n" +
+	"\x05claim\x18\xf8\n" +
+	" \x01(\x04B\x04\x88\xb5\x18\x10R\x05claim\x128\n" +
 	"\bnode_add\x18\n" +
 	" \x01(\v2\x1b.quorate.cluster.v1.NodeAddH\x00R\anodeAdd\x12;\n" +
 	"\tnode_down\x18\v \x01(\v2\x1c.quorate.cluster.v1.NodeDownH\x00R\bnodeDown\x12A\n" +
@@ -21070,8 +22218,57 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vbackup_read\x18\x86\b \x01(\v2\x1e.quorate.cluster.v1.BackupReadB\x04\x88\xb5\x18\rH\x00R\n" +
 	"backupRead\x12B\n" +
 	"\tnode_disk\x18\x94\n" +
-	" \x01(\v2\x1c.quorate.cluster.v1.NodeDiskB\x04\x88\xb5\x18\x10H\x00R\bnodeDiskB\x06\n" +
-	"\x04kindJ\x04\b3\x104\"E\n" +
+	" \x01(\v2\x1c.quorate.cluster.v1.NodeDiskB\x04\x88\xb5\x18\x10H\x00R\bnodeDisk\x12E\n" +
+	"\n" +
+	"task_begin\x18\xf9\n" +
+	" \x01(\v2\x1d.quorate.cluster.v1.TaskBeginB\x04\x88\xb5\x18\x10H\x00R\ttaskBegin\x12H\n" +
+	"\vtask_commit\x18\xfa\n" +
+	" \x01(\v2\x1e.quorate.cluster.v1.TaskCommitB\x04\x88\xb5\x18\x10H\x00R\n" +
+	"taskCommit\x12?\n" +
+	"\btask_end\x18\xfb\n" +
+	" \x01(\v2\x1b.quorate.cluster.v1.TaskEndB\x04\x88\xb5\x18\x10H\x00R\ataskEnd\x12H\n" +
+	"\vtask_cancel\x18\xfc\n" +
+	" \x01(\v2\x1e.quorate.cluster.v1.TaskCancelB\x04\x88\xb5\x18\x10H\x00R\n" +
+	"taskCancel\x12N\n" +
+	"\rtask_progress\x18\xfd\n" +
+	" \x01(\v2 .quorate.cluster.v1.TaskProgressB\x04\x88\xb5\x18\x10H\x00R\ftaskProgress\x12N\n" +
+	"\rreplica_yield\x18\xfe\n" +
+	" \x01(\v2 .quorate.cluster.v1.ReplicaYieldB\x04\x88\xb5\x18\x10H\x00R\freplicaYield\x12W\n" +
+	"\x10leftover_removed\x18\xff\n" +
+	" \x01(\v2#.quorate.cluster.v1.LeftoverRemovedB\x04\x88\xb5\x18\x10H\x00R\x0fleftoverRemovedB\x06\n" +
+	"\x04kindJ\x04\b3\x104\"\xde\x01\n" +
+	"\tTaskBegin\x12;\n" +
+	"\toperation\x18\x01 \x01(\x0e2\x1d.quorate.cluster.v1.OperationR\toperation\x12\x18\n" +
+	"\amachine\x18\x02 \x01(\tR\amachine\x12\x19\n" +
+	"\bnew_name\x18\x03 \x01(\tR\anewName\x12\x16\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x12\n" +
+	"\x04node\x18\x05 \x01(\x04R\x04node\x12\x1d\n" +
+	"\n" +
+	"node_epoch\x18\x06 \x01(\x04R\tnodeEpoch\x12\x14\n" +
+	"\x05token\x18\a \x01(\x04R\x05token\"\x1c\n" +
+	"\n" +
+	"TaskCommit\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"O\n" +
+	"\aTaskEnd\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
+	"\tcancelled\x18\x03 \x01(\bR\tcancelled\"2\n" +
+	"\n" +
+	"TaskCancel\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"C\n" +
+	"\fTaskProgress\x123\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x1d.quorate.cluster.v1.TaskBytesR\x05tasks\"_\n" +
+	"\tTaskBytes\x12\x18\n" +
+	"\amachine\x18\x01 \x01(\tR\amachine\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04done\x18\x03 \x01(\x03R\x04done\x12\x14\n" +
+	"\x05total\x18\x04 \x01(\x03R\x05total\"B\n" +
+	"\fReplicaYield\x12\x18\n" +
+	"\amachine\x18\x01 \x01(\tR\amachine\x12\x18\n" +
+	"\aattempt\x18\x02 \x01(\x04R\aattempt\"%\n" +
+	"\x0fLeftoverRemoved\x12\x12\n" +
+	"\x04move\x18\x01 \x01(\x04R\x04move\"E\n" +
 	"\tNotifyAdd\x128\n" +
 	"\x06target\x18\x01 \x01(\v2 .quorate.cluster.v1.NotifyTargetR\x06target\"\"\n" +
 	"\fNotifyRemove\x12\x12\n" +
@@ -21513,10 +22710,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x10StorageMoveStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1c\n" +
-	"\tbandwidth\x18\x03 \x01(\x04R\tbandwidth\"8\n" +
+	"\tbandwidth\x18\x03 \x01(\x04R\tbandwidth\"]\n" +
 	"\x10StorageMoveBegin\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"O\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
+	"\tfinishing\x18\xf8\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\tfinishing\"O\n" +
 	"\x11StorageMoveSwitch\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
@@ -21524,10 +22723,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x0fStorageMoveFail\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"6\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"Q\n" +
 	"\x0eStorageMoveEnd\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"M\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x19\n" +
+	"\x04left\x18\xf8\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\x04left\"M\n" +
 	"\x0fMigrationSwitch\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
@@ -21628,7 +22829,36 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bNodeHeld\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason*\x95\x01\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason*\xa3\x04\n" +
+	"\tOperation\x12\x19\n" +
+	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fOPERATION_START\x10\x01\x12\x12\n" +
+	"\x0eOPERATION_STOP\x10\x02\x12\x12\n" +
+	"\x0eOPERATION_SAVE\x10\x03\x12\x17\n" +
+	"\x13OPERATION_MIGRATION\x10\x04\x12\x1a\n" +
+	"\x16OPERATION_STORAGE_MOVE\x10\x05\x12\x1d\n" +
+	"\x19OPERATION_STORAGE_CLEANUP\x10\x06\x12\x18\n" +
+	"\x14OPERATION_CHECKPOINT\x10\a\x12\x14\n" +
+	"\x10OPERATION_REVERT\x10\b\x12\x13\n" +
+	"\x0fOPERATION_MERGE\x10\t\x12\x14\n" +
+	"\x10OPERATION_BACKUP\x10\n" +
+	"\x12\x19\n" +
+	"\x15OPERATION_REPLICATION\x10\v\x12\x15\n" +
+	"\x11OPERATION_RESTORE\x10\f\x12\x13\n" +
+	"\x0fOPERATION_CLONE\x10\r\x12\x1e\n" +
+	"\x1aOPERATION_CHECKPOINT_CLONE\x10\x0e\x12\x14\n" +
+	"\x10OPERATION_CREATE\x10\x0f\x12\x14\n" +
+	"\x10OPERATION_IMPORT\x10\x10\x12\x14\n" +
+	"\x10OPERATION_RENAME\x10\x11\x12\x16\n" +
+	"\x12OPERATION_TEMPLATE\x10\x12\x12\x14\n" +
+	"\x10OPERATION_DELETE\x10\x13\x12\x1d\n" +
+	"\x19OPERATION_SETTINGS_CHANGE\x10\x14\x12\x19\n" +
+	"\x15OPERATION_DISK_CHANGE\x10\x15*p\n" +
+	"\vTaskOutcome\x12\x15\n" +
+	"\x11TASK_OUTCOME_NONE\x10\x00\x12\x15\n" +
+	"\x11TASK_OUTCOME_DONE\x10\x01\x12\x17\n" +
+	"\x13TASK_OUTCOME_FAILED\x10\x02\x12\x1a\n" +
+	"\x16TASK_OUTCOME_CANCELLED\x10\x03*\x95\x01\n" +
 	"\rBackupOutcome\x12\x17\n" +
 	"\x13BACKUP_OUTCOME_NONE\x10\x00\x12\x17\n" +
 	"\x13BACKUP_OUTCOME_DONE\x10\x01\x12\x19\n" +
@@ -21777,632 +23007,663 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 	return file_cluster_clusterpb_cluster_proto_rawDescData
 }
 
-var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 247)
+var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 25)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 259)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
-	(BackupOutcome)(0),                    // 0: quorate.cluster.v1.BackupOutcome
-	(ReplicaRole)(0),                      // 1: quorate.cluster.v1.ReplicaRole
-	(UserRole)(0),                         // 2: quorate.cluster.v1.UserRole
-	(UpdateState)(0),                      // 3: quorate.cluster.v1.UpdateState
-	(UpdateStep)(0),                       // 4: quorate.cluster.v1.UpdateStep
-	(BalanceLevel)(0),                     // 5: quorate.cluster.v1.BalanceLevel
-	(BalanceMeasure)(0),                   // 6: quorate.cluster.v1.BalanceMeasure
-	(NetworkRole)(0),                      // 7: quorate.cluster.v1.NetworkRole
-	(NodeState)(0),                        // 8: quorate.cluster.v1.NodeState
-	(DrainForce)(0),                       // 9: quorate.cluster.v1.DrainForce
-	(ProofKind)(0),                        // 10: quorate.cluster.v1.ProofKind
-	(QuorumMode)(0),                       // 11: quorate.cluster.v1.QuorumMode
-	(DiskRole)(0),                         // 12: quorate.cluster.v1.DiskRole
-	(Desire)(0),                           // 13: quorate.cluster.v1.Desire
-	(GroupState)(0),                       // 14: quorate.cluster.v1.GroupState
-	(WatchAct)(0),                         // 15: quorate.cluster.v1.WatchAct
-	(Health)(0),                           // 16: quorate.cluster.v1.Health
-	(Priority)(0),                         // 17: quorate.cluster.v1.Priority
-	(Failback)(0),                         // 18: quorate.cluster.v1.Failback
-	(AffinityKind)(0),                     // 19: quorate.cluster.v1.AffinityKind
-	(StorageStep)(0),                      // 20: quorate.cluster.v1.StorageStep
-	(Ending)(0),                           // 21: quorate.cluster.v1.Ending
-	(Code)(0),                             // 22: quorate.cluster.v1.Code
-	(*State)(nil),                         // 23: quorate.cluster.v1.State
-	(*NotifyTarget)(nil),                  // 24: quorate.cluster.v1.NotifyTarget
-	(*Mail)(nil),                          // 25: quorate.cluster.v1.Mail
-	(*NotifyProgress)(nil),                // 26: quorate.cluster.v1.NotifyProgress
-	(*NotifyRepeat)(nil),                  // 27: quorate.cluster.v1.NotifyRepeat
-	(*BackupTarget)(nil),                  // 28: quorate.cluster.v1.BackupTarget
-	(*BackupArchive)(nil),                 // 29: quorate.cluster.v1.BackupArchive
-	(*BackupSchedule)(nil),                // 30: quorate.cluster.v1.BackupSchedule
-	(*BackupKeep)(nil),                    // 31: quorate.cluster.v1.BackupKeep
-	(*Backups)(nil),                       // 32: quorate.cluster.v1.Backups
-	(*BackupJob)(nil),                     // 33: quorate.cluster.v1.BackupJob
-	(*BackupAttempt)(nil),                 // 34: quorate.cluster.v1.BackupAttempt
-	(*BackupPoint)(nil),                   // 35: quorate.cluster.v1.BackupPoint
-	(*Peer)(nil),                          // 36: quorate.cluster.v1.Peer
-	(*Invitation)(nil),                    // 37: quorate.cluster.v1.Invitation
-	(*Alive)(nil),                         // 38: quorate.cluster.v1.Alive
-	(*Replica)(nil),                       // 39: quorate.cluster.v1.Replica
-	(*ReplicaStanding)(nil),               // 40: quorate.cluster.v1.ReplicaStanding
-	(*Stamp)(nil),                         // 41: quorate.cluster.v1.Stamp
-	(*FailoverRecord)(nil),                // 42: quorate.cluster.v1.FailoverRecord
-	(*ProofStamp)(nil),                    // 43: quorate.cluster.v1.ProofStamp
-	(*FailoverGroup)(nil),                 // 44: quorate.cluster.v1.FailoverGroup
-	(*Cluster)(nil),                       // 45: quorate.cluster.v1.Cluster
-	(*Trust)(nil),                         // 46: quorate.cluster.v1.Trust
-	(*Authority)(nil),                     // 47: quorate.cluster.v1.Authority
-	(*Administrator)(nil),                 // 48: quorate.cluster.v1.Administrator
-	(*Update)(nil),                        // 49: quorate.cluster.v1.Update
-	(*UpdateNode)(nil),                    // 50: quorate.cluster.v1.UpdateNode
-	(*BalanceSettings)(nil),               // 51: quorate.cluster.v1.BalanceSettings
-	(*BalanceHours)(nil),                  // 52: quorate.cluster.v1.BalanceHours
-	(*BalanceRule)(nil),                   // 53: quorate.cluster.v1.BalanceRule
-	(*PlacementSettings)(nil),             // 54: quorate.cluster.v1.PlacementSettings
-	(*Shortage)(nil),                      // 55: quorate.cluster.v1.Shortage
-	(*Disarmed)(nil),                      // 56: quorate.cluster.v1.Disarmed
-	(*MigrationSettings)(nil),             // 57: quorate.cluster.v1.MigrationSettings
-	(*MigrationOptions)(nil),              // 58: quorate.cluster.v1.MigrationOptions
-	(*Network)(nil),                       // 59: quorate.cluster.v1.Network
-	(*VirtualNetwork)(nil),                // 60: quorate.cluster.v1.VirtualNetwork
-	(*Node)(nil),                          // 61: quorate.cluster.v1.Node
-	(*PowerSwitch)(nil),                   // 62: quorate.cluster.v1.PowerSwitch
-	(*Drain)(nil),                         // 63: quorate.cluster.v1.Drain
-	(*Setback)(nil),                       // 64: quorate.cluster.v1.Setback
-	(*Returning)(nil),                     // 65: quorate.cluster.v1.Returning
-	(*Unreached)(nil),                     // 66: quorate.cluster.v1.Unreached
-	(*NodeAddress)(nil),                   // 67: quorate.cluster.v1.NodeAddress
-	(*NodeFacts)(nil),                     // 68: quorate.cluster.v1.NodeFacts
-	(*SanPath)(nil),                       // 69: quorate.cluster.v1.SanPath
-	(*Hardware)(nil),                      // 70: quorate.cluster.v1.Hardware
-	(*NodeTrust)(nil),                     // 71: quorate.cluster.v1.NodeTrust
-	(*Watchdog)(nil),                      // 72: quorate.cluster.v1.Watchdog
-	(*Bridges)(nil),                       // 73: quorate.cluster.v1.Bridges
-	(*Bridge)(nil),                        // 74: quorate.cluster.v1.Bridge
-	(*CpuModel)(nil),                      // 75: quorate.cluster.v1.CpuModel
-	(*Proof)(nil),                         // 76: quorate.cluster.v1.Proof
-	(*Fence)(nil),                         // 77: quorate.cluster.v1.Fence
-	(*Quorum)(nil),                        // 78: quorate.cluster.v1.Quorum
-	(*Disk)(nil),                          // 79: quorate.cluster.v1.Disk
-	(*Claim)(nil),                         // 80: quorate.cluster.v1.Claim
-	(*Volume)(nil),                        // 81: quorate.cluster.v1.Volume
-	(*LeftKey)(nil),                       // 82: quorate.cluster.v1.LeftKey
-	(*VolumeStatus)(nil),                  // 83: quorate.cluster.v1.VolumeStatus
-	(*HeldUp)(nil),                        // 84: quorate.cluster.v1.HeldUp
-	(*Pauses)(nil),                        // 85: quorate.cluster.v1.Pauses
-	(*Group)(nil),                         // 86: quorate.cluster.v1.Group
-	(*Watch)(nil),                         // 87: quorate.cluster.v1.Watch
-	(*GuestHealth)(nil),                   // 88: quorate.cluster.v1.GuestHealth
-	(*WatchAnswer)(nil),                   // 89: quorate.cluster.v1.WatchAnswer
-	(*Resource)(nil),                      // 90: quorate.cluster.v1.Resource
-	(*AnyOf)(nil),                         // 91: quorate.cluster.v1.AnyOf
-	(*ResourcePolicy)(nil),                // 92: quorate.cluster.v1.ResourcePolicy
-	(*ResourceStatus)(nil),                // 93: quorate.cluster.v1.ResourceStatus
-	(*Failover)(nil),                      // 94: quorate.cluster.v1.Failover
-	(*GroupPolicy)(nil),                   // 95: quorate.cluster.v1.GroupPolicy
-	(*Affinity)(nil),                      // 96: quorate.cluster.v1.Affinity
-	(*Saving)(nil),                        // 97: quorate.cluster.v1.Saving
-	(*SavedState)(nil),                    // 98: quorate.cluster.v1.SavedState
-	(*Checkpoints)(nil),                   // 99: quorate.cluster.v1.Checkpoints
-	(*Checkpoint)(nil),                    // 100: quorate.cluster.v1.Checkpoint
-	(*CheckpointDisk)(nil),                // 101: quorate.cluster.v1.CheckpointDisk
-	(*CheckpointRequest)(nil),             // 102: quorate.cluster.v1.CheckpointRequest
-	(*SavedBy)(nil),                       // 103: quorate.cluster.v1.SavedBy
-	(*StorageMove)(nil),                   // 104: quorate.cluster.v1.StorageMove
-	(*Cards)(nil),                         // 105: quorate.cluster.v1.Cards
-	(*GroupStatus)(nil),                   // 106: quorate.cluster.v1.GroupStatus
-	(*MachineSize)(nil),                   // 107: quorate.cluster.v1.MachineSize
-	(*Migration)(nil),                     // 108: quorate.cluster.v1.Migration
-	(*Event)(nil),                         // 109: quorate.cluster.v1.Event
-	(*Applied)(nil),                       // 110: quorate.cluster.v1.Applied
-	(*Result)(nil),                        // 111: quorate.cluster.v1.Result
-	(*Command)(nil),                       // 112: quorate.cluster.v1.Command
-	(*NotifyAdd)(nil),                     // 113: quorate.cluster.v1.NotifyAdd
-	(*NotifyRemove)(nil),                  // 114: quorate.cluster.v1.NotifyRemove
-	(*NotifyAdvance)(nil),                 // 115: quorate.cluster.v1.NotifyAdvance
-	(*BackupTargetSet)(nil),               // 116: quorate.cluster.v1.BackupTargetSet
-	(*BackupTargetRemove)(nil),            // 117: quorate.cluster.v1.BackupTargetRemove
-	(*BackupScheduleSet)(nil),             // 118: quorate.cluster.v1.BackupScheduleSet
-	(*BackupScheduleRemove)(nil),          // 119: quorate.cluster.v1.BackupScheduleRemove
-	(*BackupSlot)(nil),                    // 120: quorate.cluster.v1.BackupSlot
-	(*BackupRun)(nil),                     // 121: quorate.cluster.v1.BackupRun
-	(*BackupCancel)(nil),                  // 122: quorate.cluster.v1.BackupCancel
-	(*BackupBegin)(nil),                   // 123: quorate.cluster.v1.BackupBegin
-	(*BackupEnd)(nil),                     // 124: quorate.cluster.v1.BackupEnd
-	(*BackupRead)(nil),                    // 125: quorate.cluster.v1.BackupRead
-	(*BackupLatest)(nil),                  // 126: quorate.cluster.v1.BackupLatest
-	(*PeerInvite)(nil),                    // 127: quorate.cluster.v1.PeerInvite
-	(*PeerAdd)(nil),                       // 128: quorate.cluster.v1.PeerAdd
-	(*PeerSet)(nil),                       // 129: quorate.cluster.v1.PeerSet
-	(*PeerRemove)(nil),                    // 130: quorate.cluster.v1.PeerRemove
-	(*PeerHeard)(nil),                     // 131: quorate.cluster.v1.PeerHeard
-	(*SiteAlive)(nil),                     // 132: quorate.cluster.v1.SiteAlive
-	(*ReplicaEnable)(nil),                 // 133: quorate.cluster.v1.ReplicaEnable
-	(*ReplicaDisable)(nil),                // 134: quorate.cluster.v1.ReplicaDisable
-	(*ReplicaDue)(nil),                    // 135: quorate.cluster.v1.ReplicaDue
-	(*ReplicaLate)(nil),                   // 136: quorate.cluster.v1.ReplicaLate
-	(*ReplicaReceive)(nil),                // 137: quorate.cluster.v1.ReplicaReceive
-	(*ReplicaLeave)(nil),                  // 138: quorate.cluster.v1.ReplicaLeave
-	(*ReplicaTake)(nil),                   // 139: quorate.cluster.v1.ReplicaTake
-	(*ReplicaRestore)(nil),                // 140: quorate.cluster.v1.ReplicaRestore
-	(*AuthorityAdd)(nil),                  // 141: quorate.cluster.v1.AuthorityAdd
-	(*AuthorityAdvance)(nil),              // 142: quorate.cluster.v1.AuthorityAdvance
-	(*AdministratorAdd)(nil),              // 143: quorate.cluster.v1.AdministratorAdd
-	(*AdministratorRemove)(nil),           // 144: quorate.cluster.v1.AdministratorRemove
-	(*GossipKey)(nil),                     // 145: quorate.cluster.v1.GossipKey
-	(*ClusterUpgrade)(nil),                // 146: quorate.cluster.v1.ClusterUpgrade
-	(*NodeAdd)(nil),                       // 147: quorate.cluster.v1.NodeAdd
-	(*NodeRemove)(nil),                    // 148: quorate.cluster.v1.NodeRemove
-	(*NodeLeave)(nil),                     // 149: quorate.cluster.v1.NodeLeave
-	(*NodeSet)(nil),                       // 150: quorate.cluster.v1.NodeSet
-	(*NodeDown)(nil),                      // 151: quorate.cluster.v1.NodeDown
-	(*FenceProof)(nil),                    // 152: quorate.cluster.v1.FenceProof
-	(*PowerSet)(nil),                      // 153: quorate.cluster.v1.PowerSet
-	(*PowerCut)(nil),                      // 154: quorate.cluster.v1.PowerCut
-	(*PowerFailed)(nil),                   // 155: quorate.cluster.v1.PowerFailed
-	(*PowerRestored)(nil),                 // 156: quorate.cluster.v1.PowerRestored
-	(*NodeUp)(nil),                        // 157: quorate.cluster.v1.NodeUp
-	(*NodeReport)(nil),                    // 158: quorate.cluster.v1.NodeReport
-	(*DiskAdd)(nil),                       // 159: quorate.cluster.v1.DiskAdd
-	(*DiskClaim)(nil),                     // 160: quorate.cluster.v1.DiskClaim
-	(*PortalAdd)(nil),                     // 161: quorate.cluster.v1.PortalAdd
-	(*QuorumSet)(nil),                     // 162: quorate.cluster.v1.QuorumSet
-	(*WitnessHosted)(nil),                 // 163: quorate.cluster.v1.WitnessHosted
-	(*WitnessDropped)(nil),                // 164: quorate.cluster.v1.WitnessDropped
-	(*CsvEnable)(nil),                     // 165: quorate.cluster.v1.CsvEnable
-	(*VolumeAdd)(nil),                     // 166: quorate.cluster.v1.VolumeAdd
-	(*VolumeAssign)(nil),                  // 167: quorate.cluster.v1.VolumeAssign
-	(*VolumeReport)(nil),                  // 168: quorate.cluster.v1.VolumeReport
-	(*VolumeMove)(nil),                    // 169: quorate.cluster.v1.VolumeMove
-	(*VolumeReleased)(nil),                // 170: quorate.cluster.v1.VolumeReleased
-	(*VolumeMaintenance)(nil),             // 171: quorate.cluster.v1.VolumeMaintenance
-	(*VolumeRemove)(nil),                  // 172: quorate.cluster.v1.VolumeRemove
-	(*VolumeRemoved)(nil),                 // 173: quorate.cluster.v1.VolumeRemoved
-	(*VolumeSet)(nil),                     // 174: quorate.cluster.v1.VolumeSet
-	(*VolumeGrown)(nil),                   // 175: quorate.cluster.v1.VolumeGrown
-	(*GroupAdd)(nil),                      // 176: quorate.cluster.v1.GroupAdd
-	(*GroupPolicySet)(nil),                // 177: quorate.cluster.v1.GroupPolicySet
-	(*ResourceSet)(nil),                   // 178: quorate.cluster.v1.ResourceSet
-	(*ResourceRemove)(nil),                // 179: quorate.cluster.v1.ResourceRemove
-	(*GroupHealth)(nil),                   // 180: quorate.cluster.v1.GroupHealth
-	(*GroupAnswer)(nil),                   // 181: quorate.cluster.v1.GroupAnswer
-	(*AffinitySet)(nil),                   // 182: quorate.cluster.v1.AffinitySet
-	(*AffinityRemove)(nil),                // 183: quorate.cluster.v1.AffinityRemove
-	(*PlacementSet)(nil),                  // 184: quorate.cluster.v1.PlacementSet
-	(*QuarantineEnd)(nil),                 // 185: quorate.cluster.v1.QuarantineEnd
-	(*BalanceSet)(nil),                    // 186: quorate.cluster.v1.BalanceSet
-	(*NodeClassify)(nil),                  // 187: quorate.cluster.v1.NodeClassify
-	(*UpdateStart)(nil),                   // 188: quorate.cluster.v1.UpdateStart
-	(*UpdateAdvance)(nil),                 // 189: quorate.cluster.v1.UpdateAdvance
-	(*UpdateEnd)(nil),                     // 190: quorate.cluster.v1.UpdateEnd
-	(*UpdateResume)(nil),                  // 191: quorate.cluster.v1.UpdateResume
-	(*UpdateBegun)(nil),                   // 192: quorate.cluster.v1.UpdateBegun
-	(*UpdateRan)(nil),                     // 193: quorate.cluster.v1.UpdateRan
-	(*RoomReport)(nil),                    // 194: quorate.cluster.v1.RoomReport
-	(*GroupRemove)(nil),                   // 195: quorate.cluster.v1.GroupRemove
-	(*GroupDesire)(nil),                   // 196: quorate.cluster.v1.GroupDesire
-	(*GroupAssign)(nil),                   // 197: quorate.cluster.v1.GroupAssign
-	(*GroupReport)(nil),                   // 198: quorate.cluster.v1.GroupReport
-	(*GroupSave)(nil),                     // 199: quorate.cluster.v1.GroupSave
-	(*GroupSaved)(nil),                    // 200: quorate.cluster.v1.GroupSaved
-	(*GroupSaveEnd)(nil),                  // 201: quorate.cluster.v1.GroupSaveEnd
-	(*GroupResume)(nil),                   // 202: quorate.cluster.v1.GroupResume
-	(*GroupDiscard)(nil),                  // 203: quorate.cluster.v1.GroupDiscard
-	(*CheckpointCreate)(nil),              // 204: quorate.cluster.v1.CheckpointCreate
-	(*CheckpointRevert)(nil),              // 205: quorate.cluster.v1.CheckpointRevert
-	(*CheckpointDelete)(nil),              // 206: quorate.cluster.v1.CheckpointDelete
-	(*CheckpointsBegin)(nil),              // 207: quorate.cluster.v1.CheckpointsBegin
-	(*CheckpointsStep)(nil),               // 208: quorate.cluster.v1.CheckpointsStep
-	(*LayerMade)(nil),                     // 209: quorate.cluster.v1.LayerMade
-	(*CheckpointTaken)(nil),               // 210: quorate.cluster.v1.CheckpointTaken
-	(*CheckpointsEnd)(nil),                // 211: quorate.cluster.v1.CheckpointsEnd
-	(*CheckpointsAdopt)(nil),              // 212: quorate.cluster.v1.CheckpointsAdopt
-	(*CheckpointsWarn)(nil),               // 213: quorate.cluster.v1.CheckpointsWarn
-	(*GroupRename)(nil),                   // 214: quorate.cluster.v1.GroupRename
-	(*GroupMove)(nil),                     // 215: quorate.cluster.v1.GroupMove
-	(*MigrationStart)(nil),                // 216: quorate.cluster.v1.MigrationStart
-	(*MigrationBegin)(nil),                // 217: quorate.cluster.v1.MigrationBegin
-	(*MigrationSet)(nil),                  // 218: quorate.cluster.v1.MigrationSet
-	(*StorageMoveStart)(nil),              // 219: quorate.cluster.v1.StorageMoveStart
-	(*StorageMoveBegin)(nil),              // 220: quorate.cluster.v1.StorageMoveBegin
-	(*StorageMoveSwitch)(nil),             // 221: quorate.cluster.v1.StorageMoveSwitch
-	(*StorageMoveFail)(nil),               // 222: quorate.cluster.v1.StorageMoveFail
-	(*StorageMoveEnd)(nil),                // 223: quorate.cluster.v1.StorageMoveEnd
-	(*MigrationSwitch)(nil),               // 224: quorate.cluster.v1.MigrationSwitch
-	(*MigrationEnd)(nil),                  // 225: quorate.cluster.v1.MigrationEnd
-	(*MigrationCancel)(nil),               // 226: quorate.cluster.v1.MigrationCancel
-	(*Note)(nil),                          // 227: quorate.cluster.v1.Note
-	(*NetworkSet)(nil),                    // 228: quorate.cluster.v1.NetworkSet
-	(*MigrationOrder)(nil),                // 229: quorate.cluster.v1.MigrationOrder
-	(*PathsReport)(nil),                   // 230: quorate.cluster.v1.PathsReport
-	(*ClusterSet)(nil),                    // 231: quorate.cluster.v1.ClusterSet
-	(*ProfileReport)(nil),                 // 232: quorate.cluster.v1.ProfileReport
-	(*VirtualNetworkSet)(nil),             // 233: quorate.cluster.v1.VirtualNetworkSet
-	(*VlanList)(nil),                      // 234: quorate.cluster.v1.VlanList
-	(*NodeDisk)(nil),                      // 235: quorate.cluster.v1.NodeDisk
-	(*VirtualNetworkRemove)(nil),          // 236: quorate.cluster.v1.VirtualNetworkRemove
-	(*NodeDrain)(nil),                     // 237: quorate.cluster.v1.NodeDrain
-	(*NodeDrained)(nil),                   // 238: quorate.cluster.v1.NodeDrained
-	(*NodeResume)(nil),                    // 239: quorate.cluster.v1.NodeResume
-	(*DrainHold)(nil),                     // 240: quorate.cluster.v1.DrainHold
-	(*DrainWaits)(nil),                    // 241: quorate.cluster.v1.DrainWaits
-	(*NodeReturned)(nil),                  // 242: quorate.cluster.v1.NodeReturned
-	(*Disarm)(nil),                        // 243: quorate.cluster.v1.Disarm
-	(*DisarmLeft)(nil),                    // 244: quorate.cluster.v1.DisarmLeft
-	(*Arm)(nil),                           // 245: quorate.cluster.v1.Arm
-	(*NodeHeld)(nil),                      // 246: quorate.cluster.v1.NodeHeld
-	nil,                                   // 247: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 248: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 249: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 250: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 251: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 252: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 253: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 254: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 255: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 256: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 257: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 258: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 259: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 260: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 261: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 262: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 263: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 264: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 265: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 266: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 267: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 268: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 269: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*descriptorpb.FieldOptions)(nil),     // 270: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 271: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 272: google.protobuf.MessageOptions
+	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
+	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
+	(BackupOutcome)(0),                    // 2: quorate.cluster.v1.BackupOutcome
+	(ReplicaRole)(0),                      // 3: quorate.cluster.v1.ReplicaRole
+	(UserRole)(0),                         // 4: quorate.cluster.v1.UserRole
+	(UpdateState)(0),                      // 5: quorate.cluster.v1.UpdateState
+	(UpdateStep)(0),                       // 6: quorate.cluster.v1.UpdateStep
+	(BalanceLevel)(0),                     // 7: quorate.cluster.v1.BalanceLevel
+	(BalanceMeasure)(0),                   // 8: quorate.cluster.v1.BalanceMeasure
+	(NetworkRole)(0),                      // 9: quorate.cluster.v1.NetworkRole
+	(NodeState)(0),                        // 10: quorate.cluster.v1.NodeState
+	(DrainForce)(0),                       // 11: quorate.cluster.v1.DrainForce
+	(ProofKind)(0),                        // 12: quorate.cluster.v1.ProofKind
+	(QuorumMode)(0),                       // 13: quorate.cluster.v1.QuorumMode
+	(DiskRole)(0),                         // 14: quorate.cluster.v1.DiskRole
+	(Desire)(0),                           // 15: quorate.cluster.v1.Desire
+	(GroupState)(0),                       // 16: quorate.cluster.v1.GroupState
+	(WatchAct)(0),                         // 17: quorate.cluster.v1.WatchAct
+	(Health)(0),                           // 18: quorate.cluster.v1.Health
+	(Priority)(0),                         // 19: quorate.cluster.v1.Priority
+	(Failback)(0),                         // 20: quorate.cluster.v1.Failback
+	(AffinityKind)(0),                     // 21: quorate.cluster.v1.AffinityKind
+	(StorageStep)(0),                      // 22: quorate.cluster.v1.StorageStep
+	(Ending)(0),                           // 23: quorate.cluster.v1.Ending
+	(Code)(0),                             // 24: quorate.cluster.v1.Code
+	(*State)(nil),                         // 25: quorate.cluster.v1.State
+	(*Task)(nil),                          // 26: quorate.cluster.v1.Task
+	(*Tasks)(nil),                         // 27: quorate.cluster.v1.Tasks
+	(*Leftover)(nil),                      // 28: quorate.cluster.v1.Leftover
+	(*NotifyTarget)(nil),                  // 29: quorate.cluster.v1.NotifyTarget
+	(*Mail)(nil),                          // 30: quorate.cluster.v1.Mail
+	(*NotifyProgress)(nil),                // 31: quorate.cluster.v1.NotifyProgress
+	(*NotifyRepeat)(nil),                  // 32: quorate.cluster.v1.NotifyRepeat
+	(*BackupTarget)(nil),                  // 33: quorate.cluster.v1.BackupTarget
+	(*BackupArchive)(nil),                 // 34: quorate.cluster.v1.BackupArchive
+	(*BackupSchedule)(nil),                // 35: quorate.cluster.v1.BackupSchedule
+	(*BackupKeep)(nil),                    // 36: quorate.cluster.v1.BackupKeep
+	(*Backups)(nil),                       // 37: quorate.cluster.v1.Backups
+	(*BackupJob)(nil),                     // 38: quorate.cluster.v1.BackupJob
+	(*BackupAttempt)(nil),                 // 39: quorate.cluster.v1.BackupAttempt
+	(*BackupPoint)(nil),                   // 40: quorate.cluster.v1.BackupPoint
+	(*Peer)(nil),                          // 41: quorate.cluster.v1.Peer
+	(*Invitation)(nil),                    // 42: quorate.cluster.v1.Invitation
+	(*Alive)(nil),                         // 43: quorate.cluster.v1.Alive
+	(*Replica)(nil),                       // 44: quorate.cluster.v1.Replica
+	(*ReplicaStanding)(nil),               // 45: quorate.cluster.v1.ReplicaStanding
+	(*Stamp)(nil),                         // 46: quorate.cluster.v1.Stamp
+	(*FailoverRecord)(nil),                // 47: quorate.cluster.v1.FailoverRecord
+	(*ProofStamp)(nil),                    // 48: quorate.cluster.v1.ProofStamp
+	(*FailoverGroup)(nil),                 // 49: quorate.cluster.v1.FailoverGroup
+	(*Cluster)(nil),                       // 50: quorate.cluster.v1.Cluster
+	(*Trust)(nil),                         // 51: quorate.cluster.v1.Trust
+	(*Authority)(nil),                     // 52: quorate.cluster.v1.Authority
+	(*Administrator)(nil),                 // 53: quorate.cluster.v1.Administrator
+	(*Update)(nil),                        // 54: quorate.cluster.v1.Update
+	(*UpdateNode)(nil),                    // 55: quorate.cluster.v1.UpdateNode
+	(*BalanceSettings)(nil),               // 56: quorate.cluster.v1.BalanceSettings
+	(*BalanceHours)(nil),                  // 57: quorate.cluster.v1.BalanceHours
+	(*BalanceRule)(nil),                   // 58: quorate.cluster.v1.BalanceRule
+	(*PlacementSettings)(nil),             // 59: quorate.cluster.v1.PlacementSettings
+	(*Shortage)(nil),                      // 60: quorate.cluster.v1.Shortage
+	(*Disarmed)(nil),                      // 61: quorate.cluster.v1.Disarmed
+	(*MigrationSettings)(nil),             // 62: quorate.cluster.v1.MigrationSettings
+	(*MigrationOptions)(nil),              // 63: quorate.cluster.v1.MigrationOptions
+	(*Network)(nil),                       // 64: quorate.cluster.v1.Network
+	(*VirtualNetwork)(nil),                // 65: quorate.cluster.v1.VirtualNetwork
+	(*Node)(nil),                          // 66: quorate.cluster.v1.Node
+	(*PowerSwitch)(nil),                   // 67: quorate.cluster.v1.PowerSwitch
+	(*Drain)(nil),                         // 68: quorate.cluster.v1.Drain
+	(*Setback)(nil),                       // 69: quorate.cluster.v1.Setback
+	(*Returning)(nil),                     // 70: quorate.cluster.v1.Returning
+	(*Unreached)(nil),                     // 71: quorate.cluster.v1.Unreached
+	(*NodeAddress)(nil),                   // 72: quorate.cluster.v1.NodeAddress
+	(*NodeFacts)(nil),                     // 73: quorate.cluster.v1.NodeFacts
+	(*SanPath)(nil),                       // 74: quorate.cluster.v1.SanPath
+	(*Hardware)(nil),                      // 75: quorate.cluster.v1.Hardware
+	(*NodeTrust)(nil),                     // 76: quorate.cluster.v1.NodeTrust
+	(*Watchdog)(nil),                      // 77: quorate.cluster.v1.Watchdog
+	(*Bridges)(nil),                       // 78: quorate.cluster.v1.Bridges
+	(*Bridge)(nil),                        // 79: quorate.cluster.v1.Bridge
+	(*CpuModel)(nil),                      // 80: quorate.cluster.v1.CpuModel
+	(*Proof)(nil),                         // 81: quorate.cluster.v1.Proof
+	(*Fence)(nil),                         // 82: quorate.cluster.v1.Fence
+	(*Quorum)(nil),                        // 83: quorate.cluster.v1.Quorum
+	(*Disk)(nil),                          // 84: quorate.cluster.v1.Disk
+	(*Claim)(nil),                         // 85: quorate.cluster.v1.Claim
+	(*Volume)(nil),                        // 86: quorate.cluster.v1.Volume
+	(*LeftKey)(nil),                       // 87: quorate.cluster.v1.LeftKey
+	(*VolumeStatus)(nil),                  // 88: quorate.cluster.v1.VolumeStatus
+	(*HeldUp)(nil),                        // 89: quorate.cluster.v1.HeldUp
+	(*Pauses)(nil),                        // 90: quorate.cluster.v1.Pauses
+	(*Group)(nil),                         // 91: quorate.cluster.v1.Group
+	(*Watch)(nil),                         // 92: quorate.cluster.v1.Watch
+	(*GuestHealth)(nil),                   // 93: quorate.cluster.v1.GuestHealth
+	(*WatchAnswer)(nil),                   // 94: quorate.cluster.v1.WatchAnswer
+	(*Resource)(nil),                      // 95: quorate.cluster.v1.Resource
+	(*AnyOf)(nil),                         // 96: quorate.cluster.v1.AnyOf
+	(*ResourcePolicy)(nil),                // 97: quorate.cluster.v1.ResourcePolicy
+	(*ResourceStatus)(nil),                // 98: quorate.cluster.v1.ResourceStatus
+	(*Failover)(nil),                      // 99: quorate.cluster.v1.Failover
+	(*GroupPolicy)(nil),                   // 100: quorate.cluster.v1.GroupPolicy
+	(*Affinity)(nil),                      // 101: quorate.cluster.v1.Affinity
+	(*Saving)(nil),                        // 102: quorate.cluster.v1.Saving
+	(*SavedState)(nil),                    // 103: quorate.cluster.v1.SavedState
+	(*Checkpoints)(nil),                   // 104: quorate.cluster.v1.Checkpoints
+	(*Checkpoint)(nil),                    // 105: quorate.cluster.v1.Checkpoint
+	(*CheckpointDisk)(nil),                // 106: quorate.cluster.v1.CheckpointDisk
+	(*CheckpointRequest)(nil),             // 107: quorate.cluster.v1.CheckpointRequest
+	(*SavedBy)(nil),                       // 108: quorate.cluster.v1.SavedBy
+	(*StorageMove)(nil),                   // 109: quorate.cluster.v1.StorageMove
+	(*Cards)(nil),                         // 110: quorate.cluster.v1.Cards
+	(*GroupStatus)(nil),                   // 111: quorate.cluster.v1.GroupStatus
+	(*MachineSize)(nil),                   // 112: quorate.cluster.v1.MachineSize
+	(*Migration)(nil),                     // 113: quorate.cluster.v1.Migration
+	(*Event)(nil),                         // 114: quorate.cluster.v1.Event
+	(*Applied)(nil),                       // 115: quorate.cluster.v1.Applied
+	(*Result)(nil),                        // 116: quorate.cluster.v1.Result
+	(*Command)(nil),                       // 117: quorate.cluster.v1.Command
+	(*TaskBegin)(nil),                     // 118: quorate.cluster.v1.TaskBegin
+	(*TaskCommit)(nil),                    // 119: quorate.cluster.v1.TaskCommit
+	(*TaskEnd)(nil),                       // 120: quorate.cluster.v1.TaskEnd
+	(*TaskCancel)(nil),                    // 121: quorate.cluster.v1.TaskCancel
+	(*TaskProgress)(nil),                  // 122: quorate.cluster.v1.TaskProgress
+	(*TaskBytes)(nil),                     // 123: quorate.cluster.v1.TaskBytes
+	(*ReplicaYield)(nil),                  // 124: quorate.cluster.v1.ReplicaYield
+	(*LeftoverRemoved)(nil),               // 125: quorate.cluster.v1.LeftoverRemoved
+	(*NotifyAdd)(nil),                     // 126: quorate.cluster.v1.NotifyAdd
+	(*NotifyRemove)(nil),                  // 127: quorate.cluster.v1.NotifyRemove
+	(*NotifyAdvance)(nil),                 // 128: quorate.cluster.v1.NotifyAdvance
+	(*BackupTargetSet)(nil),               // 129: quorate.cluster.v1.BackupTargetSet
+	(*BackupTargetRemove)(nil),            // 130: quorate.cluster.v1.BackupTargetRemove
+	(*BackupScheduleSet)(nil),             // 131: quorate.cluster.v1.BackupScheduleSet
+	(*BackupScheduleRemove)(nil),          // 132: quorate.cluster.v1.BackupScheduleRemove
+	(*BackupSlot)(nil),                    // 133: quorate.cluster.v1.BackupSlot
+	(*BackupRun)(nil),                     // 134: quorate.cluster.v1.BackupRun
+	(*BackupCancel)(nil),                  // 135: quorate.cluster.v1.BackupCancel
+	(*BackupBegin)(nil),                   // 136: quorate.cluster.v1.BackupBegin
+	(*BackupEnd)(nil),                     // 137: quorate.cluster.v1.BackupEnd
+	(*BackupRead)(nil),                    // 138: quorate.cluster.v1.BackupRead
+	(*BackupLatest)(nil),                  // 139: quorate.cluster.v1.BackupLatest
+	(*PeerInvite)(nil),                    // 140: quorate.cluster.v1.PeerInvite
+	(*PeerAdd)(nil),                       // 141: quorate.cluster.v1.PeerAdd
+	(*PeerSet)(nil),                       // 142: quorate.cluster.v1.PeerSet
+	(*PeerRemove)(nil),                    // 143: quorate.cluster.v1.PeerRemove
+	(*PeerHeard)(nil),                     // 144: quorate.cluster.v1.PeerHeard
+	(*SiteAlive)(nil),                     // 145: quorate.cluster.v1.SiteAlive
+	(*ReplicaEnable)(nil),                 // 146: quorate.cluster.v1.ReplicaEnable
+	(*ReplicaDisable)(nil),                // 147: quorate.cluster.v1.ReplicaDisable
+	(*ReplicaDue)(nil),                    // 148: quorate.cluster.v1.ReplicaDue
+	(*ReplicaLate)(nil),                   // 149: quorate.cluster.v1.ReplicaLate
+	(*ReplicaReceive)(nil),                // 150: quorate.cluster.v1.ReplicaReceive
+	(*ReplicaLeave)(nil),                  // 151: quorate.cluster.v1.ReplicaLeave
+	(*ReplicaTake)(nil),                   // 152: quorate.cluster.v1.ReplicaTake
+	(*ReplicaRestore)(nil),                // 153: quorate.cluster.v1.ReplicaRestore
+	(*AuthorityAdd)(nil),                  // 154: quorate.cluster.v1.AuthorityAdd
+	(*AuthorityAdvance)(nil),              // 155: quorate.cluster.v1.AuthorityAdvance
+	(*AdministratorAdd)(nil),              // 156: quorate.cluster.v1.AdministratorAdd
+	(*AdministratorRemove)(nil),           // 157: quorate.cluster.v1.AdministratorRemove
+	(*GossipKey)(nil),                     // 158: quorate.cluster.v1.GossipKey
+	(*ClusterUpgrade)(nil),                // 159: quorate.cluster.v1.ClusterUpgrade
+	(*NodeAdd)(nil),                       // 160: quorate.cluster.v1.NodeAdd
+	(*NodeRemove)(nil),                    // 161: quorate.cluster.v1.NodeRemove
+	(*NodeLeave)(nil),                     // 162: quorate.cluster.v1.NodeLeave
+	(*NodeSet)(nil),                       // 163: quorate.cluster.v1.NodeSet
+	(*NodeDown)(nil),                      // 164: quorate.cluster.v1.NodeDown
+	(*FenceProof)(nil),                    // 165: quorate.cluster.v1.FenceProof
+	(*PowerSet)(nil),                      // 166: quorate.cluster.v1.PowerSet
+	(*PowerCut)(nil),                      // 167: quorate.cluster.v1.PowerCut
+	(*PowerFailed)(nil),                   // 168: quorate.cluster.v1.PowerFailed
+	(*PowerRestored)(nil),                 // 169: quorate.cluster.v1.PowerRestored
+	(*NodeUp)(nil),                        // 170: quorate.cluster.v1.NodeUp
+	(*NodeReport)(nil),                    // 171: quorate.cluster.v1.NodeReport
+	(*DiskAdd)(nil),                       // 172: quorate.cluster.v1.DiskAdd
+	(*DiskClaim)(nil),                     // 173: quorate.cluster.v1.DiskClaim
+	(*PortalAdd)(nil),                     // 174: quorate.cluster.v1.PortalAdd
+	(*QuorumSet)(nil),                     // 175: quorate.cluster.v1.QuorumSet
+	(*WitnessHosted)(nil),                 // 176: quorate.cluster.v1.WitnessHosted
+	(*WitnessDropped)(nil),                // 177: quorate.cluster.v1.WitnessDropped
+	(*CsvEnable)(nil),                     // 178: quorate.cluster.v1.CsvEnable
+	(*VolumeAdd)(nil),                     // 179: quorate.cluster.v1.VolumeAdd
+	(*VolumeAssign)(nil),                  // 180: quorate.cluster.v1.VolumeAssign
+	(*VolumeReport)(nil),                  // 181: quorate.cluster.v1.VolumeReport
+	(*VolumeMove)(nil),                    // 182: quorate.cluster.v1.VolumeMove
+	(*VolumeReleased)(nil),                // 183: quorate.cluster.v1.VolumeReleased
+	(*VolumeMaintenance)(nil),             // 184: quorate.cluster.v1.VolumeMaintenance
+	(*VolumeRemove)(nil),                  // 185: quorate.cluster.v1.VolumeRemove
+	(*VolumeRemoved)(nil),                 // 186: quorate.cluster.v1.VolumeRemoved
+	(*VolumeSet)(nil),                     // 187: quorate.cluster.v1.VolumeSet
+	(*VolumeGrown)(nil),                   // 188: quorate.cluster.v1.VolumeGrown
+	(*GroupAdd)(nil),                      // 189: quorate.cluster.v1.GroupAdd
+	(*GroupPolicySet)(nil),                // 190: quorate.cluster.v1.GroupPolicySet
+	(*ResourceSet)(nil),                   // 191: quorate.cluster.v1.ResourceSet
+	(*ResourceRemove)(nil),                // 192: quorate.cluster.v1.ResourceRemove
+	(*GroupHealth)(nil),                   // 193: quorate.cluster.v1.GroupHealth
+	(*GroupAnswer)(nil),                   // 194: quorate.cluster.v1.GroupAnswer
+	(*AffinitySet)(nil),                   // 195: quorate.cluster.v1.AffinitySet
+	(*AffinityRemove)(nil),                // 196: quorate.cluster.v1.AffinityRemove
+	(*PlacementSet)(nil),                  // 197: quorate.cluster.v1.PlacementSet
+	(*QuarantineEnd)(nil),                 // 198: quorate.cluster.v1.QuarantineEnd
+	(*BalanceSet)(nil),                    // 199: quorate.cluster.v1.BalanceSet
+	(*NodeClassify)(nil),                  // 200: quorate.cluster.v1.NodeClassify
+	(*UpdateStart)(nil),                   // 201: quorate.cluster.v1.UpdateStart
+	(*UpdateAdvance)(nil),                 // 202: quorate.cluster.v1.UpdateAdvance
+	(*UpdateEnd)(nil),                     // 203: quorate.cluster.v1.UpdateEnd
+	(*UpdateResume)(nil),                  // 204: quorate.cluster.v1.UpdateResume
+	(*UpdateBegun)(nil),                   // 205: quorate.cluster.v1.UpdateBegun
+	(*UpdateRan)(nil),                     // 206: quorate.cluster.v1.UpdateRan
+	(*RoomReport)(nil),                    // 207: quorate.cluster.v1.RoomReport
+	(*GroupRemove)(nil),                   // 208: quorate.cluster.v1.GroupRemove
+	(*GroupDesire)(nil),                   // 209: quorate.cluster.v1.GroupDesire
+	(*GroupAssign)(nil),                   // 210: quorate.cluster.v1.GroupAssign
+	(*GroupReport)(nil),                   // 211: quorate.cluster.v1.GroupReport
+	(*GroupSave)(nil),                     // 212: quorate.cluster.v1.GroupSave
+	(*GroupSaved)(nil),                    // 213: quorate.cluster.v1.GroupSaved
+	(*GroupSaveEnd)(nil),                  // 214: quorate.cluster.v1.GroupSaveEnd
+	(*GroupResume)(nil),                   // 215: quorate.cluster.v1.GroupResume
+	(*GroupDiscard)(nil),                  // 216: quorate.cluster.v1.GroupDiscard
+	(*CheckpointCreate)(nil),              // 217: quorate.cluster.v1.CheckpointCreate
+	(*CheckpointRevert)(nil),              // 218: quorate.cluster.v1.CheckpointRevert
+	(*CheckpointDelete)(nil),              // 219: quorate.cluster.v1.CheckpointDelete
+	(*CheckpointsBegin)(nil),              // 220: quorate.cluster.v1.CheckpointsBegin
+	(*CheckpointsStep)(nil),               // 221: quorate.cluster.v1.CheckpointsStep
+	(*LayerMade)(nil),                     // 222: quorate.cluster.v1.LayerMade
+	(*CheckpointTaken)(nil),               // 223: quorate.cluster.v1.CheckpointTaken
+	(*CheckpointsEnd)(nil),                // 224: quorate.cluster.v1.CheckpointsEnd
+	(*CheckpointsAdopt)(nil),              // 225: quorate.cluster.v1.CheckpointsAdopt
+	(*CheckpointsWarn)(nil),               // 226: quorate.cluster.v1.CheckpointsWarn
+	(*GroupRename)(nil),                   // 227: quorate.cluster.v1.GroupRename
+	(*GroupMove)(nil),                     // 228: quorate.cluster.v1.GroupMove
+	(*MigrationStart)(nil),                // 229: quorate.cluster.v1.MigrationStart
+	(*MigrationBegin)(nil),                // 230: quorate.cluster.v1.MigrationBegin
+	(*MigrationSet)(nil),                  // 231: quorate.cluster.v1.MigrationSet
+	(*StorageMoveStart)(nil),              // 232: quorate.cluster.v1.StorageMoveStart
+	(*StorageMoveBegin)(nil),              // 233: quorate.cluster.v1.StorageMoveBegin
+	(*StorageMoveSwitch)(nil),             // 234: quorate.cluster.v1.StorageMoveSwitch
+	(*StorageMoveFail)(nil),               // 235: quorate.cluster.v1.StorageMoveFail
+	(*StorageMoveEnd)(nil),                // 236: quorate.cluster.v1.StorageMoveEnd
+	(*MigrationSwitch)(nil),               // 237: quorate.cluster.v1.MigrationSwitch
+	(*MigrationEnd)(nil),                  // 238: quorate.cluster.v1.MigrationEnd
+	(*MigrationCancel)(nil),               // 239: quorate.cluster.v1.MigrationCancel
+	(*Note)(nil),                          // 240: quorate.cluster.v1.Note
+	(*NetworkSet)(nil),                    // 241: quorate.cluster.v1.NetworkSet
+	(*MigrationOrder)(nil),                // 242: quorate.cluster.v1.MigrationOrder
+	(*PathsReport)(nil),                   // 243: quorate.cluster.v1.PathsReport
+	(*ClusterSet)(nil),                    // 244: quorate.cluster.v1.ClusterSet
+	(*ProfileReport)(nil),                 // 245: quorate.cluster.v1.ProfileReport
+	(*VirtualNetworkSet)(nil),             // 246: quorate.cluster.v1.VirtualNetworkSet
+	(*VlanList)(nil),                      // 247: quorate.cluster.v1.VlanList
+	(*NodeDisk)(nil),                      // 248: quorate.cluster.v1.NodeDisk
+	(*VirtualNetworkRemove)(nil),          // 249: quorate.cluster.v1.VirtualNetworkRemove
+	(*NodeDrain)(nil),                     // 250: quorate.cluster.v1.NodeDrain
+	(*NodeDrained)(nil),                   // 251: quorate.cluster.v1.NodeDrained
+	(*NodeResume)(nil),                    // 252: quorate.cluster.v1.NodeResume
+	(*DrainHold)(nil),                     // 253: quorate.cluster.v1.DrainHold
+	(*DrainWaits)(nil),                    // 254: quorate.cluster.v1.DrainWaits
+	(*NodeReturned)(nil),                  // 255: quorate.cluster.v1.NodeReturned
+	(*Disarm)(nil),                        // 256: quorate.cluster.v1.Disarm
+	(*DisarmLeft)(nil),                    // 257: quorate.cluster.v1.DisarmLeft
+	(*Arm)(nil),                           // 258: quorate.cluster.v1.Arm
+	(*NodeHeld)(nil),                      // 259: quorate.cluster.v1.NodeHeld
+	nil,                                   // 260: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 261: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 262: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 263: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 264: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 265: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 266: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 267: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 268: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 269: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 270: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 271: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 272: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 273: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 274: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 275: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 276: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 277: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 278: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 279: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 280: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 281: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 282: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 283: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*descriptorpb.FieldOptions)(nil),     // 284: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 285: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 286: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
-	45,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	247, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
-	78,  // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	248, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	249, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	250, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
-	109, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
-	110, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	251, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	252, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	253, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
-	42,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	254, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	255, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	256, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
-	37,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
-	38,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	257, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	258, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
-	33,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
-	25,  // 20: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
-	26,  // 21: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	27,  // 22: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
-	109, // 23: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
-	29,  // 24: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
-	31,  // 25: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	33,  // 26: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	34,  // 27: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	259, // 28: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	260, // 29: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	0,   // 30: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	35,  // 31: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	36,  // 32: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
-	1,   // 33: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	35,  // 34: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	1,   // 35: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	41,  // 36: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	43,  // 37: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	41,  // 38: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	44,  // 39: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
-	10,  // 40: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	41,  // 41: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	41,  // 42: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	41,  // 43: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	41,  // 44: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	57,  // 45: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	56,  // 46: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	54,  // 47: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	55,  // 48: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	51,  // 49: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	49,  // 50: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	46,  // 51: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	47,  // 52: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	48,  // 53: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
-	2,   // 54: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	3,   // 55: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	9,   // 56: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	50,  // 57: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	4,   // 58: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
-	5,   // 59: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	52,  // 60: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	53,  // 61: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
-	6,   // 62: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	58,  // 63: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
-	7,   // 64: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	261, // 65: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	67,  // 66: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	8,   // 67: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	77,  // 68: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	68,  // 69: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	66,  // 70: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	63,  // 71: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	65,  // 72: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	62,  // 73: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	262, // 74: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	9,   // 75: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	263, // 76: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	264, // 77: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	75,  // 78: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	73,  // 79: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	72,  // 80: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	71,  // 81: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	70,  // 82: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	69,  // 83: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	74,  // 84: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	265, // 85: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	10,  // 86: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	76,  // 87: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	11,  // 88: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	12,  // 89: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	266, // 90: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	80,  // 91: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	267, // 92: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	82,  // 93: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	85,  // 94: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	84,  // 95: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	13,  // 96: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	106, // 97: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	108, // 98: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	104, // 99: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	105, // 100: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	97,  // 101: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	98,  // 102: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	95,  // 103: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	94,  // 104: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	90,  // 105: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	32,  // 106: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	88,  // 107: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	89,  // 108: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	107, // 109: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	99,  // 110: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	15,  // 111: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	16,  // 112: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	16,  // 113: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	16,  // 114: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	16,  // 115: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	15,  // 116: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	268, // 117: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	91,  // 118: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	92,  // 119: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	17,  // 120: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	18,  // 121: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	87,  // 122: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	19,  // 123: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	103, // 124: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	100, // 125: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	101, // 126: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	102, // 127: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	98,  // 128: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	20,  // 129: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	14,  // 130: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	105, // 131: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	93,  // 132: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	107, // 133: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	107, // 134: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	21,  // 135: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	105, // 136: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	58,  // 137: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	111, // 138: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	22,  // 139: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	147, // 140: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	151, // 141: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	152, // 142: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	157, // 143: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	158, // 144: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	148, // 145: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	159, // 146: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	162, // 147: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	163, // 148: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	161, // 149: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	165, // 150: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	166, // 151: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	167, // 152: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	168, // 153: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	150, // 154: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	176, // 155: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	195, // 156: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	196, // 157: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	197, // 158: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	198, // 159: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	216, // 160: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	224, // 161: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	225, // 162: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	226, // 163: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	227, // 164: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	164, // 165: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	149, // 166: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	228, // 167: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	230, // 168: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	231, // 169: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	232, // 170: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	146, // 171: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	160, // 172: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	169, // 173: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	170, // 174: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	175, // 175: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	171, // 176: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	172, // 177: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	173, // 178: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	217, // 179: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	218, // 180: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	219, // 181: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	220, // 182: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	221, // 183: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	222, // 184: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	223, // 185: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	174, // 186: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	199, // 187: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	200, // 188: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	201, // 189: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	202, // 190: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	203, // 191: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	215, // 192: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	214, // 193: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	127, // 194: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	128, // 195: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	129, // 196: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	130, // 197: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	131, // 198: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	132, // 199: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	133, // 200: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	134, // 201: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	135, // 202: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	136, // 203: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	137, // 204: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	138, // 205: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	139, // 206: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	140, // 207: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	204, // 208: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	205, // 209: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	206, // 210: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	207, // 211: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	208, // 212: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	211, // 213: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	212, // 214: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	213, // 215: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	233, // 216: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	236, // 217: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	237, // 218: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	238, // 219: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	239, // 220: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	240, // 221: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	241, // 222: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	242, // 223: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	243, // 224: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	244, // 225: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	245, // 226: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	246, // 227: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	177, // 228: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	182, // 229: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	183, // 230: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	184, // 231: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	194, // 232: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	185, // 233: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	186, // 234: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	187, // 235: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	188, // 236: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	189, // 237: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	190, // 238: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	191, // 239: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	192, // 240: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	193, // 241: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	153, // 242: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	154, // 243: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	156, // 244: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	155, // 245: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	178, // 246: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	179, // 247: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	180, // 248: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	181, // 249: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	141, // 250: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	142, // 251: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	143, // 252: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	144, // 253: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	145, // 254: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	113, // 255: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	114, // 256: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	115, // 257: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	116, // 258: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	117, // 259: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	118, // 260: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	119, // 261: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	120, // 262: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	121, // 263: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	122, // 264: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	123, // 265: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	124, // 266: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	126, // 267: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	125, // 268: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	235, // 269: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	24,  // 270: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	26,  // 271: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	28,  // 272: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	30,  // 273: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	35,  // 274: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	35,  // 275: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	37,  // 276: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	36,  // 277: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	40,  // 278: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	40,  // 279: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	35,  // 280: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	39,  // 281: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	48,  // 282: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	61,  // 283: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	76,  // 284: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	62,  // 285: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	68,  // 286: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	67,  // 287: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	79,  // 288: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	80,  // 289: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	11,  // 290: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	83,  // 291: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	86,  // 292: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	95,  // 293: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	90,  // 294: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	88,  // 295: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	15,  // 296: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	96,  // 297: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	54,  // 298: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	51,  // 299: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	49,  // 300: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	4,   // 301: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	4,   // 302: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	55,  // 303: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	13,  // 304: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	107, // 305: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	106, // 306: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	103, // 307: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	209, // 308: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	210, // 309: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	101, // 310: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	98,  // 311: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	99,  // 312: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	58,  // 313: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	57,  // 314: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	7,   // 315: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	229, // 316: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	66,  // 317: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	269, // 318: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	234, // 319: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	9,   // 320: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	61,  // 321: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	79,  // 322: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	81,  // 323: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	86,  // 324: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	59,  // 325: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	60,  // 326: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	96,  // 327: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	24,  // 328: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	36,  // 329: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	39,  // 330: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	28,  // 331: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	30,  // 332: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	35,  // 333: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	64,  // 334: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	64,  // 335: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	83,  // 336: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	270, // 337: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	270, // 338: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	270, // 339: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	271, // 340: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	271, // 341: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	272, // 342: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	343, // [343:343] is the sub-list for method output_type
-	343, // [343:343] is the sub-list for method input_type
-	343, // [343:343] is the sub-list for extension type_name
-	337, // [337:343] is the sub-list for extension extendee
-	0,   // [0:337] is the sub-list for field type_name
+	50,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
+	260, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	83,  // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
+	261, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	262, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	263, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	114, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
+	115, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
+	264, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	265, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	266, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	47,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
+	267, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	268, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	269, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	42,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
+	43,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
+	270, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	271, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	38,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
+	272, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	26,  // 21: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
+	26,  // 22: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
+	28,  // 23: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
+	0,   // 24: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
+	1,   // 25: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
+	26,  // 26: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
+	30,  // 27: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
+	31,  // 28: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	32,  // 29: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
+	114, // 30: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
+	34,  // 31: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
+	36,  // 32: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
+	38,  // 33: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	39,  // 34: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	273, // 35: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	274, // 36: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	2,   // 37: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
+	40,  // 38: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	41,  // 39: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	3,   // 40: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
+	40,  // 41: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	3,   // 42: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
+	46,  // 43: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	48,  // 44: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	46,  // 45: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	49,  // 46: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	12,  // 47: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
+	46,  // 48: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	46,  // 49: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	46,  // 50: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	46,  // 51: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	62,  // 52: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	61,  // 53: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	59,  // 54: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	60,  // 55: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	56,  // 56: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	54,  // 57: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	51,  // 58: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	52,  // 59: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	53,  // 60: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	4,   // 61: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
+	5,   // 62: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
+	11,  // 63: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
+	55,  // 64: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	6,   // 65: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
+	7,   // 66: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
+	57,  // 67: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	58,  // 68: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	8,   // 69: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
+	63,  // 70: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	9,   // 71: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
+	275, // 72: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	72,  // 73: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	10,  // 74: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
+	82,  // 75: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	73,  // 76: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	71,  // 77: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	68,  // 78: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	70,  // 79: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	67,  // 80: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	276, // 81: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	11,  // 82: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	277, // 83: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	278, // 84: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	80,  // 85: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	78,  // 86: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	77,  // 87: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	76,  // 88: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	75,  // 89: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	74,  // 90: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	79,  // 91: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	279, // 92: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	12,  // 93: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	81,  // 94: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	13,  // 95: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	14,  // 96: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	280, // 97: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	85,  // 98: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	281, // 99: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	87,  // 100: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	90,  // 101: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	89,  // 102: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	15,  // 103: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	111, // 104: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	113, // 105: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	109, // 106: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	110, // 107: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	102, // 108: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	103, // 109: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	100, // 110: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	99,  // 111: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	95,  // 112: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	37,  // 113: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	93,  // 114: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	94,  // 115: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	112, // 116: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	104, // 117: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	17,  // 118: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	18,  // 119: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	18,  // 120: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	18,  // 121: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	18,  // 122: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	17,  // 123: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	282, // 124: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	96,  // 125: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	97,  // 126: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	19,  // 127: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	20,  // 128: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	92,  // 129: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	21,  // 130: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	108, // 131: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	105, // 132: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	106, // 133: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	107, // 134: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	103, // 135: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	22,  // 136: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	16,  // 137: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	110, // 138: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	98,  // 139: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	112, // 140: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	112, // 141: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	23,  // 142: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	110, // 143: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	63,  // 144: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	116, // 145: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	24,  // 146: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	160, // 147: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	164, // 148: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	165, // 149: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	170, // 150: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	171, // 151: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	161, // 152: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	172, // 153: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	175, // 154: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	176, // 155: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	174, // 156: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	178, // 157: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	179, // 158: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	180, // 159: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	181, // 160: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	163, // 161: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	189, // 162: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	208, // 163: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	209, // 164: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	210, // 165: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	211, // 166: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	229, // 167: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	237, // 168: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	238, // 169: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	239, // 170: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	240, // 171: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	177, // 172: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	162, // 173: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	241, // 174: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	243, // 175: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	244, // 176: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	245, // 177: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	159, // 178: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	173, // 179: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	182, // 180: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	183, // 181: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	188, // 182: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	184, // 183: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	185, // 184: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	186, // 185: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	230, // 186: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	231, // 187: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	232, // 188: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	233, // 189: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	234, // 190: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	235, // 191: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	236, // 192: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	187, // 193: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	212, // 194: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	213, // 195: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	214, // 196: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	215, // 197: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	216, // 198: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	228, // 199: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	227, // 200: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	140, // 201: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	141, // 202: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	142, // 203: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	143, // 204: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	144, // 205: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	145, // 206: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	146, // 207: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	147, // 208: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	148, // 209: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	149, // 210: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	150, // 211: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	151, // 212: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	152, // 213: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	153, // 214: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	217, // 215: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	218, // 216: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	219, // 217: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	220, // 218: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	221, // 219: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	224, // 220: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	225, // 221: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	226, // 222: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	246, // 223: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	249, // 224: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	250, // 225: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	251, // 226: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	252, // 227: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	253, // 228: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	254, // 229: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	255, // 230: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	256, // 231: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	257, // 232: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	258, // 233: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	259, // 234: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	190, // 235: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	195, // 236: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	196, // 237: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	197, // 238: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	207, // 239: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	198, // 240: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	199, // 241: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	200, // 242: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	201, // 243: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	202, // 244: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	203, // 245: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	204, // 246: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	205, // 247: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	206, // 248: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	166, // 249: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	167, // 250: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	169, // 251: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	168, // 252: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	191, // 253: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	192, // 254: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	193, // 255: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	194, // 256: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	154, // 257: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	155, // 258: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	156, // 259: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	157, // 260: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	158, // 261: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	126, // 262: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	127, // 263: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	128, // 264: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	129, // 265: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	130, // 266: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	131, // 267: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	132, // 268: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	133, // 269: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	134, // 270: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	135, // 271: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	136, // 272: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	137, // 273: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	139, // 274: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	138, // 275: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	248, // 276: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	118, // 277: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	119, // 278: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	120, // 279: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	121, // 280: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	122, // 281: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	124, // 282: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	125, // 283: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	0,   // 284: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	123, // 285: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	29,  // 286: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	31,  // 287: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 288: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	35,  // 289: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	40,  // 290: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	40,  // 291: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	42,  // 292: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	41,  // 293: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	45,  // 294: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	45,  // 295: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	40,  // 296: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	44,  // 297: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	53,  // 298: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	66,  // 299: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	81,  // 300: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	67,  // 301: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	73,  // 302: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	72,  // 303: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	84,  // 304: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	85,  // 305: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 306: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	88,  // 307: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	91,  // 308: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	100, // 309: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	95,  // 310: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	93,  // 311: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 312: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	101, // 313: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	59,  // 314: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	56,  // 315: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	54,  // 316: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 317: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 318: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	60,  // 319: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 320: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	112, // 321: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	111, // 322: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	108, // 323: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	222, // 324: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	223, // 325: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	106, // 326: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	103, // 327: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	104, // 328: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	63,  // 329: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	62,  // 330: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	9,   // 331: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	242, // 332: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	71,  // 333: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	283, // 334: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	247, // 335: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 336: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	66,  // 337: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	84,  // 338: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	86,  // 339: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	91,  // 340: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	64,  // 341: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	65,  // 342: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	101, // 343: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	29,  // 344: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	41,  // 345: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	44,  // 346: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	33,  // 347: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	35,  // 348: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	27,  // 349: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	40,  // 350: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	69,  // 351: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	69,  // 352: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	88,  // 353: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	284, // 354: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	284, // 355: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	284, // 356: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	285, // 357: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	285, // 358: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	286, // 359: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	360, // [360:360] is the sub-list for method output_type
+	360, // [360:360] is the sub-list for method input_type
+	360, // [360:360] is the sub-list for extension type_name
+	354, // [354:360] is the sub-list for extension extendee
+	0,   // [0:354] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -22410,8 +23671,8 @@ func file_cluster_clusterpb_cluster_proto_init() {
 	if File_cluster_clusterpb_cluster_proto != nil {
 		return
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[35].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[89].OneofWrappers = []any{
+	file_cluster_clusterpb_cluster_proto_msgTypes[38].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[92].OneofWrappers = []any{
 		(*Command_NodeAdd)(nil),
 		(*Command_NodeDown)(nil),
 		(*Command_FenceProof)(nil),
@@ -22542,23 +23803,30 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_BackupLatest)(nil),
 		(*Command_BackupRead)(nil),
 		(*Command_NodeDisk)(nil),
+		(*Command_TaskBegin)(nil),
+		(*Command_TaskCommit)(nil),
+		(*Command_TaskEnd)(nil),
+		(*Command_TaskCancel)(nil),
+		(*Command_TaskProgress)(nil),
+		(*Command_ReplicaYield)(nil),
+		(*Command_LeftoverRemoved)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[106].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[145].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[185].OneofWrappers = []any{
+	file_cluster_clusterpb_cluster_proto_msgTypes[117].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[156].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[196].OneofWrappers = []any{
 		(*CheckpointsStep_LayerMade)(nil),
 		(*CheckpointsStep_Taken)(nil),
 		(*CheckpointsStep_Merged)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[208].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[210].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[219].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[221].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
-			NumEnums:      23,
-			NumMessages:   247,
+			NumEnums:      25,
+			NumMessages:   259,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

@@ -1,0 +1,277 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/mutant"
+	"quorate/internal/quantity"
+	"quorate/internal/shell"
+	"quorate/resources"
+)
+
+// activity is an operation on a VM that was asked for and has not ended.
+type activity struct {
+	op      pb.Operation
+	machine string
+	// ref is its number in the fields of the group, and detail continues "the migration of web".
+	ref    uint64
+	detail string
+	// idle: it holds nothing, so other operations pass it. queued: it holds the VM, but no node works on it yet.
+	idle, queued bool
+	// silent: it is a short step after another operation, and gets no task.
+	silent bool
+	// finishing: it is a storage move that copies the settings, in its last step.
+	finishing bool
+	// task is its record; nil if it is silent, or if the format of the database has no tasks.
+	task *pb.Task
+}
+
+// overlap returns what happens to the operation next because of an activity.
+func (a activity) overlap(next pb.Operation) Overlap {
+	if a.finishing && next == opSettingsChange {
+		return Waits
+	}
+	return OverlapOf(a.op, next)
+}
+
+// activitiesOf returns the operations that the fields of a group drive.
+func activitiesOf(s *pb.State, g *pb.Group) (out []activity) {
+	if g == nil || g.Type == TypeCluster {
+		return nil
+	}
+	add := func(a activity) {
+		a.machine = g.Name
+		for _, t := range s.Tasks[g.Name].GetList() {
+			if t.Operation == a.op && t.Ref == a.ref {
+				a.task = t
+			}
+		}
+		out = append(out, a)
+	}
+	addMoves(s, g, add)
+	addCheckpointWork(g, add)
+	addBackups(s, g, add)
+	state, current := g.Status.GetState(), g.Status.GetEpoch() == g.Epoch
+	switch starting := current && state == pb.GroupState_GROUP_STATE_STARTING; {
+	case g.Desire == pb.Desire_DESIRE_STARTED && !(current && hasProcess(state)):
+		add(activity{op: opStart, idle: !starting, silent: starting && g.Status.Detail == movedHere})
+	case g.Desire != pb.Desire_DESIRE_STARTED && !isStopped(g) && !reverting(g) && g.Saved == nil:
+		add(activity{op: opStop})
+	}
+	return out
+}
+
+func addMoves(s *pb.State, g *pb.Group, add func(activity)) {
+	toNode := func(id uint64) string {
+		if id == 0 {
+			return ""
+		}
+		return "to " + nodeNamed(s, id)
+	}
+	if m := g.Migration; m != nil {
+		add(activity{op: opMigration, ref: m.Id, detail: toNode(m.To), queued: !m.Begun})
+	}
+	if g.Saving != nil {
+		add(activity{op: opSave, ref: g.Saving.Id, detail: toNode(g.Saving.To)})
+	} else if g.Saved.GetTo() != 0 {
+		add(activity{op: opSave, ref: g.Saved.Id, detail: toNode(g.Saved.To)})
+	}
+	if m := g.StorageMove; copyingStorage(g) {
+		add(activity{op: opStorageMove, ref: m.Id, detail: "to " + m.To, queued: !m.Begun, finishing: m.Finishing})
+	} else if StorageLeft(g) {
+		add(activity{op: opStorageCleanup, ref: m.Id, detail: "on " + leftoverVolume(m)})
+	}
+}
+
+func addCheckpointWork(g *pb.Group, add func(activity)) {
+	cp := g.Checkpoints
+	if cp == nil {
+		return
+	}
+	switch r := cp.Request; {
+	case r.GetRevert() != 0:
+		add(activity{op: opRevert, ref: r.Id, detail: "to the checkpoint " + r.Name})
+	case r != nil:
+		add(activity{op: opCheckpoint, ref: r.Id, detail: "named " + r.Name, queued: cp.Work == 0})
+	}
+	_, merges := NextMerge(cp)
+	if works := cp.Work != 0 && cp.Request == nil; works || merges {
+		add(activity{op: opMerge, idle: !works, silent: !merges})
+	}
+}
+
+func addBackups(s *pb.State, g *pb.Group, add func(activity)) {
+	job := func(id uint64, target string, idle bool) {
+		if IsReplicaTarget(target) {
+			add(activity{op: opReplication, ref: id, detail: "to " + cmp.Or(s.Replicas[g.Name].GetPeer(), "its peer"), idle: idle})
+		} else {
+			add(activity{op: opBackup, ref: id, detail: "to " + target, idle: idle})
+		}
+	}
+	attempt := g.GetBackups().GetAttempt()
+	if attempt != nil {
+		job(attempt.Job, attempt.Target, false)
+	}
+	for _, j := range g.GetBackups().GetJobs() {
+		if j.Id != attempt.GetJob() {
+			job(j.Id, j.Target, true)
+		}
+	}
+}
+
+// claimsOn returns the claims on a name, oldest first. A name that a clone or a rename reserves is claimed as by a creation.
+func claimsOn(s *pb.State, name string) (out []activity) {
+	for _, t := range s.Claims {
+		a := activity{op: t.Operation, machine: t.Machine, detail: t.Detail, queued: t.Waiting, task: t}
+		if resources.SameLabel(t.Machine, name) {
+			out = append(out, a)
+		} else if resources.SameLabel(t.NewName, name) {
+			a.op = opCreate
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// activities returns all operations on a name.
+func activities(s *pb.State, name string) []activity {
+	return append(activitiesOf(s, s.Groups[name]), claimsOn(s, name)...)
+}
+
+// inTheWay returns the first operation on a VM for which the table's answer to op matches. The claim own is ignored.
+func inTheWay(s *pb.State, name string, op pb.Operation, own uint64, matches func(Overlap) bool) (activity, bool) {
+	for _, a := range activities(s, name) {
+		if !a.idle && (own == 0 || a.task.GetId() != own) && matches(a.overlap(op)) {
+			return a, true
+		}
+	}
+	return activity{}, false
+}
+
+func isRefused(o Overlap) bool { return o == Refused }
+func notBeside(o Overlap) bool { return o != Beside }
+
+// admit refuses an operation that the table refuses. Every command that asks for an operation calls it. c may be nil.
+func (d *Database) admit(c *pb.Command, name string, op pb.Operation) *pb.Result {
+	return d.admitUnless(c, name, op, isRefused)
+}
+
+// admitAtOnce is admit for a command that is the whole operation, and so cannot wait.
+func (d *Database) admitAtOnce(c *pb.Command, name string, op pb.Operation) *pb.Result {
+	return d.admitUnless(c, name, op, func(o Overlap) bool { return o == Refused || o == Waits })
+}
+
+func (d *Database) admitUnless(c *pb.Command, name string, op pb.Operation, refuses func(Overlap) bool) *pb.Result {
+	own := claimByID(d.s, c.GetClaim())
+	if c.GetClaim() != 0 && own == nil {
+		return refuseLostClaim(d.s, c.GetClaim())
+	}
+	if own != nil && !own.Waiting && (own.Machine == name || own.NewName == name) {
+		return nil // the claim has kept everything else away
+	}
+	if a, is := inTheWay(d.s, name, op, c.GetClaim(), refuses); is && !(mutant.On("claim is ignored") && operations[a.op].kind != byOwner) {
+		return refuseFor(name, op, a)
+	}
+	return nil
+}
+
+func refuseFor(name string, op pb.Operation, a activity) *pb.Result {
+	return refuse(pb.Code_CODE_REFUSED, "%s cannot be %s now: %s", name, operations[op].participle, a.describe())
+}
+
+// CheckOperation returns an error that names the operation in the way, unless op may begin on a VM at once. It is for a database
+// whose format has no claims, and for a request that only asks what would happen.
+func CheckOperation(s *pb.State, name string, op pb.Operation, mayInterrupt bool) error {
+	a, is := inTheWay(s, name, op, 0, func(o Overlap) bool { return o != Beside && (o != Interrupts || !mayInterrupt) })
+	if is {
+		return errors.New(refuseFor(name, op, a).Message)
+	}
+	return nil
+}
+
+// claimHolding returns the claim for which an operation of the kind byOwner must not begin, or must end. A claim that still waits
+// holds up only what it interrupts: otherwise two operations could wait for each other.
+func claimHolding(s *pb.State, name string, op pb.Operation) (activity, bool) {
+	for _, a := range claimsOn(s, name) {
+		if OverlapOf(op, a.op) == Interrupts || !a.queued && OverlapOf(a.op, op) != Beside {
+			return a, !mutant.On("claim is ignored")
+		}
+	}
+	return activity{}, false
+}
+
+// heldUp reports whether a migration, a save or a storage move that was asked for must not begin yet.
+func heldUp(s *pb.State, g *pb.Group, op pb.Operation) bool {
+	_, claimed := claimHolding(s, g.Name, op)
+	return claimed || CaptureOpen(g)
+}
+
+// WaitsFor describes the operation for which an operation on a VM waits, or returns an empty string.
+func WaitsFor(s *pb.State, name string, op pb.Operation, own uint64) string {
+	if a, is := inTheWay(s, name, op, own, notBeside); is {
+		return a.describe()
+	}
+	return ""
+}
+
+// title names an activity, as in "the migration of web to s2".
+func (a activity) title() string {
+	op := a.op
+	if a.task != nil {
+		op = a.task.Operation
+	}
+	return strings.TrimSpace(fmt.Sprintf("the %s of %s %s", operations[op].noun, a.machine, a.detail))
+}
+
+// describe says what an activity is, who began it, how far it is, and how to cancel it.
+func (a activity) describe() string {
+	text := a.title() + " is in progress"
+	if t := a.task; t != nil {
+		text += fmt.Sprintf(" (task %d, begun by %s, %s)", t.Id, cmp.Or(t.By, "the cluster"), a.progress())
+	}
+	if cancel := a.cancelCommand(); cancel != "" {
+		return fmt.Sprintf("%s. Wait for it, or cancel it with `%s`", text, cancel)
+	}
+	return text + ". Wait for it: it ends in a moment"
+}
+
+func (a activity) progress() string {
+	switch t := a.task; {
+	case t.CancelledBy != "":
+		return "being cancelled"
+	case t.Total > 0:
+		return fmt.Sprintf("%d %% of %s done", TaskPercent(t), quantity.Text(t.Total))
+	case a.queued:
+		return "0 % done, waiting for its turn"
+	}
+	return "no progress reported yet"
+}
+
+// TaskPercent returns how much of a task is done, from 0 to 100; 0 if that is not known.
+func TaskPercent(t *pb.Task) int {
+	if t.Total <= 0 {
+		return 0
+	}
+	return int(100 * (float64(min(max(t.Done, 0), t.Total)) / float64(t.Total)))
+}
+
+// cancelCommand returns the command that cancels an activity, or an empty string if there is none.
+func (a activity) cancelCommand() string {
+	switch name := shell.Quote(a.machine); {
+	case a.op == opStorageCleanup, a.task.GetCommitted():
+		return ""
+	case a.task != nil:
+		return fmt.Sprintf("clusterctl task cancel %d", a.task.Id)
+	case a.op == opMigration:
+		return "clusterctl migration cancel " + name
+	case a.op == opStorageMove:
+		return "clusterctl vm move-storage " + name + " --cancel"
+	case a.op == opBackup:
+		return "clusterctl backup cancel " + name
+	}
+	return ""
+}

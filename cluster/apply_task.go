@@ -1,0 +1,125 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+)
+
+// mergePostponed is how long a merge that was cancelled waits until it begins again.
+const mergePostponed = time.Hour
+
+func init() { subjects = append(subjects, (*Database).applyTask) }
+
+// applyTask applies commands about tasks.
+func (d *Database) applyTask(c *pb.Command) *pb.Result {
+	switch k := c.Kind.(type) {
+	case *pb.Command_TaskBegin:
+		return d.taskBegin(c, k.TaskBegin)
+	case *pb.Command_TaskCommit:
+		return d.taskCommit(k.TaskCommit)
+	case *pb.Command_TaskEnd:
+		return d.taskEnd(c, k.TaskEnd)
+	case *pb.Command_TaskCancel:
+		return d.taskCancel(c, k.TaskCancel)
+	case *pb.Command_TaskProgress:
+		return d.taskProgress(k.TaskProgress)
+	case *pb.Command_ReplicaYield:
+		return d.replicaYield(k.ReplicaYield)
+	case *pb.Command_LeftoverRemoved:
+		return d.leftoverRemoved(k.LeftoverRemoved)
+	}
+	return nil
+}
+
+func (d *Database) taskProgress(k *pb.TaskProgress) *pb.Result {
+	for _, p := range k.Tasks {
+		for _, t := range slices.Concat(d.s.Claims, d.s.Tasks[p.Machine].GetList()) {
+			if t.Id == p.Id {
+				t.Done, t.Total = p.Done, p.Total
+			}
+		}
+	}
+	return ok()
+}
+
+// taskCancel asks a task to end without its effect. The task ends when its node has cleaned up.
+func (d *Database) taskCancel(c *pb.Command, k *pb.TaskCancel) *pb.Result {
+	t := TaskByID(d.s, k.Id)
+	switch {
+	case t == nil:
+		return refuse(pb.Code_CODE_NOT_FOUND, "there is no task %d: see `clusterctl task list`", k.Id)
+	case t.Outcome != pb.TaskOutcome_TASK_OUTCOME_NONE:
+		return refuse(pb.Code_CODE_REFUSED, "%s has already ended: see `clusterctl task show %d`", TaskTitle(t), t.Id)
+	case t.Committed:
+		return refuse(pb.Code_CODE_REFUSED, "%s is in its last step on %s, and can no longer be cancelled", TaskTitle(t), d.nodeName(t.Node))
+	}
+	why := "it was cancelled by " + canceller(c)
+	if operations[t.Operation].kind == byOwner {
+		if res := d.cancelOperation(c, d.s.Groups[t.Machine], t, why); res.Code != pb.Code_CODE_OK {
+			return res
+		}
+	}
+	if t.CancelledBy == "" {
+		d.event(c, Info, "task-cancelled", t.Machine, "%s is cancelled", TaskTitle(t))
+	}
+	if t.Operation != opMerge { // a merge is only postponed, and keeps its task
+		t.CancelledBy = canceller(c)
+	}
+	if k.Force && operations[t.Operation].kind != byOwner {
+		d.endClaim(c, t, taskCancelled, why)
+	}
+	return ok()
+}
+
+// cancelOperation cancels an operation that the fields of a group drive.
+func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why string) *pb.Result {
+	tooLate := func(because string) *pb.Result {
+		return refuse(pb.Code_CODE_REFUSED, "%s can no longer be cancelled: %s", TaskTitle(t), because)
+	}
+	switch t.Operation {
+	case opStart:
+		if g.Resumed != 0 {
+			return tooLate("it already has its memory back. Stop it with `clusterctl vm stop " + shell.Quote(g.Name) + "`")
+		}
+		return d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED, Hard: g.Saved == nil})
+	case opStop:
+		if g.HardStop {
+			return tooLate("its power is being cut")
+		}
+		return d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED})
+	case opSave:
+		if g.Saving == nil {
+			return tooLate("its memory is already saved")
+		}
+		d.cancelSave(c, g, why)
+	case opMigration:
+		return d.migrationCancel(c, &pb.MigrationCancel{Group: g.Name, Reason: why})
+	case opStorageMove:
+		d.cancelStorageMove(c, g, why)
+	case opCheckpoint, opRevert:
+		d.failRequest(c, g, why)
+	case opMerge:
+		g.Checkpoints.PostponedMs = max(c.AtMs, 1)
+	case opBackup:
+		d.cancelBackups(c, g, why, func(j *pb.BackupJob) bool { return j.Id == t.Ref })
+	case opReplication:
+		d.cancelReplication(g, t.Ref, why)
+	default:
+		return tooLate("it ends by itself within seconds")
+	}
+	return ok()
+}
+
+// cancelReplication ends one transfer to a peer. The next one is due after the replica's interval.
+func (d *Database) cancelReplication(g *pb.Group, job uint64, why string) {
+	if g.Backups.Attempt.GetJob() == job {
+		interrupt(g, why)
+	}
+	g.Backups.Jobs = slices.DeleteFunc(g.Backups.Jobs, func(j *pb.BackupJob) bool { return j.Id == job })
+	if r := d.s.Replicas[g.Name]; r != nil {
+		r.Job, r.Fault = job, why
+	}
+}

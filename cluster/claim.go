@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/mutant"
+	"quorate/internal/shell"
+)
+
+// A request handler that touches the files of a VM first commits a claim (TaskBegin), and waits until the claim is granted. Until
+// TaskCommit it changes only files of its own, such as a hidden new directory, so the claim can be taken from it at any time. After
+// TaskCommit the claim lasts until its holder ends it, or until its node is fenced.
+
+// ReleaseClaim ends a claim of this node whose holder no longer exists, as after a restart of clusterd.
+type ReleaseClaim struct{ Task, Token uint64 }
+
+// Lane implements Action.
+func (a ReleaseClaim) Lane() string { return "claims" }
+
+// abandonedClaims returns the actions for the claims of a node that no request on it holds.
+func abandonedClaims(s *pb.State, l Local) (out []Action) {
+	for _, t := range s.Claims {
+		if t.Node == l.Node && !l.Claims[t.Ref] {
+			out = append(out, ReleaseClaim{Task: t.Id, Token: t.Ref})
+		}
+	}
+	return out
+}
+
+func claimByID(s *pb.State, id uint64) *pb.Task {
+	if i := slices.IndexFunc(s.Claims, func(t *pb.Task) bool { return t.Id == id }); i >= 0 {
+		return s.Claims[i]
+	}
+	return nil
+}
+
+// ClaimStatus reports whether a claim is granted. If its holder must stop, over says why.
+func ClaimStatus(s *pb.State, id uint64) (granted bool, over string) {
+	if t := claimByID(s, id); t != nil && t.CancelledBy == "" {
+		return !t.Waiting, ""
+	}
+	return false, refuseLostClaim(s, id).Message
+}
+
+func refuseLostClaim(s *pb.State, id uint64) *pb.Result {
+	switch t := TaskByID(s, id); {
+	case t == nil:
+		return refuse(pb.Code_CODE_REFUSED, "task %d has ended", id)
+	case t.CancelledBy != "":
+		return refuse(pb.Code_CODE_REFUSED, "%s was cancelled by %s", TaskTitle(t), t.CancelledBy)
+	default:
+		return refuse(pb.Code_CODE_REFUSED, "%s has ended%s", TaskTitle(t), withReason(t.Reason))
+	}
+}
+
+func (d *Database) taskBegin(c *pb.Command, k *pb.TaskBegin) *pb.Result {
+	op, known := operations[k.Operation]
+	switch n := d.s.Nodes[k.Node]; {
+	case !known || op.kind == byOwner || k.Machine == "":
+		return refuse(pb.Code_CODE_INVALID, "the operation %v on %q cannot be claimed", k.Operation, k.Machine)
+	case !d.up(k.Node) || n.Epoch != k.NodeEpoch:
+		return refuse(pb.Code_CODE_REFUSED, "%s is not up: ask another node", d.nodeName(k.Node))
+	}
+	made := k.NewName
+	if k.Operation == opCreate || k.Operation == opImport {
+		made = k.Machine
+	}
+	if d.s.Groups[made] != nil {
+		return refuse(pb.Code_CODE_REFUSED, "there is already a machine or group %s: choose another name", made)
+	}
+	if res := d.admit(c, k.Machine, k.Operation); res != nil {
+		return res
+	}
+	if k.NewName != "" {
+		if res := d.admit(c, k.NewName, opCreate); res != nil {
+			return res
+		}
+	}
+	g := d.s.Groups[k.Machine]
+	if g.GetType() == TypeVM && op.kind == byHandlerWhileOff && !isStopped(g) {
+		return refuse(pb.Code_CODE_REFUSED, "%s is not off: stop it first with `clusterctl vm stop %s`", g.Name, shell.Quote(g.Name))
+	}
+	d.s.NextTask++
+	d.s.Claims = append(d.s.Claims, &pb.Task{
+		Id: d.s.NextTask, Operation: k.Operation, Machine: k.Machine, NewName: k.NewName, Detail: k.Detail, By: c.AskedBy, BegunMs: c.AtMs,
+		Node: k.Node, NodeEpoch: k.NodeEpoch, Ref: k.Token, Waiting: true,
+	})
+	return &pb.Result{Number: d.s.NextTask}
+}
+
+func (d *Database) taskCommit(k *pb.TaskCommit) *pb.Result {
+	t := claimByID(d.s, k.Id)
+	switch {
+	case t == nil || t.CancelledBy != "":
+		return refuseLostClaim(d.s, k.Id)
+	case t.Waiting:
+		return refuse(pb.Code_CODE_REFUSED, "%s has not begun", TaskTitle(t))
+	case !d.up(t.Node):
+		return refuse(pb.Code_CODE_REFUSED, "%s, which runs %s, is down", d.nodeName(t.Node), TaskTitle(t))
+	}
+	t.Committed = true
+	return ok()
+}
+
+func (d *Database) taskEnd(c *pb.Command, k *pb.TaskEnd) *pb.Result {
+	t := claimByID(d.s, k.Id)
+	switch {
+	case t == nil:
+	case k.Reason == "":
+		d.endClaim(c, t, taskDone, "")
+	case k.Cancelled || t.CancelledBy != "":
+		t.CancelledBy = cmp.Or(t.CancelledBy, t.By)
+		d.endClaim(c, t, taskCancelled, k.Reason)
+	default:
+		d.endClaim(c, t, taskFailed, k.Reason)
+	}
+	return ok()
+}
+
+func (d *Database) endClaim(c *pb.Command, t *pb.Task, outcome pb.TaskOutcome, reason string) {
+	d.s.Claims = slices.DeleteFunc(d.s.Claims, func(other *pb.Task) bool { return other == t })
+	t.Reason = reason
+	d.recordEnd(c, t, outcome)
+}
+
+// followClaims is called after each command. It ends the claims of nodes that can no longer write, and grants those that have
+// nothing in their way any more.
+func (d *Database) followClaims(c *pb.Command) {
+	for _, t := range slices.Clone(d.s.Claims) {
+		n := d.s.Nodes[t.Node]
+		fenced := n.GetState() == pb.NodeState_NODE_STATE_DOWN && (fencedWhereReached(d.s, n) || mutant.On("claim ends before the fence"))
+		if n.GetEpoch() != t.NodeEpoch || fenced {
+			d.endClaim(c, t, taskFailed, "its node "+d.nodeName(t.Node)+" was lost")
+			d.event(c, Warning, "task-failed", t.Machine, "%s did not finish, because %s: repeat the command", TaskTitle(t), t.Reason)
+		}
+	}
+	for _, t := range d.s.Claims {
+		if t.Waiting && !slices.ContainsFunc(activities(d.s, t.Machine), func(a activity) bool { return delays(a, t) }) {
+			t.Waiting = false
+		}
+	}
+}
+
+// delays reports whether an activity keeps a claim from being granted. Claims are granted in the order in which they were made.
+func delays(a activity, claim *pb.Task) bool {
+	if operations[a.op].kind != byOwner && a.queued && a.task.Id >= claim.Id {
+		return false
+	}
+	return !a.idle && a.overlap(claim.Operation) != Beside
+}

@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	pb "quorate/cluster/clusterpb"
+)
+
+// A storage move ends with the removal of the copy that the VM does not use. If that volume does not answer, the move ends anyway,
+// so that it holds up nothing else, and the directory is recorded as a leftover.
+
+// RemoveLeftover removes the directory that a storage move has left on a volume, and reports that.
+type RemoveLeftover struct {
+	Volume, Folder string
+	Move           uint64
+}
+
+// Lane implements Action.
+func (a RemoveLeftover) Lane() string { return fmt.Sprintf("leftover/%d", a.Move) }
+
+// leftovers returns the leftovers that a node removes: those on volumes that no node with a lower ID can use.
+func leftovers(s *pb.State, l Local) (out []Action) {
+	for _, left := range s.Leftovers {
+		if l.Lease && Usable(l, left.Volume) && firstUserOf(s, s.Volumes[left.Volume]) == l.Node {
+			out = append(out, RemoveLeftover{Volume: left.Volume, Folder: left.Folder, Move: left.Move})
+		}
+	}
+	return out
+}
+
+// firstUserOf returns the node with the lowest ID that is up and can use a volume, or 0.
+func firstUserOf(s *pb.State, v *pb.Volume) uint64 {
+	for _, n := range SortedNodes(s) {
+		state := v.GetStatus()[n.Id].GetState()
+		if n.State == pb.NodeState_NODE_STATE_UP && !n.Unmonitored && (state == "direct" || state == "redirected") {
+			return n.Id
+		}
+	}
+	return 0
+}
+
+// recordLeftover notes the directory that the move of a group has not removed.
+func (d *Database) recordLeftover(c *pb.Command, g *pb.Group) {
+	volume := leftoverVolume(g.StorageMove)
+	d.s.Leftovers = append(d.s.Leftovers, &pb.Leftover{Volume: volume, Folder: g.Folder, Move: g.StorageMove.Id})
+	d.event(c, Info, "storage-move-left", g.Name, "files of %s are left on %s, and are removed when that volume answers", g.Name, volume)
+}
+
+func (d *Database) leftoverRemoved(k *pb.LeftoverRemoved) *pb.Result {
+	d.s.Leftovers = slices.DeleteFunc(d.s.Leftovers, func(left *pb.Leftover) bool { return left.Move == k.Move })
+	return ok()
+}
+
+// abandonLeftovers forgets the leftovers on a volume that was removed from the cluster.
+func (d *Database) abandonLeftovers(c *pb.Command, volume string) {
+	d.s.Leftovers = slices.DeleteFunc(d.s.Leftovers, func(left *pb.Leftover) bool {
+		if left.Volume == volume {
+			d.event(c, Warning, "storage-move-left", left.Folder, "files of %s are left on %s, which is no longer a volume of the cluster",
+				left.Folder, volume)
+		}
+		return left.Volume == volume
+	})
+}

@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+)
+
+// replicaYieldsAfter is how long a transfer to a peer may hold up a backup. Most transfers have ended by then, but the first one of a
+// VM may take days.
+const replicaYieldsAfter = 10 * time.Second
+
+// replicaYields returns the actions that interrupt the transfers of a node for which a backup waits that could otherwise begin.
+// The last transfer of a planned failover is not interrupted: the VM is off until it has arrived.
+func replicaYields(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
+	for _, g := range groups {
+		a := g.GetBackups().GetAttempt()
+		if a == nil || !IsReplicaTarget(a.Target) || a.Interrupted != "" || g.Owner != l.Node || FormatOf(s) < TaskFormat {
+			continue
+		}
+		ran := time.Duration(l.WallMS-BackupJobOf(g, a.Job).GetBegunMs()) * time.Millisecond
+		if ran.Abs() < replicaYieldsAfter || s.Replicas[g.Name].GetRole() == leaving || OverlapOf(opReplication, opBackup) != Interrupts {
+			continue
+		}
+		running := attemptsOn(l.Node, groups)
+		ready := findJob(g, func(j *pb.BackupJob) bool {
+			return !IsReplicaTarget(j.Target) && firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) &&
+				running[j.Target] < BackupsAtOnce(s.BackupTargets[j.Target])
+		})
+		if ready != nil {
+			yield := &pb.Command_ReplicaYield{ReplicaYield: &pb.ReplicaYield{Machine: g.Name, Attempt: a.Id}}
+			out = append(out, Report{What: "yield/" + g.Name, Command: &pb.Command{Kind: yield}})
+		}
+	}
+	return out
+}
+
+func (d *Database) replicaYield(k *pb.ReplicaYield) *pb.Result {
+	g := d.s.Groups[k.Machine]
+	if a := g.GetBackups().GetAttempt(); a == nil || a.Id != k.Attempt || !IsReplicaTarget(a.Target) {
+		return refuse(pb.Code_CODE_STALE, "attempt %d to replicate %s has ended", k.Attempt, k.Machine)
+	}
+	interrupt(g, "a backup comes first")
+	return ok()
+}

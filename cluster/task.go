@@ -1,0 +1,250 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	pb "quorate/cluster/clusterpb"
+)
+
+// TaskFormat is the format from which on the database has tasks and claims.
+const TaskFormat = 16
+
+// maxEndedTasks is the number of tasks that are kept after their end.
+const maxEndedTasks = 500
+
+const (
+	taskDone      = pb.TaskOutcome_TASK_OUTCOME_DONE
+	taskFailed    = pb.TaskOutcome_TASK_OUTCOME_FAILED
+	taskCancelled = pb.TaskOutcome_TASK_OUTCOME_CANCELLED
+)
+
+// followTasks is called after each command, with the groups that it may have changed. It gives a task to each operation that has
+// appeared in their fields, and ends the tasks of those that have gone.
+func (d *Database) followTasks(c *pb.Command, changed []string, all bool) {
+	if FormatOf(d.s) < TaskFormat {
+		return
+	}
+	switch k := c.Kind.(type) {
+	case *pb.Command_CheckpointsBegin:
+		changed = []string{k.CheckpointsBegin.Group}
+	case *pb.Command_CheckpointsEnd:
+		changed = []string{k.CheckpointsEnd.Group}
+	case *pb.Command_BackupBegin:
+		changed = []string{k.BackupBegin.Machine}
+	case *pb.Command_BackupEnd:
+		changed = []string{k.BackupEnd.Machine}
+	case *pb.Command_ReplicaDue:
+		changed = []string{k.ReplicaDue.Machine}
+	case *pb.Command_BackupRun, *pb.Command_BackupSlot:
+		all = true
+	}
+	if all {
+		changed = namesWithTasks(d.s)
+	}
+	for _, name := range changed {
+		d.followTasksOf(c, name)
+	}
+}
+
+// namesWithTasks returns the names that have or need tasks, sorted.
+func namesWithTasks(s *pb.State) []string {
+	names := slices.Collect(maps.Keys(s.Tasks))
+	for name, g := range s.Groups {
+		if s.Tasks[name] == nil && len(activitiesOf(s, g)) > 0 {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func (d *Database) followTasksOf(c *pb.Command, name string) {
+	g := d.s.Groups[name]
+	var open []*pb.Task
+	for _, a := range activitiesOf(d.s, g) {
+		if a.silent {
+			continue
+		}
+		if a.task == nil {
+			d.s.NextTask++
+			a.task = &pb.Task{Id: d.s.NextTask, Operation: a.op, Machine: name, Detail: a.detail, Ref: a.ref, BegunMs: c.AtMs}
+			if c.GetClusterUpgrade() == nil { // it finds operations that others have begun
+				a.task.By = c.AskedBy
+			}
+		}
+		if a.task.Node = g.Owner; a.idle {
+			a.task.Done, a.task.Total = 0, 0
+		}
+		open = append(open, a.task)
+	}
+	for _, t := range d.s.Tasks[name].GetList() {
+		if !slices.Contains(open, t) {
+			d.recordEnd(c, t, d.outcomeOf(c, g, t))
+		}
+	}
+	if len(open) == 0 {
+		delete(d.s.Tasks, name)
+		return
+	}
+	if d.s.Tasks == nil {
+		d.s.Tasks = map[string]*pb.Tasks{}
+	}
+	d.s.Tasks[name] = &pb.Tasks{List: open}
+}
+
+// failTask records why an operation of a group is about to end without its effect.
+func (d *Database) failTask(g *pb.Group, op pb.Operation, reason string) {
+	for _, t := range d.s.Tasks[g.Name].GetList() {
+		if t.Operation == op {
+			t.Reason = cmp.Or(reason, "it was interrupted")
+		}
+	}
+}
+
+// markCancelled records who has cancelled an operation of a group.
+func (d *Database) markCancelled(c *pb.Command, g *pb.Group, op pb.Operation) {
+	for _, t := range d.s.Tasks[g.Name].GetList() {
+		if t.Operation == op {
+			t.CancelledBy = canceller(c)
+		}
+	}
+}
+
+func canceller(c *pb.Command) string { return cmp.Or(c.AskedBy, "the cluster") }
+
+// outcomeOf returns how a task has ended whose operation is no longer in the fields of its group, and completes its reason.
+func (d *Database) outcomeOf(c *pb.Command, g *pb.Group, t *pb.Task) pb.TaskOutcome {
+	started := g.GetDesire() == pb.Desire_DESIRE_STARTED
+	switch {
+	case t.Operation == opBackup:
+		return d.backupOutcome(t)
+	case t.Operation == opReplication:
+		return d.replicationOutcome(t)
+	case g == nil:
+		t.Reason = "the machine was removed or renamed"
+		return taskCancelled
+	case t.Operation == opStart && !started && g.Saved.GetFault() != "":
+		t.Reason = g.Saved.Fault
+	case t.Operation == opStart && !started, t.Operation == opStop && started:
+		t.CancelledBy = cmp.Or(t.CancelledBy, canceller(c))
+		return taskCancelled
+	}
+	switch {
+	case t.Reason == "":
+		return taskDone
+	case t.CancelledBy != "":
+		return taskCancelled
+	}
+	return taskFailed
+}
+
+func (d *Database) backupOutcome(t *pb.Task) pb.TaskOutcome {
+	for _, j := range slices.Backward(d.s.EndedBackups) {
+		if j.Id != t.Ref {
+			continue
+		}
+		if t.Reason = j.Reason; j.Outcome == pb.BackupOutcome_BACKUP_OUTCOME_DONE {
+			return taskDone
+		} else if j.Outcome != pb.BackupOutcome_BACKUP_OUTCOME_CANCELLED {
+			return taskFailed
+		}
+	}
+	return taskCancelled
+}
+
+func (d *Database) replicationOutcome(t *pb.Task) pb.TaskOutcome {
+	switch r := d.s.Replicas[t.Machine]; {
+	case t.CancelledBy != "":
+		return taskCancelled
+	case r.GetJob() != t.Ref:
+		t.Reason = "it was interrupted"
+		return taskCancelled
+	case r.Fault != "":
+		t.Reason = r.Fault
+		return taskFailed
+	}
+	return taskDone
+}
+
+// recordEnd adds a task to those that have ended. A VM keeps only its latest replication there: one every few minutes would
+// displace all other tasks.
+func (d *Database) recordEnd(c *pb.Command, t *pb.Task, outcome pb.TaskOutcome) {
+	t.Outcome, t.EndedMs, t.Waiting = outcome, c.AtMs, false
+	if outcome == taskDone {
+		t.Done, t.CancelledBy = t.Total, ""
+	}
+	ended := d.s.EndedTasks
+	if t.Operation == opReplication {
+		ended = slices.DeleteFunc(ended, func(old *pb.Task) bool { return old.Operation == opReplication && old.Machine == t.Machine })
+	}
+	ended = append(ended, t)
+	d.s.EndedTasks = ended[max(len(ended)-maxEndedTasks, 0):]
+}
+
+// OpenTasks returns the tasks that have not ended, by their IDs. Callers must not change them.
+func OpenTasks(s *pb.State) []*pb.Task {
+	all := slices.Clone(s.Claims)
+	for _, tasks := range s.Tasks {
+		all = append(all, tasks.List...)
+	}
+	slices.SortFunc(all, func(a, b *pb.Task) int { return cmp.Compare(a.Id, b.Id) })
+	return all
+}
+
+// TaskByID returns a task that is in progress or has recently ended, or nil.
+func TaskByID(s *pb.State, id uint64) *pb.Task {
+	all := append(OpenTasks(s), s.EndedTasks...)
+	if i := slices.IndexFunc(all, func(t *pb.Task) bool { return t.Id == id }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+// TaskTitle names a task, as in "the migration of web to s2".
+func TaskTitle(t *pb.Task) string {
+	return activity{machine: t.Machine, detail: t.Detail, task: t}.title()
+}
+
+// TaskWaits returns why no node works on an open task yet, or an empty string if one does.
+func TaskWaits(s *pb.State, t *pb.Task) string {
+	all := activities(s, t.Machine)
+	i := slices.IndexFunc(all, func(a activity) bool { return a.task.GetId() == t.Id })
+	if i < 0 || !all[i].idle && !all[i].queued {
+		return ""
+	}
+	why := WaitsFor(s, t.Machine, t.Operation, t.Id)
+	switch g := s.Groups[t.Machine]; {
+	case why != "":
+	case t.Operation == opStart && g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED:
+		why = "it is retried after a failure" + withReason(g.Status.Detail)
+	case t.Operation == opStart:
+		why = StartHeld(s, g)
+	case t.Operation == opBackup, t.Operation == opReplication:
+		why = cmp.Or(BackupWaits(s, g), BackupJobOf(g, t.Ref).GetReason())
+	case t.Operation == opMerge && g.Checkpoints.PostponedMs != 0:
+		why = fmt.Sprintf("it was cancelled, and begins again after %v", mergePostponed)
+	case t.Operation == opMerge:
+		why = g.Checkpoints.Fault
+	}
+	return cmp.Or(why, "it waits for its turn")
+}
+
+// CheckTasks returns an error if the tasks of a database differ from the operations in the fields of its groups.
+func CheckTasks(s *pb.State) error {
+	if FormatOf(s) < TaskFormat {
+		return nil
+	}
+	for _, name := range namesWithTasks(s) {
+		all := slices.DeleteFunc(activitiesOf(s, s.Groups[name]), func(a activity) bool { return a.silent })
+		if i := slices.IndexFunc(all, func(a activity) bool { return a.task == nil }); i >= 0 {
+			return fmt.Errorf("%s has no task", all[i].title())
+		}
+		if tasks := s.Tasks[name].GetList(); len(tasks) != len(all) {
+			return fmt.Errorf("%s has %d operations, but the tasks %v", name, len(all), tasks)
+		}
+	}
+	return nil
+}
