@@ -348,6 +348,13 @@ const (
 	// ClusterServiceMigrationSetProcedure is the fully-qualified name of the ClusterService's
 	// MigrationSet RPC.
 	ClusterServiceMigrationSetProcedure = "/quorate.api.v1.ClusterService/MigrationSet"
+	// ClusterServiceTaskListProcedure is the fully-qualified name of the ClusterService's TaskList RPC.
+	ClusterServiceTaskListProcedure = "/quorate.api.v1.ClusterService/TaskList"
+	// ClusterServiceTaskShowProcedure is the fully-qualified name of the ClusterService's TaskShow RPC.
+	ClusterServiceTaskShowProcedure = "/quorate.api.v1.ClusterService/TaskShow"
+	// ClusterServiceTaskCancelProcedure is the fully-qualified name of the ClusterService's TaskCancel
+	// RPC.
+	ClusterServiceTaskCancelProcedure = "/quorate.api.v1.ClusterService/TaskCancel"
 	// ClusterServiceNotifyListProcedure is the fully-qualified name of the ClusterService's NotifyList
 	// RPC.
 	ClusterServiceNotifyListProcedure = "/quorate.api.v1.ClusterService/NotifyList"
@@ -1551,6 +1558,13 @@ type ClusterServiceClient interface {
 	MigrationCancel(context.Context, *connect.Request[apipb.MigrationCancelRequest]) (*connect.Response[apipb.MigrationCancelResponse], error)
 	// MigrationSet changes what is given, and answers with the settings as they are.
 	MigrationSet(context.Context, *connect.Request[apipb.MigrationSetRequest]) (*connect.Response[apipb.MigrationSetResponse], error)
+	// TaskList returns the operations on machines that are in progress, and the last 500 that have ended.
+	TaskList(context.Context, *connect.Request[apipb.TaskListRequest]) (*connect.Response[apipb.TaskListResponse], error)
+	// TaskShow returns one task.
+	TaskShow(context.Context, *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error)
+	// TaskCancel ends a task without its effect, and responds within two seconds with its state. Operators can cancel only the
+	// kinds of operations that they may begin.
+	TaskCancel(context.Context, *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error)
 	// NotifyList has the targets of notifications, without secrets.
 	NotifyList(context.Context, *connect.Request[apipb.NotifyListRequest]) (*connect.Response[apipb.NotifyListResponse], error)
 	NotifyAdd(context.Context, *connect.Request[apipb.NotifyAddRequest]) (*connect.Response[apipb.NotifyInfo], error)
@@ -2207,6 +2221,24 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("MigrationSet")),
 			connect.WithClientOptions(opts...),
 		),
+		taskList: connect.NewClient[apipb.TaskListRequest, apipb.TaskListResponse](
+			httpClient,
+			baseURL+ClusterServiceTaskListProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("TaskList")),
+			connect.WithClientOptions(opts...),
+		),
+		taskShow: connect.NewClient[apipb.TaskRequest, apipb.TaskInfo](
+			httpClient,
+			baseURL+ClusterServiceTaskShowProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("TaskShow")),
+			connect.WithClientOptions(opts...),
+		),
+		taskCancel: connect.NewClient[apipb.TaskRequest, apipb.TaskInfo](
+			httpClient,
+			baseURL+ClusterServiceTaskCancelProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("TaskCancel")),
+			connect.WithClientOptions(opts...),
+		),
 		notifyList: connect.NewClient[apipb.NotifyListRequest, apipb.NotifyListResponse](
 			httpClient,
 			baseURL+ClusterServiceNotifyListProcedure,
@@ -2570,6 +2602,9 @@ type clusterServiceClient struct {
 	migrationList        *connect.Client[apipb.MigrationListRequest, apipb.MigrationListResponse]
 	migrationCancel      *connect.Client[apipb.MigrationCancelRequest, apipb.MigrationCancelResponse]
 	migrationSet         *connect.Client[apipb.MigrationSetRequest, apipb.MigrationSetResponse]
+	taskList             *connect.Client[apipb.TaskListRequest, apipb.TaskListResponse]
+	taskShow             *connect.Client[apipb.TaskRequest, apipb.TaskInfo]
+	taskCancel           *connect.Client[apipb.TaskRequest, apipb.TaskInfo]
 	notifyList           *connect.Client[apipb.NotifyListRequest, apipb.NotifyListResponse]
 	notifyAdd            *connect.Client[apipb.NotifyAddRequest, apipb.NotifyInfo]
 	notifyRemove         *connect.Client[apipb.NotifyRemoveRequest, apipb.NotifyRemoveResponse]
@@ -3086,6 +3121,21 @@ func (c *clusterServiceClient) MigrationSet(ctx context.Context, req *connect.Re
 	return c.migrationSet.CallUnary(ctx, req)
 }
 
+// TaskList calls quorate.api.v1.ClusterService.TaskList.
+func (c *clusterServiceClient) TaskList(ctx context.Context, req *connect.Request[apipb.TaskListRequest]) (*connect.Response[apipb.TaskListResponse], error) {
+	return c.taskList.CallUnary(ctx, req)
+}
+
+// TaskShow calls quorate.api.v1.ClusterService.TaskShow.
+func (c *clusterServiceClient) TaskShow(ctx context.Context, req *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error) {
+	return c.taskShow.CallUnary(ctx, req)
+}
+
+// TaskCancel calls quorate.api.v1.ClusterService.TaskCancel.
+func (c *clusterServiceClient) TaskCancel(ctx context.Context, req *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error) {
+	return c.taskCancel.CallUnary(ctx, req)
+}
+
 // NotifyList calls quorate.api.v1.ClusterService.NotifyList.
 func (c *clusterServiceClient) NotifyList(ctx context.Context, req *connect.Request[apipb.NotifyListRequest]) (*connect.Response[apipb.NotifyListResponse], error) {
 	return c.notifyList.CallUnary(ctx, req)
@@ -3478,6 +3528,13 @@ type ClusterServiceHandler interface {
 	MigrationCancel(context.Context, *connect.Request[apipb.MigrationCancelRequest]) (*connect.Response[apipb.MigrationCancelResponse], error)
 	// MigrationSet changes what is given, and answers with the settings as they are.
 	MigrationSet(context.Context, *connect.Request[apipb.MigrationSetRequest]) (*connect.Response[apipb.MigrationSetResponse], error)
+	// TaskList returns the operations on machines that are in progress, and the last 500 that have ended.
+	TaskList(context.Context, *connect.Request[apipb.TaskListRequest]) (*connect.Response[apipb.TaskListResponse], error)
+	// TaskShow returns one task.
+	TaskShow(context.Context, *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error)
+	// TaskCancel ends a task without its effect, and responds within two seconds with its state. Operators can cancel only the
+	// kinds of operations that they may begin.
+	TaskCancel(context.Context, *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error)
 	// NotifyList has the targets of notifications, without secrets.
 	NotifyList(context.Context, *connect.Request[apipb.NotifyListRequest]) (*connect.Response[apipb.NotifyListResponse], error)
 	NotifyAdd(context.Context, *connect.Request[apipb.NotifyAddRequest]) (*connect.Response[apipb.NotifyInfo], error)
@@ -4130,6 +4187,24 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("MigrationSet")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceTaskListHandler := connect.NewUnaryHandler(
+		ClusterServiceTaskListProcedure,
+		svc.TaskList,
+		connect.WithSchema(clusterServiceMethods.ByName("TaskList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceTaskShowHandler := connect.NewUnaryHandler(
+		ClusterServiceTaskShowProcedure,
+		svc.TaskShow,
+		connect.WithSchema(clusterServiceMethods.ByName("TaskShow")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceTaskCancelHandler := connect.NewUnaryHandler(
+		ClusterServiceTaskCancelProcedure,
+		svc.TaskCancel,
+		connect.WithSchema(clusterServiceMethods.ByName("TaskCancel")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceNotifyListHandler := connect.NewUnaryHandler(
 		ClusterServiceNotifyListProcedure,
 		svc.NotifyList,
@@ -4584,6 +4659,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceMigrationCancelHandler.ServeHTTP(w, r)
 		case ClusterServiceMigrationSetProcedure:
 			clusterServiceMigrationSetHandler.ServeHTTP(w, r)
+		case ClusterServiceTaskListProcedure:
+			clusterServiceTaskListHandler.ServeHTTP(w, r)
+		case ClusterServiceTaskShowProcedure:
+			clusterServiceTaskShowHandler.ServeHTTP(w, r)
+		case ClusterServiceTaskCancelProcedure:
+			clusterServiceTaskCancelHandler.ServeHTTP(w, r)
 		case ClusterServiceNotifyListProcedure:
 			clusterServiceNotifyListHandler.ServeHTTP(w, r)
 		case ClusterServiceNotifyAddProcedure:
@@ -5055,6 +5136,18 @@ func (UnimplementedClusterServiceHandler) MigrationCancel(context.Context, *conn
 
 func (UnimplementedClusterServiceHandler) MigrationSet(context.Context, *connect.Request[apipb.MigrationSetRequest]) (*connect.Response[apipb.MigrationSetResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.MigrationSet is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) TaskList(context.Context, *connect.Request[apipb.TaskListRequest]) (*connect.Response[apipb.TaskListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.TaskList is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) TaskShow(context.Context, *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.TaskShow is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) TaskCancel(context.Context, *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.TaskCancel is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) NotifyList(context.Context, *connect.Request[apipb.NotifyListRequest]) (*connect.Response[apipb.NotifyListResponse], error) {

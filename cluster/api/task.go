@@ -1,0 +1,143 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/resources"
+)
+
+// cancelWait is how long TaskCancel waits for a task to clean up. After that a claim is taken from its holder, whose volume or
+// clusterd may hang.
+const cancelWait = 1500 * time.Millisecond
+
+// operatorsCancel are the operations that an operator may begin, and so may cancel.
+var operatorsCancel = []pb.Operation{
+	pb.Operation_OPERATION_START, pb.Operation_OPERATION_STOP, pb.Operation_OPERATION_SAVE, pb.Operation_OPERATION_MIGRATION,
+	pb.Operation_OPERATION_STORAGE_MOVE, pb.Operation_OPERATION_STORAGE_CLEANUP, pb.Operation_OPERATION_CHECKPOINT,
+	pb.Operation_OPERATION_MERGE, pb.Operation_OPERATION_BACKUP, pb.Operation_OPERATION_REPLICATION,
+}
+
+// withTasks returns this node's part in its cluster, if the database has tasks. Its replica is current.
+func (h *API) withTasks(ctx context.Context) (*member.Member, error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	if m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.TaskFormat) }); err != nil {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return m, nil
+}
+
+// TaskList implements the service.
+func (h *API) TaskList(ctx context.Context, r *connect.Request[apipb.TaskListRequest]) (*connect.Response[apipb.TaskListResponse], error) {
+	m, err := h.withTasks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	res, name := &apipb.TaskListResponse{}, r.Msg.Machine
+	m.DB.View(func(s *pb.State) {
+		for _, t := range slices.Concat(cluster.OpenTasks(s), s.EndedTasks) {
+			if name == "" || resources.SameLabel(t.Machine, name) || resources.SameLabel(t.NewName, name) {
+				res.Tasks = append(res.Tasks, taskInfo(s, t))
+			}
+		}
+	})
+	slices.SortFunc(res.Tasks, func(a, b *apipb.TaskInfo) int { return cmp.Compare(a.Id, b.Id) })
+	return connect.NewResponse(res), nil
+}
+
+// TaskShow implements the service.
+func (h *API) TaskShow(ctx context.Context, r *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error) {
+	m, err := h.withTasks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	info, _, err := findTask(m, r.Msg.Id)
+	return connect.NewResponse(info), err
+}
+
+// TaskCancel implements the service.
+func (h *API) TaskCancel(ctx context.Context, r *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error) {
+	m, err := h.withTasks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	id := r.Msg.Id
+	info, op, err := findTask(m, id)
+	if err != nil {
+		return nil, err
+	}
+	if access.CallerOf(ctx).Role == access.Operator && !slices.Contains(operatorsCancel, op) {
+		err := fmt.Errorf("task %d is a %s, which only an administrator may cancel", id, info.Operation)
+		return nil, connect.NewError(connect.CodePermissionDenied, err)
+	}
+	cancel := func(force bool) error {
+		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_TaskCancel{TaskCancel: &pb.TaskCancel{Id: id, Force: force}}})
+		return err
+	}
+	if err := cancel(false); err != nil {
+		return nil, err
+	}
+	claim := false
+	err = m.Until(ctx, cancelWait, "the task has ended", func(s *pb.State) (bool, error) {
+		t := cluster.TaskByID(s, id)
+		claim = slices.Contains(s.Claims, t)
+		postponed := op == pb.Operation_OPERATION_MERGE && t != nil && cluster.TaskWaits(s, t) != ""
+		return t == nil || postponed || t.Outcome != pb.TaskOutcome_TASK_OUTCOME_NONE, nil
+	})
+	if err != nil && claim {
+		_ = cancel(true) // it is refused if the task has ended meanwhile; the response has its state in any case
+	}
+	info, _, err = findTask(m, id)
+	return connect.NewResponse(info), err
+}
+
+func findTask(m *member.Member, id uint64) (info *apipb.TaskInfo, op pb.Operation, err error) {
+	m.DB.View(func(s *pb.State) {
+		if t := cluster.TaskByID(s, id); t != nil {
+			info, op = taskInfo(s, t), t.Operation
+		}
+	})
+	if info == nil {
+		return nil, 0, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no task %d: see `clusterctl task list`", id))
+	}
+	return info, op, nil
+}
+
+func taskInfo(s *pb.State, t *pb.Task) *apipb.TaskInfo {
+	info := &apipb.TaskInfo{
+		Id: t.Id, Operation: cluster.OperationName(t.Operation), Machine: t.Machine, Detail: t.Detail, Reason: t.Reason, By: t.By,
+		Node: cluster.NodeName(s, t.Node), Done: t.Done, Total: t.Total, Percent: uint32(cluster.TaskPercent(t)),
+		BegunMs: t.BegunMs, EndedMs: t.EndedMs, CancelledBy: t.CancelledBy,
+	}
+	switch {
+	case t.Outcome == pb.TaskOutcome_TASK_OUTCOME_DONE:
+		info.State, info.Percent = "done", 100
+	case t.Outcome == pb.TaskOutcome_TASK_OUTCOME_FAILED:
+		info.State = "failed"
+	case t.Outcome == pb.TaskOutcome_TASK_OUTCOME_CANCELLED:
+		info.State = "cancelled"
+	case t.CancelledBy != "":
+		info.State = "cancelling"
+	default:
+		if info.State, info.Reason = "running", cluster.TaskWaits(s, t); info.Reason != "" {
+			info.State = "waiting"
+		}
+	}
+	return info
+}
