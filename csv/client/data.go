@@ -227,23 +227,38 @@ func (c *Client) tellTime(ino uint64) error {
 func (c *Client) Seek(ino uint64, off int64, data bool) (int64, error) {
 	in := c.inode(ino)
 	for first := true; ; first = false {
-		h, err := c.acquire(in, off, volume.BlockSize*readWindow, false)
+		h, err := c.acquire(in, off, 1, false)
 		if err != nil {
 			return 0, err
 		}
-		c.unpin(in)
-		if off >= h.size {
-			if data || first {
-				return 0, fmt.Errorf("seek from %d in inode %d: %w", off, ino, syscall.ENXIO)
-			}
+		c.mu.Lock()
+		block, found := in.segs.find(uint64(off/volume.BlockSize), func(e volume.Extent) bool { return e.Written == data })
+		c.unpinLocked(in)
+		c.mu.Unlock()
+		switch {
+		case off >= h.size && (data || first):
+			return 0, fmt.Errorf("seek from %d in inode %d: %w", off, ino, syscall.ENXIO)
+		case off >= h.size:
 			return h.size, nil
 		}
-		for _, e := range h.segs {
-			lo, hi := clip(e, off, h.size)
-			if lo < hi && e.Written == data {
-				return lo, nil
-			}
+		if off = min(h.size, max(off, int64(block)*volume.BlockSize)); found && off < h.size {
+			return off, nil
 		}
-		off = min(h.size, int64(end(h.segs[len(h.segs)-1]))*volume.BlockSize)
 	}
+}
+
+// isHole reports whether [off, off+n) of a file is known to have no space. It asks the coordinator at most once.
+func (c *Client) isHole(ino uint64, off, n int64) bool {
+	if n <= 0 || off < 0 || off > volume.MaxFileSize-n {
+		return false
+	}
+	in := c.inode(ino)
+	if _, err := c.acquire(in, off, 1, false); err != nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer c.unpinLocked(in)
+	block, _ := in.segs.find(uint64(off/volume.BlockSize), func(e volume.Extent) bool { return !e.Hole() })
+	return block >= volume.Blocks(off+n)
 }

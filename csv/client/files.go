@@ -13,6 +13,9 @@ import (
 // growOnly is a mode of Allocate that fallocate(2) does not have: the file gets longer, without new space.
 const growOnly = 1 << 16
 
+// punchHole is FALLOC_FL_PUNCH_HOLE with FALLOC_FL_KEEP_SIZE.
+const punchHole = 0x03
+
 // Open records that a file is in use on this node, so that it outlives its last name.
 func (c *Client) Open(ino uint64) error {
 	in := c.inode(ino)
@@ -59,6 +62,10 @@ func (c *Client) Release(ino uint64) error {
 func (c *Client) Allocate(ino uint64, mode uint32, off, n int64) error {
 	if mode&growOnly != 0 {
 		return syscall.EOPNOTSUPP
+	}
+	// A mirror of QEMU punches every hole of its source, 16 MiB at a time (mirror_iteration in block/mirror.c).
+	if mode == punchHole && c.isHole(ino, off, n) {
+		return nil
 	}
 	_, err := c.do(&csvpb.Request{Op: &csvpb.Request_Allocate{Allocate: &csvpb.Allocate{Ino: ino, Mode: mode, Off: off, Len: n}}, Origin: c.origin}, nil, nil)
 	return err

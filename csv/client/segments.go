@@ -87,10 +87,29 @@ func (s segments) get(from, to uint64) (out []volume.Extent, ok bool) {
 	return out, at >= to
 }
 
-// allocated returns the end of the space that is known from block on, without a hole.
-func (s segments) allocated(block uint64) uint64 {
-	for i := s.first(block); i < len(s) && s[i].File <= block && !s[i].Hole(); i++ {
+// find returns the first block from block on whose segment matches. If what is known ends before that, it
+// returns that end, and false.
+func (s segments) find(block uint64, matches func(volume.Extent) bool) (uint64, bool) {
+	for i := s.first(block); i < len(s) && s[i].File <= block; i++ {
+		if matches(s[i]) {
+			return block, true
+		}
 		block = end(s[i])
 	}
-	return block
+	return block, false
+}
+
+// writtenBefore counts the blocks directly before block that are known to be written, up to limit.
+func (s segments) writtenBefore(block, limit uint64) uint64 {
+	start := block
+	for i := min(s.first(block), len(s)-1); i >= 0 && block-start < limit; i-- {
+		if s[i].File >= start {
+			continue
+		}
+		if end(s[i]) < start || !s[i].Written {
+			break
+		}
+		start = s[i].File
+	}
+	return min(block-start, limit)
 }

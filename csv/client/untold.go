@@ -20,7 +20,7 @@ const (
 	// maxUntold limits how many extents are reported at once: a record of the smallest journal must
 	// have room for their changes.
 	maxUntold = 512
-	// enoughAhead is how many blocks a growing file should have in advance; a small file half of its size.
+	// enoughAhead is how many blocks a growing file should have in advance, if it has written as many in a row.
 	enoughAhead = (64 << 20) / volume.BlockSize
 )
 
@@ -79,8 +79,8 @@ func (c *Client) note(in *inode, h held, off, to int64) error {
 // askAhead requests more space for a growing file before its space is used up, so that writers need
 // not wait. The result is stored, or ignored: a writer without space requests it again. mu is held.
 func (c *Client) askAhead(in *inode, last uint64) {
-	end := in.segs.allocated(last)
-	if end == in.asked || end-last >= min(end/2, enoughAhead) || end >= volume.MaxFileSize/volume.BlockSize {
+	end, _ := in.segs.find(last, volume.Extent.Hole)
+	if end == in.asked || end-last >= in.segs.writtenBefore(last, enoughAhead) || end >= volume.MaxFileSize/volume.BlockSize {
 		return
 	}
 	in.asked = end

@@ -1,41 +1,34 @@
 package coordinator
 
 import (
+	"runtime"
+
 	"go.uber.org/zap"
 
 	"quorate/csv/volume"
 )
 
-// ahead are blocks of a file, from first up to end, with space that was allocated in advance. A
-// coordinator only knows about the space that it allocated itself; other space is freed with the
-// file.
-type ahead struct{ first, end uint64 }
-
-// gaveLocked records space behind asked that was allocated in advance, from the extents es.
-func (c *Coordinator) gaveLocked(i volume.Inode, asked uint64, es []volume.Extent) {
-	first, end := max(asked, volume.Blocks(i.Size)), uint64(0)
-	for _, e := range es {
-		if !e.Hole() && !e.Written {
-			end = e.File + uint64(e.N)
-		}
+// noteProvisionalLocked records that a write to the blocks [from, to) of a file was given space.
+func (c *Coordinator) noteProvisionalLocked(ino, from, to uint64) {
+	from, to = from-min(from, lookAhead), to+lookAhead // Allocate adds less than that on either side
+	if p, ok := c.provisional[ino]; ok {
+		from, to = min(from, p.From), max(to, p.To)
 	}
-	if end <= first {
-		return
-	}
-	if a, ok := c.ahead[i.Ino]; ok {
-		first, end = min(first, a.first), max(end, a.end)
-	}
-	c.ahead[i.Ino] = ahead{first, end}
-	c.cond.Broadcast()
+	c.provisional[ino] = volume.Provisional{From: from, To: to}
 }
 
-// takeBackLocked frees such space of one file that nobody has open, and tells whether there was one.
-func (c *Coordinator) takeBackLocked() bool {
+// freeProvisionalLocked frees unwritten space of one file that nobody has open, and reports whether there
+// was such a file. It releases mu for a moment, because a large file takes many steps.
+func (c *Coordinator) freeProvisionalLocked() bool {
 	if len(c.awaited) > 0 {
 		return false
 	}
-	for ino, a := range c.ahead {
+	for ino, p := range c.provisional {
 		if len(c.opens[ino]) > 0 {
+			continue
+		}
+		if !c.v.MayHaveProvisional(ino, p) { // its writer keeps the lease
+			delete(c.provisional, ino)
 			continue
 		}
 		ask, ok := c.leases.Exclude(ino)
@@ -43,12 +36,17 @@ func (c *Coordinator) takeBackLocked() bool {
 		if !ok {
 			continue
 		}
-		delete(c.ahead, ino)
-		if _, err := c.v.GiveBack(ino, a.first, a.end); err != nil {
+		rest, err := c.v.FreeProvisional(ino, p)
+		if err != nil { // the file was removed, and its space with it
 			c.log.Debug("could not free space that was allocated in advance", zap.Uint64("inode", ino), zap.Error(err))
-			continue // it is gone, and its space with it
+		}
+		if c.provisional[ino] = rest; rest.From >= rest.To {
+			delete(c.provisional, ino)
 		}
 		c.changedLocked()
+		c.mu.Unlock()
+		runtime.Gosched()
+		c.mu.Lock()
 		return true
 	}
 	return false

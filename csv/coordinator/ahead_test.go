@@ -10,7 +10,7 @@ import (
 )
 
 // TestSpaceAskedForTooLate: a node asks for space ahead, and has closed the file when that
-// arrives. All of it is taken back, and not only what is behind what was named.
+// arrives. It has written nothing, so all of the space is taken back.
 func TestSpaceAskedForTooLate(t *testing.T) {
 	c := begin(t, formatted(t), 1)
 	writer := connect(t, c, 1)
@@ -30,7 +30,7 @@ func TestSpaceAskedForTooLate(t *testing.T) {
 		other := connect(t, c, look)
 		other.ask(&csvpb.Request{Op: &csvpb.Request_GetInode{GetInode: &csvpb.GetInode{Ino: ino}}})
 		blocks := other.answer().Inode.Blocks
-		if blocks == 1 {
+		if blocks == 0 {
 			return
 		}
 		if time.Since(began) > 10*time.Second {

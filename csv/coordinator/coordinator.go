@@ -75,14 +75,14 @@ type Coordinator struct {
 	mu   sync.Mutex
 	cond *sync.Cond // signalled whenever something below changed
 	// All below is guarded by mu.
-	v        *volume.Volume
-	leases   *csv.Leases
-	locks    *csv.Locks
-	opens    map[uint64]map[csv.NodeID]bool
-	orphans  map[uint64]bool
-	ahead    map[uint64]ahead
-	sessions map[csv.NodeID]*session
-	awaited  map[csv.NodeID]uint64 // nodes of the grace period, with their incarnation
+	v           *volume.Volume
+	leases      *csv.Leases
+	locks       *csv.Locks
+	opens       map[uint64]map[csv.NodeID]bool
+	orphans     map[uint64]bool
+	provisional map[uint64]volume.Provisional // by inode
+	sessions    map[csv.NodeID]*session
+	awaited     map[csv.NodeID]uint64 // nodes of the grace period, with their incarnation
 	// seq counts executed changes; durable is the last one in the journal.
 	seq, durable uint64
 	looked       uint64 // durable at the last call of Owing
@@ -104,7 +104,7 @@ func New(ctx context.Context, o Options) (*Coordinator, error) {
 	c := &Coordinator{
 		o: o, log: o.Log.With(zap.String("volume", v.Label().Name), zap.Uint64("epoch", o.Epoch)), v: v,
 		leases: csv.NewLeases(), locks: csv.NewLocks(), kick: make(chan struct{}, 1), quit: make(chan struct{}),
-		opens: map[uint64]map[csv.NodeID]bool{}, orphans: map[uint64]bool{}, ahead: map[uint64]ahead{},
+		opens: map[uint64]map[csv.NodeID]bool{}, orphans: map[uint64]bool{}, provisional: v.Provisionals(),
 		sessions: map[csv.NodeID]*session{}, awaited: map[csv.NodeID]uint64{},
 	}
 	c.cond = sync.NewCond(&c.mu)

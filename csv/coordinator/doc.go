@@ -16,8 +16,8 @@
 // reconnected and claimed what it holds, or is evicted. There is no time limit: only the cluster
 // can know that a node is gone.
 //
-// A growing file gets space in advance. Unused space is freed when nobody has the file open any
-// more, but only if this coordinator allocated it: nobody knows about that of an earlier one.
+// A sequential writer gets space in advance. What it has not written is freed when nobody has the file
+// open any more. Such space is marked on the LUN, so a later coordinator frees it too.
 //
 // Traps: a broken connection does not change what its node holds. Answers and recalls to one client
 // are sent in the order of the decisions; clients depend on that.

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"math"
 	"syscall"
 	"time"
 
@@ -49,9 +50,9 @@ func (r *request) mapBlocks(m *csvpb.Map) (*csvpb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	gave := m.Write && r.holes(m)
-	if gave {
+	if m.Write && r.holes(m) {
 		i, err = r.v.Allocate(m.Ino, m.From, m.To, true)
+		r.noteProvisionalLocked(m.Ino, m.From, m.To)
 		r.changedLocked()
 		if err != nil && r.holes(m) { // otherwise there was enough space for the present write
 			return nil, err
@@ -61,12 +62,8 @@ func (r *request) mapBlocks(m *csvpb.Map) (*csvpb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if gave {
-		asked := m.To
-		if !r.opens[m.Ino][r.s.node] {
-			asked = m.From // advance space for a node that has closed the file since then: it will not write there
-		}
-		r.gaveLocked(i, asked, es)
+	if last := &es[len(es)-1]; last.Hole() { // all of it, so that a search for data needs one request for a hole
+		last.N = uint32(min(r.v.HoleEnd(m.Ino, last.File)-last.File, math.MaxUint32))
 	}
 	resp := r.withLease(i, grant)
 	resp.Extents = extentsTo(es)
@@ -185,13 +182,11 @@ func (r *request) allocate(m *csvpb.Allocate) (*csvpb.Response, error) {
 	switch m.Mode {
 	case growOnly:
 	case 0, fallocKeepSize:
-		delete(r.ahead, m.Ino) // it was requested now
 		_, err = r.v.Allocate(m.Ino, uint64(m.Off/volume.BlockSize), volume.Blocks(end), false)
 	case fallocPunchHole | fallocKeepSize:
 		err = r.punch(m.Ino, m.Off, end, false, now)
 	case fallocZeroRange, fallocZeroRange | fallocKeepSize:
 		if err = r.punch(m.Ino, m.Off, end, true, now); err == nil {
-			delete(r.ahead, m.Ino)
 			_, err = r.v.Allocate(m.Ino, uint64(m.Off/volume.BlockSize), volume.Blocks(end), false)
 		}
 	default:

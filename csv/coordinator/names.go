@@ -183,7 +183,7 @@ func (c *Coordinator) reap() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for !c.stopping {
-		if !c.reapOneLocked() && !c.takeBackLocked() {
+		if !c.reapOneLocked() && !c.freeProvisionalLocked() {
 			c.cond.Wait()
 		}
 	}

@@ -114,6 +114,7 @@ func TestOwing(t *testing.T) {
 	silent.ask(&csvpb.Request{Op: &csvpb.Request_Create{Create: &csvpb.Create{Dir: volume.RootIno, Name: []byte("x"), Mode: 0o100644, Open: true}}})
 	ino := silent.answer().Inode.Ino
 	silent.ask(&csvpb.Request{Op: &csvpb.Request_Map{Map: &csvpb.Map{Ino: ino, Write: true, To: 1}}})
+	silent.ask(&csvpb.Request{Op: &csvpb.Request_Commit{Commit: &csvpb.Commit{Ino: ino, Size: 1, Written: silent.answer().Extents[:1]}}})
 	silent.answer()
 
 	looks := func(c *coordinator.Coordinator, want int) map[csv.NodeID]uint64 {

@@ -27,7 +27,9 @@
 //
 // New space is unwritten: it reads as zeros until a client that has filled whole
 // blocks says so (Commit). Bytes past the end of a file are garbage; whoever
-// makes a file longer zeroes them first.
+// makes a file longer zeroes them first. Space that was allocated for writes is
+// provisional until it is written, and FreeProvisional returns it; space of
+// fallocate stays.
 //
 // Traps: an operation is visible in memory before it is durable; reply to nobody
 // before Done. A journal write that failed may still land, so the same record is

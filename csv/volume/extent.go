@@ -16,7 +16,16 @@ type Extent struct {
 	Phys uint64
 	// Written is false where the space is allocated, and reads as zeros.
 	Written bool
+	// provisional marks unwritten space that fallocate did not ask for. It is set only within this package.
+	provisional bool
 }
+
+// The last byte of an extent's value. Earlier versions read all but stateWritten as stateReserved.
+const (
+	stateReserved    = 0
+	stateWritten     = 1
+	stateProvisional = 2
+)
 
 // Hole tells that nothing is allocated there.
 func (e Extent) Hole() bool { return e.Phys == 0 }
@@ -40,16 +49,19 @@ func (e Extent) cut(from, to uint64) Extent {
 
 // joins tells whether b can be one extent with e.
 func (e Extent) joins(b Extent) bool {
-	return e.Written == b.Written && e.end() == b.File && e.Phys+uint64(e.N) == b.Phys &&
+	return e.Written == b.Written && e.provisional == b.provisional && e.end() == b.File && e.Phys+uint64(e.N) == b.Phys &&
 		uint64(e.N)+uint64(b.N) <= math.MaxUint32
 }
 
 func (v *Volume) putExtent(ino uint64, e Extent) {
 	b := putU32(putU64(make([]byte, 0, 13), e.Phys), e.N)
-	if e.Written {
-		b = append(b, 1)
-	} else {
-		b = append(b, 0)
+	switch {
+	case e.Written:
+		b = append(b, stateWritten)
+	case e.provisional:
+		b = append(b, stateProvisional)
+	default:
+		b = append(b, stateReserved)
 	}
 	v.put(key(prefixExtent, ino, e.File), b)
 }
@@ -58,7 +70,9 @@ func decodeExtent(k string, val []byte) (uint64, Extent, error) {
 	ino, ok := keyNum(k, 0)
 	file, ok2 := keyNum(k, 1)
 	d := &decoder{b: val}
-	e := Extent{File: file, Phys: d.u64(), N: d.u32(), Written: d.u8() == 1}
+	e := Extent{File: file, Phys: d.u64(), N: d.u32()}
+	state := d.u8()
+	e.Written, e.provisional = state == stateWritten, state == stateProvisional
 	if !ok || !ok2 || d.err != nil || e.N == 0 || e.Phys == 0 || file > MaxFileSize/BlockSize {
 		return ino, e, errCorrupt
 	}
@@ -67,6 +81,11 @@ func decodeExtent(k string, val []byte) (uint64, Extent, error) {
 
 // overlapping returns the extents of ino that touch [from, to), whole.
 func (v *Volume) overlapping(ino, from, to uint64) []Extent {
+	return v.firstOverlapping(ino, from, to, math.MaxInt)
+}
+
+// firstOverlapping is overlapping for at most limit extents.
+func (v *Volume) firstOverlapping(ino, from, to uint64, limit int) []Extent {
 	var out []Extent
 	start := key(prefixExtent, ino, from)
 	if it, ok := v.tree.floor(start); ok && strings.HasPrefix(it.key, prefixExtent) {
@@ -80,9 +99,17 @@ func (v *Volume) overlapping(ino, from, to uint64) []Extent {
 			return false
 		}
 		out = append(out, e)
-		return true
+		return len(out) < limit
 	})
 	return out
+}
+
+// HoleEnd returns the first block of a file from block on that has space, or the limit of a file's blocks.
+func (v *Volume) HoleEnd(ino, block uint64) uint64 {
+	if es := v.firstOverlapping(ino, block, MaxFileSize/BlockSize, 1); len(es) > 0 {
+		return max(block, es[0].File)
+	}
+	return MaxFileSize / BlockSize
 }
 
 // replace puts with (sorted, within [from, to)) in place of what ino had there,
@@ -149,11 +176,12 @@ func (v *Volume) Map(ino, from, to uint64) ([]Extent, error) {
 			at += n
 		}
 	}
-	for _, e := range v.overlapping(ino, from, to) {
+	for _, e := range v.firstOverlapping(ino, from, to, MaxMap+1) {
 		if len(out) >= MaxMap {
 			return out, nil
 		}
 		e = e.cut(from, to)
+		e.provisional = false
 		hole(e.File)
 		out = append(out, e)
 		at = e.end()

@@ -7,12 +7,6 @@ import (
 
 // Bounds of one operation.
 const (
-	// maxAhead: a file that grows gets as much space ahead as it has, up to so many
-	// blocks and no more than aheadShare of what is free.
-	maxAhead   = (64 << 20) / BlockSize
-	aheadShare = 16
-	// chunk is what a hole within a large file is filled by, in blocks.
-	chunk = (1 << 20) / BlockSize
 	// stepExtents bounds how many extents one step of Shrink removes.
 	stepExtents = 2048
 	// minKept blocks, twice as many as there are leaves, and this part of the
@@ -39,56 +33,11 @@ func (v *Volume) regular(ino uint64) (Inode, error) {
 	return i, nil
 }
 
-// Allocate gives every hole in [from, to) of a file's blocks space, which reads
-// as zeros until Commit. With ahead it gives more around and behind, for writers
-// that go on. Where the volume fills up meanwhile it keeps what it got and
-// returns ENOSPC.
-func (v *Volume) Allocate(ino, from, to uint64, ahead bool) (Inode, error) {
-	i, err := v.regular(ino)
-	if err != nil {
-		return Inode{}, err
-	}
-	if to > MaxFileSize/BlockSize || from >= to {
-		return Inode{}, fmt.Errorf("allocate blocks %d to %d of inode %d: %w", from, to, ino, syscall.EFBIG)
-	}
-	if ahead {
-		from, to = v.widen(i, from, to)
-	}
-	defer v.end()
-	v.space.kept = v.kept()
-	goal := uint64(0)
-	if it := v.overlapping(ino, max(from, 1)-1, from); len(it) > 0 {
-		goal = it[0].Phys + uint64(it[0].N)
-	}
-	m, err := v.Map(ino, from, to)
-	if err != nil {
-		return Inode{}, err
-	}
-	for _, e := range m {
-		if !e.Hole() {
-			goal = e.Phys + uint64(e.N)
-			continue
-		}
-		for e.N > 0 {
-			r, err := v.space.allocData(uint64(e.N), goal)
-			if err != nil {
-				v.putInode(i)
-				return i, fmt.Errorf("allocate for inode %d: %w", ino, err)
-			}
-			n := uint32(r.n)
-			v.replace(ino, e.File, e.File+r.n, []Extent{{File: e.File, N: n, Phys: r.block}})
-			i.Blocks += r.n
-			goal = r.block + r.n
-			e.File, e.N = e.File+r.n, e.N-n
-		}
-	}
-	v.putInode(i)
-	return i, nil
-}
-
 // GiveBack frees the space of [from, to) of a file's blocks that lies behind its end and
 // was never written. Nobody may use the file's extents meanwhile. Of more extents than an
 // operation may remove it leaves the first.
+//
+// Deprecated: use FreeProvisional, which also frees space within a file and spares that of fallocate.
 func (v *Volume) GiveBack(ino, from, to uint64) (Inode, error) {
 	i, err := v.regular(ino)
 	if err != nil {
@@ -114,17 +63,6 @@ func (v *Volume) GiveBack(ino, from, to uint64) (Inode, error) {
 // kept is how many blocks file data may not have.
 func (v *Volume) kept() uint64 {
 	return minKept + 2*uint64(len(v.tree.leaves)) + v.space.total/keptShare
-}
-
-// widen grows a range that is to be allocated: to whole chunks within the file,
-// and behind its end by what it gets ahead.
-func (v *Volume) widen(i Inode, from, to uint64) (uint64, uint64) {
-	end := Blocks(i.Size)
-	if to > end {
-		ahead := min(i.Blocks, maxAhead, v.space.free/aheadShare)
-		return from, min(to+ahead, MaxFileSize/BlockSize)
-	}
-	return from / chunk * chunk, max(to, min((to+chunk-1)/chunk*chunk, end))
 }
 
 // Commit records what a client has written: that extents which were unwritten now
@@ -243,7 +181,7 @@ func (v *Volume) Punch(ino, from, to uint64, keep bool, now int64) (i Inode, don
 	if keep {
 		for _, e := range es {
 			e = e.cut(from, to)
-			e.Written = false
+			e.Written, e.provisional = false, false
 			with = append(with, e)
 		}
 	} else {

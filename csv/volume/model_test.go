@@ -105,6 +105,8 @@ func (r *rig) write(ino uint64, off int64, data []byte) error {
 	}
 	if _, err = r.v.Commit(ino, es, end, r.now); err == nil && r.now%3 == 0 {
 		_, err = r.v.GiveBack(ino, 0, MaxFileSize/BlockSize)
+	} else if err == nil && r.now%3 == 1 {
+		_, err = r.v.FreeProvisional(ino, r.v.Provisionals()[ino])
 	}
 	return err
 }

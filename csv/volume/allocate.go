@@ -1,0 +1,177 @@
+package volume
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// How much space a writer gets beyond the blocks that it writes.
+const (
+	// maxAhead limits the blocks behind the end of a growing file, and aheadShare their part of the free space.
+	maxAhead   = (64 << 20) / BlockSize
+	aheadShare = 16
+	// chunk is an aligned range of a file, in blocks, that is kept contiguous on the LUN where possible.
+	chunk = (1 << 20) / BlockSize
+	// denseChunk is the number of blocks with space from which a chunk is filled at once.
+	denseChunk = chunk / 4
+)
+
+// Allocate gives space to every hole in [from, to) of a file's blocks. The space reads as zeros until
+// Commit. With ahead, it is for a writer: it is provisional, and there may be more of it for the next
+// writes. Without, the whole range is reserved, as fallocate(2) promises. If the volume fills up,
+// the file keeps what it got, and the error is ENOSPC.
+func (v *Volume) Allocate(ino, from, to uint64, ahead bool) (Inode, error) {
+	i, err := v.regular(ino)
+	if err != nil {
+		return Inode{}, err
+	}
+	if to > MaxFileSize/BlockSize || from >= to {
+		return Inode{}, fmt.Errorf("allocate blocks %d to %d of inode %d: %w", from, to, ino, syscall.EFBIG)
+	}
+	if ahead {
+		from, to = v.widen(i, from, to)
+	}
+	v.space.kept = v.kept()
+	for _, e := range v.overlapping(ino, from, to) {
+		e = e.cut(from, to)
+		if err := v.fill(&i, from, e.File, ahead); err != nil {
+			return i, err
+		}
+		if from = e.end(); e.provisional && !ahead {
+			e.provisional = false
+			v.replace(ino, e.File, e.end(), []Extent{e})
+			v.end()
+		}
+	}
+	err = v.fill(&i, from, to, ahead)
+	return i, err
+}
+
+// fill gives space to the hole [from, to). Each extent is an operation of its own, so that a record holds it.
+func (v *Volume) fill(i *Inode, from, to uint64, provisional bool) error {
+	for from < to {
+		goal, firstInChunk := v.goal(*i, from)
+		hint := v.space.hint
+		r, err := v.space.allocData(min(to-from, 1<<32-1), goal)
+		if err != nil {
+			return fmt.Errorf("allocate for inode %d: %w", i.Ino, err)
+		}
+		if firstInChunk { // others take the chunk's remaining blocks only when the search comes round again
+			v.space.hint = min(v.space.hint+chunk-(from+r.n-1)%chunk-1, v.space.total)
+		} else if r.block == goal {
+			v.space.hint = max(hint, v.space.hint)
+		}
+		v.replace(i.Ino, from, from+r.n, []Extent{{File: from, N: uint32(r.n), Phys: r.block, provisional: provisional}})
+		i.Blocks += r.n
+		v.putInode(*i)
+		v.end()
+		from += r.n
+	}
+	return nil
+}
+
+// goal returns the best place on the LUN for a block of a file: the one that makes it contiguous with its
+// chunk or with the block before it. So a chunk that is written in any order becomes one extent.
+func (v *Volume) goal(i Inode, block uint64) (phys uint64, firstInChunk bool) {
+	ino, size := i.Ino, Blocks(i.Size)
+	start := block / chunk * chunk
+	neighbors := v.overlapping(ino, start, start+chunk)
+	if len(neighbors) == 0 && block == start && block > 0 {
+		neighbors = v.overlapping(ino, block-1, block)
+	}
+	for _, e := range slices.Backward(neighbors) {
+		if phys := e.Phys + block - e.File; phys < v.space.total && !v.space.used(phys) {
+			return phys, false
+		}
+	}
+	if block >= size {
+		return v.space.hint, false // small files are packed
+	}
+	return v.space.hint + block - start, true
+}
+
+// widen adds space for the next writes to a range. A sequential writer gets as much as it has directly
+// before the range; a scattered write gets nothing, unless its chunk is well filled.
+func (v *Volume) widen(i Inode, from, to uint64) (uint64, uint64) {
+	end := Blocks(i.Size)
+	if to > end {
+		ahead := min(v.allocatedBefore(i.Ino, from, maxAhead), v.space.free/aheadShare)
+		return from, min(to+ahead, MaxFileSize/BlockSize)
+	}
+	chunkStart, chunkEnd := from/chunk*chunk, min((to+chunk-1)/chunk*chunk, end)
+	var allocated uint64
+	for _, e := range v.overlapping(i.Ino, chunkStart, chunkEnd) {
+		allocated += uint64(e.cut(chunkStart, chunkEnd).N)
+	}
+	if allocated >= denseChunk {
+		return chunkStart, chunkEnd
+	}
+	return from, min(to+v.allocatedBefore(i.Ino, from, chunk), chunkEnd)
+}
+
+// allocatedBefore counts the blocks with space directly before a block, up to limit.
+func (v *Volume) allocatedBefore(ino, block, limit uint64) uint64 {
+	first, start := block-min(block, limit), block
+	es := v.overlapping(ino, first, block)
+	for n := len(es) - 1; n >= 0 && es[n].end() >= start; n-- {
+		start = max(es[n].File, first)
+	}
+	return block - start
+}
+
+// Provisional is a range of a file's blocks, [From, To), that may have provisional space.
+type Provisional struct{ From, To uint64 }
+
+// Provisionals returns the files that have provisional space, by their inodes.
+func (v *Volume) Provisionals() map[uint64]Provisional {
+	found := map[uint64]Provisional{}
+	v.tree.ascend(prefixExtent, func(k string, val []byte) bool {
+		if !strings.HasPrefix(k, prefixExtent) {
+			return false
+		}
+		if ino, e, err := decodeExtent(k, val); err == nil && e.provisional {
+			p, known := found[ino]
+			if !known {
+				p.From = e.File
+			}
+			p.To = e.end()
+			found[ino] = p
+		}
+		return true
+	})
+	return found
+}
+
+// MayHaveProvisional is false if a range of a file has no provisional space. It looks at a limited number of extents.
+func (v *Volume) MayHaveProvisional(ino uint64, p Provisional) bool {
+	es := v.firstOverlapping(ino, p.From, p.To, stepExtents)
+	return len(es) == stepExtents || slices.ContainsFunc(es, func(e Extent) bool { return e.provisional })
+}
+
+// FreeProvisional frees the provisional extents that touch a range of a file, in steps: it is called with
+// the rest until that is empty. Nobody may use the file's extents meanwhile.
+func (v *Volume) FreeProvisional(ino uint64, p Provisional) (rest Provisional, err error) {
+	i, err := v.regular(ino)
+	if err != nil {
+		return Provisional{}, err
+	}
+	var freed uint64
+	es := v.firstOverlapping(ino, p.From, p.To, v.stepLimit())
+	for _, e := range es {
+		if e.provisional {
+			v.free([]Extent{e}, e.File, e.end(), &freed)
+			v.del(key(prefixExtent, ino, e.File))
+		}
+	}
+	if freed > 0 {
+		i.Blocks -= freed
+		v.putInode(i)
+		v.end()
+	}
+	if len(es) == v.stepLimit() && es[len(es)-1].end() < p.To {
+		rest = Provisional{From: es[len(es)-1].end(), To: p.To}
+	}
+	return rest, nil
+}
