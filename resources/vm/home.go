@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -13,12 +12,11 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/durable"
-	"quorate/resources/vm/qemuimg"
+	"quorate/internal/sparse"
 )
 
 // moveMark is the file in a machine's folder that names the storage move which created the folder,
@@ -250,29 +248,10 @@ func (h *Home) copyFile(ctx context.Context, from, to string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(qemuimg.CopySparse(ctx, dst, &paced{Reader: src, h: h, began: time.Now()}), dst.Sync(), dst.Close())
-}
-
-// paced counts what is read, and limits the speed.
-type paced struct {
-	io.Reader
-	h     *Home
-	began time.Time
-	n     int64
-}
-
-// Read implements io.Reader.
-func (p *paced) Read(b []byte) (int, error) {
-	if p.h.Bandwidth > 0 {
-		due := time.Duration(float64(p.n) / float64(p.h.Bandwidth) * float64(time.Second))
-		time.Sleep(due - time.Since(p.began))
+	if err = (sparse.Copy{From: src, Bandwidth: h.Bandwidth, Progress: h.Copied}).To(ctx, dst); err == nil {
+		err = dst.Sync()
 	}
-	n, err := p.Reader.Read(b)
-	p.n += int64(n)
-	if p.h.Copied != nil {
-		p.h.Copied(int64(n))
-	}
-	return n, err
+	return errors.Join(err, dst.Close())
 }
 
 // Settle makes everything in the folder durable, and marks the old folder with the move's number:

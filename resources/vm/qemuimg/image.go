@@ -1,7 +1,6 @@
 package qemuimg
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +9,10 @@ import (
 	"syscall"
 
 	"quorate/internal/image"
+	"quorate/internal/sparse"
 )
 
-// copyBuffer is how much of an image is copied at once, in bytes. Blocks of zeros of this size become holes.
+// copyBuffer is how much of an image is copied at once, in bytes.
 const copyBuffer = 1 << 20
 
 // Image is a file from elsewhere from which a disk is created, in any format that QEMU can read.
@@ -155,11 +155,7 @@ func (s *Source) CopyTo(ctx context.Context, to *os.File, copied func(int64)) er
 	fill := s.convert
 	if s.driver == "raw" {
 		fill = func(ctx context.Context, to *os.File, copied func(int64)) error {
-			from := io.Reader(s.file)
-			if s.length != 0 {
-				from = s.content(s.length)
-			}
-			return CopySparse(ctx, to, told{from, copied})
+			return sparse.Copy{From: s.file, Offset: s.offset, Length: s.length, Progress: copied}.To(ctx, to)
 		}
 	}
 	err := fill(ctx, to, copied)
@@ -170,19 +166,6 @@ func (s *Source) CopyTo(ctx context.Context, to *os.File, copied func(int64)) er
 		return fmt.Errorf("copy the image %s: %w", s.name, err)
 	}
 	return nil
-}
-
-// told reports how much was read.
-type told struct {
-	io.Reader
-	read func(int64)
-}
-
-// Read implements io.Reader.
-func (t told) Read(b []byte) (int, error) {
-	n, err := t.Reader.Read(b)
-	t.read(int64(n))
-	return n, err
 }
 
 // unchanged refuses an image that has been written to: its header was read earlier, and qemu-img
@@ -203,17 +186,17 @@ func (s *Source) unchanged() error {
 }
 
 // CopySparse copies all of src, leaving out blocks of zeros.
+//
+// Deprecated: it reads every hole. Source.CopyTo skips them.
 func CopySparse(ctx context.Context, dst *os.File, src io.Reader) error {
-	buf, zero := make([]byte, copyBuffer), make([]byte, copyBuffer)
+	buf := make([]byte, copyBuffer)
 	for off := int64(0); ; {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		n, err := io.ReadFull(src, buf)
-		if n > 0 && !bytes.Equal(buf[:n], zero[:n]) {
-			if _, err := dst.WriteAt(buf[:n], off); err != nil {
-				return err
-			}
+		if err := sparse.WriteAt(dst, buf[:n], off); err != nil {
+			return err
 		}
 		off += int64(n)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
