@@ -22,6 +22,7 @@ func (d *Database) clusterSet(c *pb.Command, k *pb.ClusterSet) *pb.Result {
 		if err := CheckName("cluster", *k.Name); err != nil {
 			return refuse(pb.Code_CODE_INVALID, "%v", err)
 		}
+		d.rememberClusterName()
 		old := d.s.Cluster.Name
 		d.s.Cluster.Name = *k.Name
 		d.event(c, Info, "cluster-renamed", *k.Name, "the cluster is now named %s, it was %s", *k.Name, old)

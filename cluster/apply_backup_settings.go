@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -14,6 +15,13 @@ const (
 	maxBackupTargets   = 16
 	maxBackupSchedules = 64
 )
+
+// IdentityFormat is the format from which on backup targets have IDs, a renamed VM keeps its latest points, and the standby
+// copy of a replicated VM gets no backup jobs.
+const IdentityFormat = 16
+
+// maxFormerClusters limits the earlier names of the cluster that a target remembers.
+const maxFormerClusters = 32
 
 // backupTargetSet adds or changes a target. Its directory was checked before.
 func (d *Database) backupTargetSet(c *pb.Command, k *pb.BackupTargetSet) *pb.Result {
@@ -29,6 +37,11 @@ func (d *Database) backupTargetSet(c *pb.Command, k *pb.BackupTargetSet) *pb.Res
 		return d.backupTargetAdd(c, t)
 	case old == nil || old.Directory != t.Directory:
 		return notFound("backup target", t.Name)
+	case k.Identify:
+		old.Id = cmp.Or(old.Id, t.Id)
+		return ok()
+	default:
+		t.Id, t.FormerClusters = old.Id, old.FormerClusters
 	}
 	d.s.BackupTargets[t.Name] = t
 	d.event(c, Info, "backup-target-set", t.Name, "the settings of the backup target %s were changed", t.Name)
@@ -133,14 +146,25 @@ func (d *Database) firstBackups(c *pb.Command) *pb.Backups {
 	return &pb.Backups{AddedMs: c.AtMs}
 }
 
-// renameInBackups is called before a machine gets another name. Its points keep the old one, so it begins anew.
+// renameInBackups is called before a machine gets another name. Before IdentityFormat, a node may not find its points.
 func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
 	for _, b := range d.s.BackupSchedules {
 		replace(b.Machines, g.Name, name)
 		replace(b.Except, g.Name, name)
 	}
 	if b := g.Backups; b != nil {
-		b.Latest, b.AddedMs = nil, c.AtMs
+		if FormatOf(d.s) < IdentityFormat {
+			b.Latest, b.AddedMs = nil, c.AtMs
+		}
 		interrupt(g, "it was renamed")
+	}
+}
+
+// rememberClusterName is called before the cluster is renamed. Old points name their cluster only by its name.
+func (d *Database) rememberClusterName() {
+	for _, t := range d.s.BackupTargets {
+		if FormatOf(d.s) >= IdentityFormat && len(t.FormerClusters) < maxFormerClusters && !slices.Contains(t.FormerClusters, d.s.Cluster.Name) {
+			t.FormerClusters = append(t.FormerClusters, d.s.Cluster.Name)
+		}
 	}
 }

@@ -42,6 +42,9 @@ type Point struct {
 	// Machine is the name of the folder with the machine's points, and ID that of the point's folder.
 	Machine string `json:"machine"`
 	ID      string `json:"id"`
+	// UUID identifies the VM, and Name is the name that it had. Old points have neither in their index.
+	UUID string `json:"uuid,omitempty"`
+	Name string `json:"name,omitempty"`
 	// Sequence orders the points of a machine, whatever the clocks of nodes said.
 	Sequence int64 `json:"sequence"`
 	// Time is the moment of the snapshot.
@@ -55,7 +58,7 @@ type Point struct {
 	HoldUntil time.Time `json:"hold_until,omitzero"`
 	// Key identifies the recipients to which the point is encrypted. Empty: it is not encrypted.
 	Key string `json:"key,omitempty"`
-	// Labels are the caller's, such as the machine's UUID. They are never encrypted.
+	// Labels are the caller's, such as the name of a schedule. They are never encrypted.
 	Labels map[string]string `json:"labels,omitempty"`
 	Disks  []PointDisk       `json:"disks"`
 	// Files are the names of the small files.

@@ -123,6 +123,7 @@ type Agent struct {
 	// starting are the machines and resources that are being started.
 	starting starts
 	guests   *guests
+	jobs     jobFailures
 	taken    takenAddresses
 	sizes    *sizes
 	// acceleration is the result of the latest probe by watchKVM.
@@ -278,8 +279,10 @@ func (a *Agent) complain(lane string, err error) {
 	var refused *replica.RefusedError
 	if err == nil || errors.As(err, &refused) || a.Ctx.Err() != nil {
 		delete(a.failing, lane)
+		delete(a.jobs.streaks, lane)
 		return
 	}
+	a.actionFailed(lane, err)
 	if a.failing[lane] != err.Error() {
 		a.failing[lane] = err.Error()
 		a.Log.Warn("not done", zap.String("what", lane), zap.Error(err))

@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/cluster/protect"
 	"quorate/resources/vm"
 )
 
@@ -58,6 +59,7 @@ func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameReq
 	if err := vm.EndRename(to, name); err != nil {
 		return nil, err
 	}
+	protect.RecordName(ctx, m, to, name, next)
 	m.Log.Info("machine renamed", zap.String("machine", name), zap.String("name", next))
 	return connect.NewResponse(&apipb.VmRenameResponse{Folder: to}), nil
 }

@@ -184,3 +184,34 @@ func TestDailyBackups(t *testing.T) {
 		t.Errorf("%d files: %v", len(all), err)
 	}
 }
+
+func TestDailyBackupsBelongToTheClusterAndNotToItsName(t *testing.T) {
+	dir, day := t.TempDir(), time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	write := func(id, name string, days int) {
+		t.Helper()
+		d, s := &Daily{Dir: dir}, settings()
+		s.Cluster.Id, s.Cluster.Name = id, name
+		for i := range days {
+			if err := d.Write(s, day.AddDate(0, 0, i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	count := func(pattern string, want int) {
+		t.Helper()
+		if files, _ := filepath.Glob(filepath.Join(dir, pattern)); len(files) != want {
+			t.Errorf("%s matches %d files, want %d", pattern, len(files), want)
+		}
+	}
+	write("lost", "cl", 1)
+	write("new", "cl", Kept+1)
+	file, _ := os.ReadFile(filepath.Join(dir, "cl-2026-01-01.backup"))
+	if b, err := Read(file, ""); err != nil || b.State.Cluster.Id != "lost" {
+		t.Errorf("a new cluster of the same name has replaced or removed the backup of the lost one: %v", err)
+	}
+	count("cl-new-*", Kept)
+	day = day.AddDate(1, 0, 0)
+	write("lost", "renamed", Kept)
+	count("cl-2026-*", 0)
+	count("cl-new-*", Kept)
+}

@@ -151,6 +151,11 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.BackupTargets)) {
 		if now.BackupTargets[name] == nil {
 			set := &pb.BackupTargetSet{Add: true, Target: proto.CloneOf(saved.BackupTargets[name])}
+			if id := saved.Cluster.GetId(); cluster.FormatOf(now) < cluster.IdentityFormat {
+				set.Target.Id, set.Target.FormerClusters = "", nil
+			} else if id != now.Cluster.GetId() { // the schedules continue to expire the points of the lost cluster
+				set.Target.FormerClusters = append(set.Target.FormerClusters, id, saved.Cluster.GetName())
+			}
 			if set.Target.Archive.GetSecretKey() == "" {
 				set.Target.Archive = nil
 			}

@@ -34,11 +34,29 @@ func Summary(p protection.Point) *pb.BackupPoint {
 	return &pb.BackupPoint{Id: p.ID, AtMs: p.Time.UnixMilli(), Stored: p.Stored(), Full: !p.Incremental(), Note: p.Warning}
 }
 
+// Locate implements Locator.
+func (s Server) Locate(ctx context.Context, job Job) (uuid, directory string, err error) {
+	st, err := s.Open(ctx, job.Target, 0)
+	if err != nil {
+		return "", "", err
+	}
+	reading, cancel := context.WithTimeout(ctx, fileTimeout)
+	defer cancel()
+	folder := s.Home(job.Machine)
+	settings, err := awaited(reading, func() (vm.Settings, error) { return vm.Load(folder) }, nil)
+	if err != nil {
+		return "", "", err
+	}
+	directory, err = st.Locate(ctx, store.Identity{UUID: settings.UUID, Name: job.Machine, Since: job.Added})
+	return settings.UUID, directory, err
+}
+
 // Write implements Data.
 func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	t := job.Target
 	r := store.Request{
-		Machine: job.Machine, ID: job.Point, Full: job.Full, Labels: map[string]string{LabelCluster: job.Cluster}, Recipients: t.Recipients,
+		Machine: job.directory(), Name: job.Machine, UUID: job.UUID, ID: job.Point, Full: job.Full, Recipients: t.Recipients,
+		Labels:        map[string]string{LabelCluster: job.Cluster, LabelClusterID: job.ClusterID},
 		BeforePublish: job.Confirm, Pace: store.Pace{Rate: int64(t.Bandwidth), Progress: job.Progress},
 	}
 	if job.Schedule != "" {
@@ -89,6 +107,9 @@ func (s Server) destination(ctx context.Context, job Job, r store.Request) (func
 		point, err := st.Write(ctx, r, source)
 		if err != nil && !errors.Is(err, store.ErrExists) {
 			return nil, err
+		}
+		if !MadeBy(point, job.ClusterID, job.Cluster) && point.Labels[LabelClusterID] != "" {
+			return nil, fmt.Errorf("%w: another cluster has backed up a copy of %s as %s", store.ErrExists, job.Machine, point.ID)
 		}
 		return Summary(point), nil
 	}, nil
@@ -201,17 +222,19 @@ func (s Server) Points(ctx context.Context, t *pb.BackupTarget, machine string) 
 	if err != nil {
 		return nil, err
 	}
-	return st.List(ctx, machine)
+	listed, err := st.Inventory(ctx, machine)
+	var points []protection.Point
+	for _, p := range listed {
+		points = append(points, p.Point)
+	}
+	return points, err
 }
 
-// Remove implements Data.
+// Remove implements Data. Points that are held or being read stay until a later call.
 func (s Server) Remove(ctx context.Context, t *pb.BackupTarget, machine string, points []string) error {
 	st, err := s.Open(ctx, t, 0)
 	if err == nil {
-		err = st.Remove(ctx, machine, points...)
-	}
-	if errors.Is(err, store.ErrHeld) {
-		return nil
+		_, err = st.RemovePoints(ctx, machine, points...)
 	}
 	return err
 }

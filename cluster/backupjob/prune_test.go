@@ -36,3 +36,23 @@ func TestOnlyPointsOfTheSchedulesExpire(t *testing.T) {
 		t.Errorf("a schedule keeps all, and %q expire", got)
 	}
 }
+
+func TestPointsBelongToTheClusterByItsID(t *testing.T) {
+	var points []protection.Point
+	add := func(id, name, clusterID, damage string) {
+		labels := map[string]string{LabelCluster: name, LabelClusterID: clusterID, LabelSchedule: "nightly"}
+		points = append(points, protection.Point{ID: id, Time: time.Unix(int64(len(points)), 0), Labels: labels, Damage: damage})
+	}
+	add("old, under a former name", "before", "", "")
+	add("under a former name", "earlier", "own", "")
+	add("of a namesake", "cl", "other", "")
+	add("damaged long ago", "cl", "own", "lost")
+	add("whole", "cl", "own", "")
+	add("damaged", "cl", "own", "lost")
+	add("newest", "cl", "own", "")
+	keepers := []*pb.BackupSchedule{{Name: "nightly", Keep: &pb.BackupKeep{Last: 2}}}
+	want := []string{"old, under a former name", "under a former name", "damaged long ago"}
+	if got := expired(points, "cl", keepers, "own", "before"); !slices.Equal(got, want) {
+		t.Errorf("%q expire, want %q", got, want)
+	}
+}

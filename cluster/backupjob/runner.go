@@ -26,6 +26,7 @@ import (
 	"quorate/cluster/replica"
 	"quorate/protection"
 	"quorate/protection/capture"
+	"quorate/protection/store"
 )
 
 const (
@@ -60,6 +61,11 @@ type Job struct {
 	Standing *pb.ReplicaStanding
 	// Cluster and Schedule are the names of those that make it. Schedule is empty if somebody asked for it.
 	Cluster, Schedule string
+	ClusterID         string
+	// UUID is the machine's, and Directory has its points in the Target. A Locator finds both; without one they are empty.
+	UUID, Directory string
+	// Added is when the machine got its name in this cluster, or zero if that is unknown.
+	Added time.Time
 	// Off: the machine is read from its files. Full: the point must not need an earlier one.
 	Off, Full bool
 	// Confirm returns an error if the attempt has been interrupted by now. It is called before the point is
@@ -67,6 +73,9 @@ type Job struct {
 	Confirm  func(ctx context.Context) error
 	Progress func(protection.Progress)
 }
+
+// directory returns the name under which the Target has the machine's points.
+func (j Job) directory() string { return cmp.Or(j.Directory, j.Machine) }
 
 // ErrEnded means that a machine's process ended during its backup.
 var ErrEnded = errors.New("its process has ended")
@@ -84,6 +93,11 @@ type Data interface {
 	Archive(ctx context.Context, target *pb.BackupTarget, machine string) error
 }
 
+// Locator is a Data that knows machines by their UUIDs. Points, Remove and Archive then get the directory instead of the name.
+type Locator interface {
+	Locate(ctx context.Context, job Job) (uuid, directory string, err error)
+}
+
 // Runner makes the backups of one node.
 type Runner struct {
 	Cluster
@@ -95,6 +109,8 @@ type Runner struct {
 	mu      sync.Mutex
 	running map[string]*attempt // by machine
 	using   map[place]bool
+	// reported has the points whose damaged index was an event already.
+	reported map[[2]string]bool
 }
 
 // attempt is one in progress.
@@ -115,7 +131,7 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 	end := &pb.BackupEnd{Machine: act.Group, Attempt: res.Number, Epoch: act.Epoch}
 	job, err := r.describe(act, res.Number)
 	if err == nil {
-		end.Point, err = r.write(ctx, job, act.Job, res.Number)
+		end.Point, err = r.write(ctx, &job, act.Job, res.Number)
 	}
 	r.Log.Info("backup ended", zap.String("machine", act.Group), zap.Uint64("job", act.Job), zap.String("point", end.Point.GetId()), zap.Error(err))
 	if err != nil {
@@ -124,8 +140,8 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 	if err := r.end(ctx, end, act.Off); err != nil {
 		return err
 	}
-	if end.Point != nil {
-		r.Clock.Go(func() { r.tend(ctx, job) })
+	if end.Point != nil || store.IsFull(err) { // points that have expired must not keep a full target full
+		r.Clock.Go(func() { r.tend(ctx, job, end.Point != nil) })
 	}
 	return nil
 }
@@ -173,13 +189,21 @@ func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err er
 		j := cluster.BackupJobOf(g, act.Job)
 		job = Job{
 			Machine: g.Name, Point: j.PointId, Target: proto.CloneOf(s.BackupTargets[j.Target]), Cluster: s.Cluster.Name, Schedule: j.Schedule,
-			Off: act.Off, Full: cluster.NeedsFullBackup(g, j.Target),
+			ClusterID: s.Cluster.Id, Added: AddedAt(g), Off: act.Off, Full: cluster.NeedsFullBackup(g, j.Target),
 		}
 		if r := s.Replicas[g.Name]; cluster.IsReplicaTarget(j.Target) {
 			job.Target, job.Peer, job.Standing = &pb.BackupTarget{Name: j.Target}, proto.CloneOf(s.Peers[r.Peer]), cluster.StandingOf(s, r)
 		}
 	})
 	return job, err
+}
+
+// AddedAt returns Job.Added for a machine.
+func AddedAt(g *pb.Group) time.Time {
+	if ms := g.GetBackups().GetAddedMs(); ms != 0 {
+		return time.UnixMilli(ms).UTC()
+	}
+	return time.Time{}
 }
 
 // interrupted returns why an attempt must end, by this replica.
@@ -192,8 +216,8 @@ func (r *Runner) interrupted(machine string, number uint64) (err error) {
 	return err
 }
 
-// write makes the point, unless the attempt is interrupted.
-func (r *Runner) write(ctx context.Context, job Job, id, number uint64) (*pb.BackupPoint, error) {
+// write makes the point, unless the attempt is interrupted. It completes the job with what a Locator finds.
+func (r *Runner) write(ctx context.Context, job *Job, id, number uint64) (_ *pb.BackupPoint, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	a := &attempt{job: id}
@@ -220,12 +244,17 @@ func (r *Runner) write(ctx context.Context, job Job, id, number uint64) (*pb.Bac
 		defer r.mu.Unlock()
 		a.progress = p
 	}
-	release, err := r.use(ctx, place{job.Target.Name, job.Machine})
+	if locator, is := r.Data.(Locator); is && job.Peer == nil {
+		if job.UUID, job.Directory, err = locator.Locate(ctx, *job); err != nil {
+			return nil, cmp.Or(context.Cause(ctx), err)
+		}
+	}
+	release, err := r.use(ctx, place{job.Target.Name, job.directory()})
 	if err != nil {
 		return nil, context.Cause(ctx)
 	}
 	defer release()
-	point, err := r.Data.Write(ctx, job)
+	point, err := r.Data.Write(ctx, *job)
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}

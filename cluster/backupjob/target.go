@@ -52,7 +52,7 @@ func (n Targets) Open(ctx context.Context, t *pb.BackupTarget, stall time.Durati
 			return nil, err
 		}
 	}
-	return store.New(store.Options{Dir: n.Folder(t), AppendOnly: t.AppendOnly, Stall: stall}), nil
+	return store.New(store.Options{Dir: n.Folder(t), ID: t.Id, AppendOnly: t.AppendOnly, Stall: stall}), nil
 }
 
 // Release unmounts the share of a target, if it has one.

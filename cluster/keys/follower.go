@@ -117,9 +117,7 @@ func (f *Follower) renew() {
 		if !f.leads() {
 			continue
 		}
-		if err := f.m.RenewAuthority(f.m.Ctx, time.Now()); err != nil {
-			f.m.Log.Warn("the certificate authority expires, and cannot be replaced yet", zap.Error(err))
-		}
+		f.m.ReportJob("replacing the certificate authority before it expires", "", f.m.RenewAuthority(f.m.Ctx, time.Now()))
 	}
 }
 

@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 
 	"connectrpc.com/connect"
-	"go.uber.org/zap"
 
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/knowndir"
 	"quorate/resources/media"
 )
 
@@ -32,6 +32,9 @@ func MediaError(err error) error {
 // on the only volume.
 func (m *Member) placeFor(volume string) (agent.MediaPlace, error) {
 	if own, is := m.Server.OwnMedia(); is && volume == "" {
+		if err := knowndir.Check(m.Server.Opt.StateDir, m.Server.Opt.MediaDir); err != nil {
+			return own, connect.NewError(connect.CodeFailedPrecondition, err)
+		}
 		return own, nil
 	}
 	var err error
@@ -70,9 +73,7 @@ func (m *Member) BeginMedium(start *apipb.MediumStart) (agent.MediaPlace, *media
 
 // Clean removes what uploads have left that a crash has cut off.
 func (m *Member) Clean(p agent.MediaPlace) {
-	if err := p.Clean(); err != nil {
-		m.Log.Warn("cannot remove the files of an unfinished upload", zap.String("folder", p.Folder), zap.Error(err))
-	}
+	m.ReportJob("removing unfinished uploads from "+p.Folder, "", p.Clean())
 }
 
 // Replaceable refuses to replace what a machine has in its drive.

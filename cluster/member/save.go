@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"go.uber.org/zap"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
@@ -28,9 +27,7 @@ func (m *Member) RemoveStates(name string) {
 	if err == nil {
 		err = m.SweepStates(m.Folder(volume, name), name)
 	}
-	if err != nil {
-		m.Log.Warn("the file of a saved state remains", zap.String("machine", name), zap.Error(err))
-	}
+	m.ReportJob("removing the discarded saved state of "+name, name, err)
 }
 
 // MoveOff gives a machine that is off to another node.

@@ -3,13 +3,17 @@ package node
 import (
 	"time"
 
-	"go.uber.org/zap"
-
+	"quorate/cluster/agent"
 	"quorate/cluster/backup"
+	"quorate/internal/knowndir"
 )
 
-// backupCheck is how often a node looks whether the backup of the day has the present settings.
-const backupCheck = 10 * time.Minute
+const (
+	// backupCheck is how often a node looks whether the backup of the day has the present settings.
+	backupCheck = 10 * time.Minute
+	// directoryCheck is how often a node looks whether a share was mounted on a directory of its configuration.
+	directoryCheck = time.Minute
+)
 
 // backUp writes the cluster's settings to a file each day. Every node does, because any may be the last
 // one whose disk can be read.
@@ -26,8 +30,26 @@ func (m *part) backUp() {
 		if s.Cluster == nil {
 			continue
 		}
-		if err := daily.Write(s, time.Now()); err != nil {
-			m.log.Warn("cannot back up the cluster's settings", zap.String("folder", daily.Dir), zap.Error(err))
+		err := knowndir.Check(m.n.opt.StateDir, daily.Dir)
+		if err == nil {
+			err = daily.Write(s, time.Now())
+		}
+		m.agent.ReportJob("the daily backup of the cluster's settings", "", err)
+	}
+}
+
+// learnDirectory notices when a share is mounted on a directory of the configuration, so that a later write can tell
+// whether it still is. That write reports a fault.
+func (m *part) learnDirectory(dir string) {
+	if dir == "" || agent.IsBelow(m.n.opt.StateDir, dir) {
+		return
+	}
+	for {
+		_ = knowndir.Check(m.n.opt.StateDir, dir)
+		select {
+		case <-m.ctx.Done():
+			return
+		case <-time.After(directoryCheck):
 		}
 	}
 }

@@ -181,8 +181,12 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(m.watchStanding)
 	m.wg.Go(m.spendEnrollKey)
 	m.wg.Go(func() { protect.EndTrials(m.ctx, m.admin) })
+	m.wg.Go(func() { protect.IdentifyTargets(m.ctx, m.admin, func() bool { return m.leading().IsLeader }) })
 	m.wg.Go(func() { site.Watch(m.ctx, m.admin, func() bool { return m.leading().IsLeader }) })
-	go m.backUp() // waited for by nobody: its folder may be on a file server that hangs
+	// Nobody waits for these three: their directories may be on a file server that hangs.
+	go m.backUp()
+	go m.learnDirectory(opt.BackupDir)
+	go m.learnDirectory(opt.MediaDir)
 	m.wg.Go(func() { notifier.Journal(m.ctx, m, m.db, opt.EventsPath(), m.log.Named("events")) })
 	notices := &notifier.Notifier{Cluster: m, DB: m.db, Leads: func() bool { return m.leading().IsLeader }, Log: m.log.Named("notify")}
 	m.wg.Go(func() { notices.Run(m.ctx) })

@@ -38,6 +38,7 @@ var Meanings = map[string]Meaning{
 	"node-quarantined":     {"It was lost again and again, and each time its machines had to start anew.", "Find out why it fails, and then run: clusterctl node quarantine clear NAME"},
 	"node-unmonitored":     {"The machines there run on. Nobody starts them again if they fail.", "On that node: systemctl status clusterd"},
 	"notify-failed":        {"The messages are kept, and sent when the target can be reached.", "Check its settings: clusterctl notify test NAME"},
+	"job-failed":           {"Work that the cluster does in the background is not done. The same failure is reported once a day at most.", "Solve what the text says. The node's log has each attempt."},
 	"peer-confirmed":       {"If a machine was failed over to that cluster, it runs twice until the line is back.", "Repair the line: clusterctl replica peer list"},
 	"peer-lost":            {"Replicas fall behind. Machines run on.", "Check the line and the other cluster: clusterctl replica peer list"},
 	"replica-conflict":     {"The machine may run at both sites, and is not replicated.", "In the cluster whose data is to stay: clusterctl replica failover NAME --force"},

@@ -2,6 +2,7 @@ package protect
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/protection"
+	"quorate/protection/store"
 )
 
 // archiveTimeout is how long a bucket may take to list the points of a machine.
@@ -46,6 +48,27 @@ func archived(ctx context.Context, t *pb.BackupTarget, machine string) ([]string
 	return ids, nil
 }
 
+// archivedUnder returns the points of the VMs with a name in the bucket of a target, with the directory of each.
+func archivedUnder(ctx context.Context, t *pb.BackupTarget, machine string) (ids []string, directories map[string]string, err error) {
+	listing, cancel := context.WithTimeout(ctx, archiveTimeout)
+	defer cancel()
+	others, err := store.ArchivedDirectories(listing, backupjob.ArchiveOf(t), machine)
+	if err != nil {
+		return nil, nil, refused("%s cannot be read: %w", t.Archive.Url, err)
+	}
+	directories = map[string]string{}
+	for _, directory := range append([]string{machine}, others...) {
+		found, err := archived(ctx, t, directory)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, id := range found {
+			directories[id] = directory
+		}
+	}
+	return slices.Sorted(maps.Keys(directories)), directories, nil
+}
+
 // BackupFetch implements the service.
 func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error) {
 	m, err := h.current(ctx)
@@ -64,7 +87,8 @@ func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.Bac
 		return nil, invalid("%w", err)
 	}
 	res := &apipb.BackupFetchResponse{}
-	if res.Archived, err = archived(ctx, t, c.Machine); err != nil || r.Msg.List {
+	var directories map[string]string
+	if res.Archived, directories, err = archivedUnder(ctx, t, c.Machine); err != nil || r.Msg.List {
 		return connect.NewResponse(res), err
 	}
 	id := strings.TrimSpace(c.Point)
@@ -74,20 +98,20 @@ func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.Bac
 	if !slices.Contains(res.Archived, id) {
 		return nil, notFound("%s has no such point of %q, in this spelling: see `clusterctl backup fetch --list`", t.Archive.Url, c.Machine)
 	}
+	st, err := open(ctx, m, t)
+	if err != nil {
+		return nil, coded(err)
+	}
 	// The points in the target may have been merged, and then do not fit those of the archive.
-	if have, err := pointsIn(ctx, m, t, c.Machine); err != nil {
+	if have, err := st.Inventory(ctx, directories[id]); err != nil {
 		return nil, coded(err)
 	} else if len(have) > 0 {
 		return nil, refused("%s has points of %s: add an empty directory as another target with the same --archive, and fetch there", t.Name, c.Machine)
 	}
-	st, err := open(ctx, m, t)
-	if err == nil {
-		err = st.Fetch(ctx, c.Machine, id, backupjob.ArchiveOf(t))
-	}
-	if err != nil {
+	if err := st.Fetch(ctx, directories[id], id, backupjob.ArchiveOf(t)); err != nil {
 		return nil, coded(err)
 	}
-	p, err := chosen(ctx, m, &apipb.BackupChoice{Machine: c.Machine, Point: id, Target: t.Name})
+	p, err := chosen(ctx, m, &apipb.BackupChoice{Machine: directories[id], Point: id, Target: t.Name})
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/names"
 	"quorate/cluster/names/namespb"
+	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/protection/store"
 )
@@ -25,10 +26,19 @@ import (
 // listStall is how long a target may be silent while its points are listed.
 const listStall = 15 * time.Second
 
-// stored is a point in a target.
+// stored is a point in a target. Its Machine is the present name of its VM, as far as that is known.
 type stored struct {
 	protection.Point
 	target *pb.BackupTarget
+	// directory is the VM's in the target: the name under which the store knows the point.
+	directory string
+	// namesake: the cluster's VM of that name is another one. foreign: another cluster has made the point.
+	namesake, foreign bool
+}
+
+// reading names the point for the store.
+func (p stored) reading(key string) store.Reading {
+	return store.Reading{Machine: p.directory, ID: p.ID, Identities: key}
 }
 
 func millis(t time.Time) int64 {
@@ -42,7 +52,10 @@ func (p stored) info() *apipb.BackupPointInfo {
 	out := &apipb.BackupPointInfo{
 		Machine: p.Machine, Id: p.ID, Target: p.target.Name, AtMs: millis(p.Time), Full: !p.Incremental(), Stored: p.Stored(), Consistency: string(p.Consistency),
 		Warning: p.Warning, Schedule: p.Labels[backupjob.LabelSchedule], Encrypted: p.Key != "", HeldUntilMs: millis(p.HoldUntil),
-		VerifiedMs: millis(p.Verified), Damage: p.Damage,
+		VerifiedMs: millis(p.Verified), Damage: p.Damage, Uuid: p.UUID, Directory: p.directory, Namesake: p.namesake,
+	}
+	if p.foreign {
+		out.Cluster = p.Labels[backupjob.LabelCluster]
 	}
 	for _, d := range p.Disks {
 		out.Size += d.Size
@@ -51,26 +64,23 @@ func (p stored) info() *apipb.BackupPointInfo {
 	return out
 }
 
-// pointsIn returns the points of a machine in a target, whatever the case of its name, or those of all. With
-// an error it returns what could be read.
-func pointsIn(ctx context.Context, m *member.Member, t *pb.BackupTarget, machine string) (out []stored, err error) {
+// pointsIn returns all points in a target. With an error it returns what could be read.
+func pointsIn(ctx context.Context, m *member.Member, t *pb.BackupTarget, vms identities) (out []stored, err error) {
 	st, err := targetsOf(m).Open(ctx, t, listStall)
 	if err != nil {
 		return nil, fmt.Errorf("target %s: %w", t.Name, err)
 	}
-	machines, err := st.Machines(ctx)
-	if machine != "" {
-		meant := names.Among(machines, namespb.Kind_GROUP, machine)
-		machines = slices.DeleteFunc(machines, func(name string) bool { return name != meant })
-	}
-	for _, name := range machines {
-		points, bad := st.List(ctx, name)
-		for _, p := range points {
-			out = append(out, stored{p, t})
+	own := slices.Clone(t.FormerClusters)
+	m.DB.View(func(s *pb.State) { own = append(own, s.Cluster.GetId(), s.Cluster.GetName()) })
+	listed, err := st.Inventory(ctx)
+	for _, l := range listed {
+		p := stored{Point: l.Point, target: t, directory: l.Machine, foreign: l.Labels != nil && !backupjob.MadeBy(l.Point, own...)}
+		if p.Machine = l.LastName; !l.SetAside {
+			p.Machine = cmp.Or(vms.names[p.UUID], p.Machine)
 		}
-		if err = errors.Join(err, bad); bad != nil && !errors.Is(bad, store.ErrDamaged) {
-			break
-		}
+		uuid := vms.uuids[p.Machine]
+		p.namesake = uuid != "" && p.UUID != "" && uuid != p.UUID
+		out = append(out, p)
 	}
 	if err != nil {
 		return out, fmt.Errorf("target %s: %w", t.Name, err)
@@ -78,22 +88,67 @@ func pointsIn(ctx context.Context, m *member.Member, t *pb.BackupTarget, machine
 	return out, nil
 }
 
-// pointsOf is pointsIn for several targets at once. It sorts by machine, and then puts the oldest first.
+// pointsOf is pointsIn for several targets at once. It sorts by machine, and then puts the oldest first, and those of
+// namesakes before all others. With a machine, it looks up only that one in the cluster.
 func pointsOf(ctx context.Context, m *member.Member, targets []*pb.BackupTarget, machine string) ([]stored, []error) {
+	vms := identitiesOf(ctx, m, machine)
 	found, faults := make([][]stored, len(targets)), make([]error, len(targets))
 	var work sync.WaitGroup
 	for i, t := range targets {
-		work.Go(func() { found[i], faults[i] = pointsIn(ctx, m, t, machine) })
+		work.Go(func() { found[i], faults[i] = pointsIn(ctx, m, t, vms) })
 	}
 	work.Wait()
 	all := slices.Concat(found...)
+	newest := map[string]time.Time{} // by directory
+	for _, p := range all {
+		newest[p.directory] = p.Time
+	}
 	slices.SortStableFunc(all, func(a, b stored) int {
-		if len(targets) == 1 { // which knows the order, whatever the clocks said
+		switch {
+		case a.Machine != b.Machine:
 			return cmp.Compare(a.Machine, b.Machine)
+		case a.namesake && !b.namesake:
+			return -1
+		case b.namesake && !a.namesake:
+			return 1
+		case len(targets) == 1: // a directory knows the order of its points, whatever the clocks said
+			return newest[a.directory].Compare(newest[b.directory])
 		}
-		return cmp.Or(cmp.Compare(a.Machine, b.Machine), a.Time.Compare(b.Time))
+		return a.Time.Compare(b.Time)
 	})
 	return all, slices.DeleteFunc(faults, func(err error) bool { return err == nil })
+}
+
+// named returns the points of the VMs that have a name, whatever its case, and of those that had it.
+func named(all []stored, machine string) (present, former []stored) {
+	var known []string
+	for _, p := range all {
+		known = append(known, p.Machine, p.directory, cmp.Or(p.Name, p.directory))
+	}
+	meant := names.Among(slices.Compact(slices.Sorted(slices.Values(known))), namespb.Kind_GROUP, machine)
+	had := map[[2]string]bool{} // by directory and present name
+	for _, p := range all {
+		if p.directory == meant || p.Name == meant {
+			had[[2]string{p.directory, p.Machine}] = true
+		}
+	}
+	for _, p := range all {
+		if p.Machine == meant {
+			present = append(present, p)
+		} else if had[[2]string{p.directory, p.Machine}] {
+			former = append(former, p)
+		}
+	}
+	return present, former
+}
+
+// meantBy returns the points that a name means. A former name of a VM is valid as long as no other VM has it.
+func meantBy(m *member.Member, all []stored, machine string) []stored {
+	present, former := named(all, machine)
+	if len(present) > 0 || m.Known(machine) {
+		return present
+	}
+	return former
 }
 
 // BackupList implements the service.
@@ -107,6 +162,9 @@ func (h *Handlers) BackupList(ctx context.Context, r *connect.Request[apipb.Back
 		return nil, err
 	}
 	points, faults := pointsOf(ctx, m, targets, r.Msg.Machine)
+	if r.Msg.Machine != "" {
+		points = meantBy(m, points, r.Msg.Machine)
+	}
 	res := &apipb.BackupListResponse{}
 	for _, p := range points {
 		res.Points = append(res.Points, p.info())
@@ -128,11 +186,17 @@ func chosen(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (store
 	if err != nil {
 		return stored{}, err
 	}
-	points, faults := pointsOf(ctx, m, targets, c.Machine)
+	all, faults := pointsOf(ctx, m, targets, c.Machine)
 	id := strings.TrimSpace(c.Point)
-	if i := slices.IndexFunc(points, func(p stored) bool { return p.ID == id }); i >= 0 {
-		return points[i], nil
+	present, former := named(all, c.Machine)
+	for _, namesake := range []bool{false, true} {
+		for _, p := range slices.Concat(present, former) {
+			if p.ID == id && p.namesake == namesake {
+				return p, nil
+			}
+		}
 	}
+	points := meantBy(m, all, c.Machine)
 	switch {
 	case len(faults) > 0 && len(points) > 0:
 		return stored{}, refused("not all points of %s can be read (%w): name one in full, from `clusterctl backup list`", c.Machine, errors.Join(faults...))
@@ -141,7 +205,7 @@ func chosen(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (store
 	case len(points) == 0:
 		return stored{}, notFound("there is no backup of %q: see `clusterctl backup list`", c.Machine)
 	case meansLatest(id):
-		return points[len(points)-1], nil
+		return latest(points)
 	}
 	switch points = slices.DeleteFunc(points, func(p stored) bool { return !strings.HasPrefix(p.ID, id) }); len(points) {
 	case 0:
@@ -150,6 +214,19 @@ func chosen(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (store
 		return points[0], nil
 	}
 	return stored{}, invalid("%d points of %s begin with %q: name one in full, from `clusterctl backup list`", len(points), c.Machine, id)
+}
+
+// latest returns the last of the points of a name, unless the user may mean another one.
+func latest(points []stored) (stored, error) {
+	p := points[len(points)-1]
+	list := "`clusterctl backup list " + shell.Quote(p.Machine) + "`"
+	switch {
+	case p.namesake:
+		return stored{}, notFound("there is no backup of %s, only of another machine that had its name: name a point in full, from %s", p.Machine, list)
+	case p.foreign && slices.ContainsFunc(points, func(other stored) bool { return !other.foreign && !other.namesake && other.Labels != nil }):
+		return stored{}, refused("another cluster, %s, has made the latest point of %s: name a point in full, from %s", p.Labels[backupjob.LabelCluster], p.Machine, list)
+	}
+	return p, nil
 }
 
 // BackupShow implements the service.
@@ -179,17 +256,31 @@ func (h *Handlers) BackupRemove(ctx context.Context, r *connect.Request[apipb.Ba
 		return nil, err
 	}
 	st, err := open(ctx, m, p.target)
-	if err == nil {
-		err = st.Remove(ctx, p.Machine, p.ID)
-	}
 	if err != nil {
 		return nil, coded(err)
 	}
+	removal, err := st.RemovePoints(ctx, p.directory, p.ID)
+	if removal.Refused != nil {
+		return nil, coded(removal.Refused)
+	}
+	left, _ := st.Inventory(ctx, p.directory) // what cannot be read is not recent
+	if _, still := st.Point(ctx, p.directory, p.ID); err != nil && !errors.Is(still, store.ErrNotFound) {
+		return nil, coded(err)
+	}
 	latest := &pb.BackupLatest{Machine: p.Machine, Target: p.target.Name, Removed: p.ID}
-	if left, _ := pointsIn(ctx, m, p.target, p.Machine); len(left) > 0 { // what cannot be read is not recent
-		latest.Point = backupjob.Summary(left[len(left)-1].Point)
+	for _, other := range left {
+		if other.UUID == p.UUID && other.Damage == "" {
+			latest.Point = backupjob.Summary(other.Point)
+		}
 	}
 	record(ctx, m, &pb.Command{Kind: &pb.Command_BackupLatest{BackupLatest: latest}})
 	record(ctx, m, note("backup-removed", p.Machine, "the point %s of %s was removed from %s", p.ID, p.Machine, p.target.Name))
-	return connect.NewResponse(p.info()), nil
+	if err != nil {
+		return nil, fmt.Errorf("the point %s of %s was removed, but not all space was freed: %w", p.ID, p.Machine, err)
+	}
+	info := p.info()
+	if why := removal.Retained[p.ID]; why != nil {
+		info.Retained = why.Error()
+	}
+	return connect.NewResponse(info), nil
 }

@@ -71,7 +71,9 @@ func coded(err error) error {
 		return connect.NewError(connect.CodeNotFound, err)
 	case errors.Is(err, store.ErrNeedsKey):
 		return refused("%w: name the file with --key-file", err)
-	case errors.Is(err, store.ErrHeld), errors.Is(err, store.ErrNoStore), errors.Is(err, store.ErrBusy),
+	case errors.Is(err, store.ErrDamaged):
+		return fmt.Errorf("%w; `clusterctl backup list` shows the other points", err)
+	case errors.Is(err, store.ErrHeld), errors.Is(err, store.ErrNoStore), errors.Is(err, store.ErrBusy), errors.Is(err, store.ErrInUse),
 		errors.Is(err, vm.ErrExists), errors.Is(err, vm.ErrSpec), errors.Is(err, vm.ErrLocked):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}

@@ -67,11 +67,13 @@ func (r reading) during(ctx context.Context, phase string, do func(*store.Store,
 			}
 		}
 	})
-	err := do(r.store, store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key, Pace: store.Pace{Progress: func(p protection.Progress) {
+	which := r.reading(r.key)
+	which.Progress = func(p protection.Progress) {
 		mu.Lock()
 		defer mu.Unlock()
 		now = p
-	}}})
+	}
+	err := do(r.store, which)
 	close(over)
 	sender.Wait()
 	return r.noticed(ctx, err)
@@ -92,7 +94,7 @@ func (r reading) checked(ctx context.Context, damage string) {
 
 // machine describes the machine that the point makes in a folder.
 func (r reading) machine(ctx context.Context, folder string) (vm.FromPoint, error) {
-	files, err := r.store.Files(ctx, store.Reading{Machine: r.Machine, ID: r.ID, Identities: r.key})
+	files, err := r.store.Files(ctx, r.reading(r.key))
 	p := vm.FromPoint{Folder: folder, Files: files, Sizes: map[string]int64{}, Write: func(paths map[string]string) error {
 		return r.during(ctx, "restoring", func(st *store.Store, which store.Reading) error { return st.Restore(ctx, which, paths) })
 	}}
@@ -180,7 +182,10 @@ func (h *Handlers) BackupRestore(ctx context.Context, req *connect.Request[apipb
 	if err != nil {
 		return coded(err)
 	}
-	p.Replace, p.Renew = to.Replaces, to.Name != r.Machine && !req.Msg.KeepIdentity
+	p.Replace = to.Replaces
+	if p.Renew, err = needsNewIdentity(ctx, r, p, to.Name, req.Msg); err != nil {
+		return err
+	}
 	if req.Msg.Check {
 		return out.Send(to)
 	}

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"go.uber.org/zap"
 
 	"quorate/cluster"
 	"quorate/cluster/access"
@@ -23,6 +22,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/cluster/replica"
 	"quorate/protection/share"
 	"quorate/protection/store"
 )
@@ -174,16 +174,29 @@ func (h *Handlers) BackupTargetAdd(ctx context.Context, r *connect.Request[apipb
 		return nil, err
 	}
 	st, err := open(ctx, m, t)
+	id, marked := "", false
 	if err == nil {
-		err = st.Init(ctx)
+		id, marked, err = st.Identify(ctx)
 	}
 	if err != nil {
 		return nil, refused("%s cannot be a backup target: %w", t.Directory, err)
 	}
-	if err := reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory}); err != nil {
-		return nil, refused("not every node has the same %s as %s: make it available there, and repeat the command (%w)", t.Directory, m.ID.NodeName, err)
+	m.DB.View(func(s *pb.State) {
+		if cluster.FormatOf(s) >= cluster.IdentityFormat {
+			t.Id = id
+		}
+	})
+	unused := true
+	if err = reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Id: id}); err != nil {
+		err = refused("not every node has the same %s as %s: make it available there, and repeat the command (%w)", t.Directory, m.ID.NodeName, err)
+	} else {
+		_, err = m.Propose(ctx, cmd)
+		unused = replica.IsRefused(err)
 	}
-	if _, err := m.Propose(ctx, cmd); err != nil {
+	if marked && unused {
+		unmark(ctx, m, st, t)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(described(ctx, m, t)), nil
@@ -226,7 +239,7 @@ func (h *Handlers) BackupReach(ctx context.Context, r *connect.Request[apipb.Bac
 	if err != nil {
 		return nil, err
 	}
-	t, res := &pb.BackupTarget{Directory: r.Msg.Directory}, connect.NewResponse(&apipb.BackupReachResponse{})
+	t, res := &pb.BackupTarget{Directory: r.Msg.Directory, Id: r.Msg.Id}, connect.NewResponse(&apipb.BackupReachResponse{})
 	if r.Msg.Release {
 		return res, targetsOf(m).Release(t)
 	}
@@ -273,8 +286,12 @@ func (h *Handlers) BackupTargetRemove(ctx context.Context, r *connect.Request[ap
 	}
 	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
 	defer cancel()
+	if filepath.IsAbs(t.Directory) { // nothing was mounted for it
+		return connect.NewResponse(&apipb.BackupTargetRemoveResponse{}), nil
+	}
 	if err := errors.Join(targetsOf(m).Release(t), reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Release: true})); err != nil {
-		m.Log.Warn("the share of a removed backup target may stay mounted until the node restarts", zap.String("target", r.Msg.Name), zap.Error(err))
+		m.Moves.TellEvent(cluster.Warning, "job-failed", r.Msg.Name,
+			fmt.Sprintf("the share of the removed backup target %s may stay mounted until the node restarts: %v", r.Msg.Name, err))
 	}
 	return connect.NewResponse(&apipb.BackupTargetRemoveResponse{}), nil
 }

@@ -11,8 +11,8 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/prometheus/procfs"
-	"go.uber.org/zap"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/member"
 	"quorate/internal/qga"
@@ -198,6 +198,7 @@ func EndTrials(ctx context.Context, m *member.Member) {
 		err = endTrials(ctx, host)
 	}
 	if err != nil {
-		m.Log.Warn("cannot end the machine of an interrupted `backup verify --boot`", zap.Error(err))
+		m.Moves.TellEvent(cluster.Warning, "job-failed", m.ID.NodeName,
+			fmt.Sprintf("%s cannot stop the machine of an interrupted `backup verify --boot`: %v", m.ID.NodeName, err))
 	}
 }

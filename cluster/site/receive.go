@@ -1,14 +1,15 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"sync"
 	"time"
 
-	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
 	"quorate/cluster"
@@ -17,6 +18,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/protection/store"
 )
@@ -41,13 +43,17 @@ func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn,
 	if err == nil {
 		similar := &similarDisks{ctx: ctx, m: m, store: st, machine: theirs.Machine}
 		in := sitelink.Receiving{Conn: c, Similar: similar.of}
-		stored, err = st.Write(ctx, store.Request{Machine: theirs.Machine, ID: offer.Point, BeforePublish: func(context.Context) error {
+		stored, err = st.Write(ctx, store.Request{Machine: theirs.Machine, UUID: storedUUID(ctx, st, theirs.Machine), ID: offer.Point, BeforePublish: func(context.Context) error {
 			if err := in.Committed(); err != nil {
 				return err
 			}
 			return report(&pb.ReplicaReceive{}) // the machine may have been failed over meanwhile
 		}}, in.Source)
 		similar.close()
+	}
+	if errors.Is(err, store.ErrOtherMachine) {
+		err = fmt.Errorf("its replica in the other cluster is of an earlier machine named %s: rename this one, or delete that replica there with "+
+			"`clusterctl replica disable %s --force`", theirs.Machine, shell.Quote(theirs.Machine))
 	}
 	if err != nil {
 		release()
@@ -58,15 +64,22 @@ func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn,
 	point.Note = ""
 	return point, func() {
 		defer release()
-		if err := prune(ctx, st, theirs); err != nil && ctx.Err() == nil {
-			m.Log.Warn("old points of a replica were not removed", zap.String("machine", theirs.Machine), zap.Error(err))
-		}
+		m.ReportJob("removing old points of the replica of "+theirs.Machine, theirs.Machine, prune(ctx, st, theirs))
 	}, report(&pb.ReplicaReceive{Point: point, Off: stored.Consistency == protection.Off})
 }
 
-// prune removes the points of a replica that have expired.
+// storedUUID returns the UUID of the VM whose points a replica has, or an empty string.
+func storedUUID(ctx context.Context, st *store.Store, machine string) (uuid string) {
+	points, _ := st.Inventory(ctx, machine) // the Write that follows reports the fault
+	for _, p := range points {
+		uuid = cmp.Or(p.UUID, uuid)
+	}
+	return uuid
+}
+
+// prune removes the points of a replica that have expired, unless they are being read. Damaged points expire by their age too.
 func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
-	points, err := st.List(ctx, of.Machine)
+	points, err := st.Inventory(ctx, of.Machine)
 	if err != nil {
 		return err
 	}
@@ -78,7 +91,8 @@ func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
 	for _, i := range cluster.ExpiredPoints(times, time.Duration(of.KeepMs)*time.Millisecond) {
 		ids = append(ids, points[i].ID)
 	}
-	return st.Remove(ctx, of.Machine, ids...)
+	_, err = st.RemovePoints(ctx, of.Machine, ids...)
+	return err
 }
 
 // similarDisks finds what this cluster has of a machine's disks, so that the line need not carry that: the

@@ -116,7 +116,7 @@ func (h *Sites) removePoints(ctx context.Context, m *member.Member, p *pb.Peer, 
 	if err != nil {
 		return err
 	}
-	points, err := st.List(ctx, machine)
+	points, err := st.Inventory(ctx, machine)
 	if len(points) == 0 {
 		return err
 	}

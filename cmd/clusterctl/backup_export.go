@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,12 +55,16 @@ func openPoint(ctx context.Context, cl *client.Client, choice *pointChoice, arg 
 	if i < 0 {
 		return nil, fmt.Errorf("the backup target %s was removed meanwhile", p.Target)
 	}
-	opened, err := store.New(store.Options{Dir: targets[i].Folder}).Open(ctx, store.Reading{Machine: p.Machine, ID: p.Id, Identities: key}, since...)
+	which := store.Reading{Machine: cmp.Or(p.Directory, p.Machine), ID: p.Id, Identities: key}
+	opened, err := store.New(store.Options{Dir: targets[i].Folder}).Open(ctx, which, since...)
 	switch {
 	case errors.Is(err, store.ErrNeedsKey):
 		return nil, &statusError{client.ExitRefused, clean(err.Error()) + ": name the file with --key-file"}
 	case errors.Is(err, store.ErrNoStore), errors.Is(err, os.ErrPermission):
 		return nil, &statusError{client.ExitRefused, clean(fmt.Sprintf("this computer cannot read %s (%v): run the command as root on a node", targets[i].Folder, err))}
+	}
+	if err == nil {
+		opened.Point.Machine = p.Machine
 	}
 	return opened, err
 }

@@ -65,6 +65,12 @@ func (c *cmdBackupList) run(ctx context.Context, cl *client.Client, args []strin
 
 func (c *cmdBackupList) notes(p *apipb.BackupPointInfo) string {
 	var notes []string
+	if p.Namesake {
+		notes = append(notes, "another machine of this name")
+	}
+	if p.Cluster != "" {
+		notes = append(notes, "by another cluster: "+p.Cluster)
+	}
 	if p.Schedule != "" {
 		notes = append(notes, "schedule "+p.Schedule)
 	}
@@ -288,6 +294,9 @@ func (c *cmdBackupRemove) command() *cobra.Command {
 				return c.app.printJSON(message(res.Msg))
 			}
 			c.app.printf("%s was removed from %s.\n", pointName(res.Msg), clean(res.Msg.Target))
+			if res.Msg.Retained != "" {
+				c.app.printf("Not all of its space is free: %s.\n", clean(res.Msg.Retained))
+			}
 			return nil
 		}),
 	}

@@ -61,6 +61,12 @@ func (w *lastWords) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// inherited are the variables of this process that rclone gets: its proxy and the CAs that it trusts (https://rclone.org/faq/,
+// "Can I use rclone with an HTTP proxy?" and "Rclone gives x509: failed to load system roots and no roots provided error").
+var inherited = []string{
+	"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "NO_PROXY", "no_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR", "RCLONE_CA_CERT",
+}
+
 // run calls rclone for one name (https://rclone.org/docs/#environment-variables, https://rclone.org/s3/).
 func (r Remote) run(ctx context.Context, name string, in io.Reader, out io.Writer, args ...string) error {
 	if err := r.Validate(); err != nil {
@@ -77,6 +83,11 @@ func (r Remote) run(ctx context.Context, name string, in io.Reader, out io.Write
 		"RCLONE_S3_PROVIDER=" + provider, "RCLONE_S3_ENDPOINT=" + strings.TrimSpace(r.Endpoint), "RCLONE_S3_REGION=" + cmp.Or(r.Region, "us-east-1"),
 		"RCLONE_S3_ACCESS_KEY_ID=" + strings.TrimSpace(r.AccessKey), "RCLONE_S3_SECRET_ACCESS_KEY=" + strings.TrimSpace(r.SecretKey),
 		"RCLONE_S3_NO_CHECK_BUCKET=true", "HOME=/nonexistent",
+	}
+	for _, name := range inherited {
+		if value, set := os.LookupEnv(name); set {
+			cmd.Env = append(cmd.Env, name+"="+value)
+		}
 	}
 	var said lastWords
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = in, out, &said, time.Second
@@ -109,12 +120,18 @@ func (r Remote) Indexes(ctx context.Context, folder string) (names []string, err
 }
 
 // Put stores a file. With its size, rclone chooses parts that are large enough, and notices an early end.
+//
+// A bucket with Object Lock requires Content-MD5. rclone cannot compute that in advance for a stream that it sends in one
+// request, but does for each part of a multipart upload, which a cutoff of 0 selects.
 func (r Remote) Put(ctx context.Context, name string, from *os.File) error {
 	info, err := from.Stat()
 	if err != nil {
 		return err
 	}
-	return r.run(ctx, name, from, nil, "rcat", "--size", fmt.Sprint(info.Size()))
+	if info.Size() == 0 { // servers refuse an empty part; a short stream without a size is buffered, and has its checksum
+		return r.run(ctx, name, from, nil, "rcat")
+	}
+	return r.run(ctx, name, from, nil, "rcat", "--s3-upload-cutoff", "0", "--size", fmt.Sprint(info.Size()))
 }
 
 // Get writes an object to a file. If there is none, the file stays empty.

@@ -53,7 +53,11 @@ func (s *Store) Archive(ctx context.Context, machine string, to Archive) ([]stri
 		if err != nil {
 			return nil, err
 		}
+		if err := d.archiveName(j, to); err != nil {
+			return nil, err
+		}
 		all, err := d.entries(j)
+		markDependents(all)
 		for _, e := range all {
 			if err != nil || e.removed || e.damage != nil || e.Damage != "" || slices.Contains(there, e.ID) {
 				continue
@@ -71,6 +75,32 @@ func (s *Store) Archive(ctx context.Context, machine string, to Archive) ([]stri
 		}
 		return copied, err
 	})
+}
+
+// namesFolder has, as NAME/DIRECTORY/index.json, the owner file of each directory that is not named like its VM.
+const namesFolder = ".names"
+
+// archiveName lets ArchivedDirectories find the directory by the present name of its VM.
+func (d dir) archiveName(j *job, to Archive) error {
+	o, owned := d.readOwner()
+	if !owned || o.Name == o.Directory || protection.CheckMachine(o.Name) != nil {
+		return nil
+	}
+	known, err := ArchivedDirectories(j.ctx, to, o.Name)
+	if err != nil || slices.Contains(known, o.Directory) {
+		return err
+	}
+	f, err := d.Open(ownerFile)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return to.Put(j.ctx, path.Join(namesFolder, o.Name, o.Directory, indexFile), f)
+}
+
+// ArchivedDirectories returns the directories in an archive that have points of VMs with a name, except the directory of that name.
+func ArchivedDirectories(ctx context.Context, a Archive, name string) ([]string, error) {
+	return a.Indexes(ctx, path.Join(namesFolder, name))
 }
 
 // needed returns a point after all those on which it is based.
@@ -108,6 +138,9 @@ func (d dir) put(j *job, p protection.Point, to Archive) error {
 	if gone, err := d.removed(p.ID); err != nil {
 		return err
 	} else if gone { // a merge may have begun to change it
+		if _, err := d.Lstat(path.Join(p.ID, files[0])); err != nil { // markRemoved has renamed its small files
+			files = files[1:]
+		}
 		files = append(files, removedFile)
 	}
 	for _, file := range append(files, indexFile) {

@@ -46,6 +46,11 @@ func (d dir) read(name string, most int64) ([]byte, error) {
 	return bounded.Read(f, most)
 }
 
+func (d dir) isLarger(name string, bytes int64) bool {
+	info, err := d.Stat(name)
+	return err == nil && info.Size() > bytes
+}
+
 // folders returns the names of the folders in it.
 func (d dir) folders() (names []string, err error) {
 	entries, err := fs.ReadDir(d.FS(), ".")

@@ -12,6 +12,8 @@ import (
 	"slices"
 
 	"quorate/protection"
+
+	"golang.org/x/sys/unix"
 )
 
 // Files in a point's folder.
@@ -42,6 +44,8 @@ func (d dir) index(id string) (p protection.Point, err error) {
 		if _, statErr := d.Lstat(id); statErr != nil {
 			return p, fmt.Errorf("%w: %s of %s", ErrNotFound, id, path.Base(d.Name()))
 		}
+		return p, damaged(name, err)
+	} else if errors.Is(err, unix.EIO) || errors.Is(err, unix.EISDIR) || err != nil && d.isLarger(name, maxIndex) {
 		return p, damaged(name, err)
 	} else if err != nil {
 		return p, err
@@ -94,8 +98,15 @@ func (d dir) point(id string) (protection.Point, error) {
 type entry struct {
 	protection.Point
 	removed bool
-	// damage is why the index cannot be read; then only the ID is set.
+	// damage is why the index cannot be read. Point then has only the ID and what describeDamaged finds.
 	damage error
+	// parents are the IDs of the points that a damaged point may need.
+	parents []string
+}
+
+// needs reports whether the point is based directly on another one.
+func (e entry) needs(id string) bool {
+	return slices.Contains(e.parents, id) || slices.ContainsFunc(e.Disks, func(disk protection.PointDisk) bool { return disk.Parent == id })
 }
 
 // entries returns all points of a machine, the oldest first.
@@ -104,6 +115,7 @@ func (d dir) entries(j *job) (all []entry, err error) {
 	if err != nil {
 		return nil, err
 	}
+	var unreadable []entry
 	for _, id := range folders {
 		if protection.CheckID(id) != nil {
 			continue
@@ -113,14 +125,19 @@ func (d dir) entries(j *job) (all []entry, err error) {
 			e.Point, err = d.index(id)
 		}
 		switch {
+		case err == nil:
+			all = append(all, e)
 		case errors.Is(err, ErrNotFound):
-			continue
-		case errors.Is(err, ErrDamaged):
-			e.ID, e.damage = id, err
-		case err != nil:
+		case errors.Is(err, ErrDamaged), errors.Is(err, fs.ErrPermission):
+			if e.ID, e.damage = id, err; !errors.Is(err, ErrDamaged) {
+				e.damage = damaged(id, err)
+			}
+			if d.looksLikePoint(id) {
+				unreadable = append(unreadable, e)
+			}
+		default:
 			return nil, err
 		}
-		all = append(all, e)
 		if err := j.step(); err != nil {
 			return nil, err
 		}
@@ -128,6 +145,9 @@ func (d dir) entries(j *job) (all []entry, err error) {
 	slices.SortFunc(all, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(a.Sequence, b.Sequence), a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID))
 	})
+	for _, e := range unreadable {
+		all = d.insertDamaged(j, all, e)
+	}
 	return all, nil
 }
 

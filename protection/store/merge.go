@@ -94,10 +94,40 @@ func (c *chains) commitImage(top layer, base string) error {
 		return err
 	}
 	defer f.Close()
+	growth, err := commitGrowth(f, top)
+	if err == nil {
+		err = c.dir.checkSpace(growth)
+	}
+	if err != nil {
+		return layer{name: base + " or " + top.name}.explain(err)
+	}
 	if err := qcow2.Commit(inPlace{f, c.job}, top.Image, c.job.step); err != nil {
 		return layer{name: base + " or " + top.name}.explain(err)
 	}
 	return errors.Join(c.Close(), c.dir.move(c.job, base, top.name))
+}
+
+// commitGrowth estimates by how many bytes a commit makes the backing image grow. Blocks that were trimmed need space again.
+func commitGrowth(f *os.File, top layer) (int64, error) {
+	base, err := qcow2.Open(f)
+	if err != nil {
+		return 0, err
+	}
+	var st unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
+		return 0, err
+	}
+	added, replaced, err := qcow2.Overlap(top.Image, base)
+	return added + min(replaced, max(0, st.Size-st.Blocks*512)), err
+}
+
+// checkSpace fails with ENOSPC before a merge fills the target, which would make other backups fail.
+func (d dir) checkSpace(bytes int64) error {
+	var st unix.Statfs_t
+	if unix.Statfs(d.Name(), &st) == nil && st.Blocks > 0 && int64(st.Bavail)*st.Frsize < bytes {
+		return unix.ENOSPC
+	}
+	return nil
 }
 
 // rewriteImage replaces an image by one that has the blocks of its backing image too.
@@ -105,6 +135,13 @@ func (c *chains) rewriteImage(top layer, lower link) error {
 	base, err := c.image(lower.point.ID, lower.disk.File)
 	if err != nil {
 		return err
+	}
+	added, _, err := qcow2.Overlap(top.Image, base.Image)
+	if err == nil {
+		err = c.dir.checkSpace(lower.disk.Stored + added)
+	}
+	if err != nil {
+		return layer{name: base.name + " or " + top.name}.explain(err)
 	}
 	return c.dir.replace(c.job, top.name, func(out *output) error {
 		defer c.Close()

@@ -54,6 +54,9 @@ func openPoint(j *job, d dir, r Reading, wanted func(name string) bool) (p *read
 func allDisks(string) bool { return true }
 
 func (p *reader) open(r Reading, wanted func(name string) bool) (err error) {
+	if err := p.lockForReading(r.ID); err != nil {
+		return err
+	}
 	if p.point, err = p.dir.point(r.ID); err != nil {
 		return err
 	}
@@ -227,7 +230,7 @@ func (d *disk) restore(out *output) error {
 	return durable.SyncDir(filepath.Dir(out.file.Name()))
 }
 
-// Opened is a point whose disks can be read. They stay readable while other points are removed. A
+// Opened is a point whose disks can be read. It cannot be removed until Close, but other points can. A
 // read waits as long as the target hangs.
 type Opened struct {
 	Point  protection.Point

@@ -18,44 +18,67 @@ import (
 // lockFile is in a machine's folder. Whoever removes points holds its lock.
 const lockFile = ".lock"
 
-// Remove removes points of a machine, and finishes what an interrupted Remove has left. IDs that do
-// not exist are ignored. It returns ErrHeld for those that must be kept, and removes the others. It
-// discards unfinished points, so a Write for the machine that is under way fails.
-//
-// A point is hidden first, and then merged into the points that need it. If those are encrypted or
-// held, it stays hidden until a later Remove finds that it can go.
+// Remove is RemovePoints with one error: for the points that were refused, for those whose space a damaged point keeps in
+// use, and for a failure.
 func (s *Store) Remove(ctx context.Context, machine string, ids ...string) error {
+	r, err := s.RemovePoints(ctx, machine, ids...)
+	for _, id := range ids {
+		if errors.Is(r.Retained[id], ErrDamaged) {
+			err = errors.Join(err, fmt.Errorf("the space of %s stays in use: %w", id, r.Retained[id]))
+		}
+	}
+	return errors.Join(r.Refused, err)
+}
+
+// Removal is the result of RemovePoints.
+type Removal struct {
+	// Refused has ErrHeld or ErrInUse for each point that stays.
+	Refused error
+	// Retained says, by ID, why points that were removed now or earlier still take space.
+	Retained map[string]error
+}
+
+// RemovePoints removes points of a machine, and finishes what earlier removals have left. IDs that do not exist are ignored.
+// It discards unfinished points, so a Write for the machine that is in progress fails.
+//
+// A point is hidden first, and then merged into the points that need it. If they are encrypted, held or damaged, or the target
+// lacks the space for a merge, the point stays hidden until a later call can merge it. Meanwhile it is trimmed, which needs
+// no free space.
+func (s *Store) RemovePoints(ctx context.Context, machine string, ids ...string) (Removal, error) {
 	for _, id := range ids {
 		if err := protection.CheckID(id); err != nil {
-			return err
+			return Removal{}, err
 		}
 	}
 	if s.o.AppendOnly && len(ids) > 0 {
-		return fmt.Errorf("%w: the target %s is append-only", ErrHeld, s.o.Dir)
+		return Removal{Refused: fmt.Errorf("%w: the target %s is append-only", ErrHeld, s.o.Dir)}, nil
 	}
-	_, err := withinMachine(ctx, s, machine, Pace{}, func(j *job, d dir) (none, error) {
+	r, err := withinMachine(ctx, s, machine, Pace{}, func(j *job, d dir) (r Removal, failed error) {
 		lock, err := d.lock(lockFile, os.O_CREATE)
 		if err != nil {
-			return none{}, err
+			return r, err
 		}
 		defer lock.Close()
-		var refused error
 		for _, id := range ids {
-			refused = errors.Join(refused, d.hide(j, id))
+			if err := d.hide(j, id); errors.Is(err, ErrHeld) || errors.Is(err, ErrInUse) {
+				r.Refused = errors.Join(r.Refused, err)
+			} else {
+				failed = errors.Join(failed, err)
+			}
 		}
 		folders, err := d.folders()
 		if err == nil {
 			err = d.sweep(j, folders)
 		}
 		if err == nil && !s.o.AppendOnly {
-			err = d.collect(j)
+			r.Retained, err = d.collect(j, s.noHoles)
 		}
-		return none{}, errors.Join(refused, err)
+		return r, errors.Join(failed, err)
 	})
-	if errors.Is(err, ErrNotFound) && !errors.Is(err, ErrHeld) {
-		return nil
+	if errors.Is(err, ErrNotFound) {
+		return r, nil
 	}
-	return err
+	return r, err
 }
 
 // lock opens a file for writing, and locks it until it is closed.
@@ -83,73 +106,93 @@ func (d dir) hide(j *job, id string) error {
 		return nil
 	case err != nil && !errors.Is(err, ErrDamaged):
 		return err
+	case err != nil && !d.looksLikePoint(id):
+		return nil
 	case held(p):
 		return fmt.Errorf("%w: %s is held until %s", ErrHeld, id, p.HoldUntil.Format(time.RFC3339))
 	}
-	out, err := d.create(j, path.Join(id, removedFile)) // it is empty, so that a full target has room
+	if err := j.step(); err != nil {
+		return err
+	}
+	readers := chains{job: j, dir: d}
+	defer readers.Close()
+	if err = readers.excludeReaders(id); err == nil {
+		err = d.markRemoved(id)
+	}
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("%w: the target does not let this node change %s: %w", ErrHeld, id, err)
 	} else if err != nil {
 		return err
 	}
-	if err := out.finish(nil); err != nil {
-		return err
-	}
 	return d.sync(id)
 }
 
-// collect deletes the hidden points, the newest first: so the children of a point are never hidden
-// themselves when it is merged into them.
-func (d dir) collect(j *job) error {
+// markRemoved creates an empty file. Where even that does not fit, it renames a file that a hidden point does not need.
+func (d dir) markRemoved(id string) error {
+	name := path.Join(id, removedFile)
+	f, err := d.OpenFile(name, os.O_WRONLY|os.O_CREATE, fileMode)
+	if err == nil {
+		return errors.Join(f.Sync(), f.Close())
+	}
+	if IsFull(err) && (d.Rename(path.Join(id, smallFiles), name) == nil || d.Rename(path.Join(id, smallFiles+ageSuffix), name) == nil) {
+		return nil
+	}
+	return err
+}
+
+// collect deletes the hidden points, the newest first, so that a point can be merged as soon as its hidden child was.
+func (d dir) collect(j *job, noHoles bool) (retained map[string]error, errs error) {
 	all, err := d.entries(j)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var errs error
+	retained = map[string]error{}
 	for i := len(all) - 1; i >= 0; i-- {
-		if !all[i].removed {
+		p := all[i]
+		if !p.removed {
 			continue
 		}
-		free, err := d.release(j, all, all[i])
-		if free {
-			_ = d.Remove(verdictFile(all[i].ID)) // there may be none
-			if err = d.discard(j, all[i].ID); err == nil {
+		why, err := d.release(j, all, p)
+		if why != nil {
+			retained[p.ID], err = why, d.trim(j, all, p, noHoles)
+		} else if err == nil {
+			_ = d.Remove(verdictFile(p.ID)) // there may be none
+			if err = d.discard(j, p.ID); err == nil {
 				all = slices.Delete(all, i, i+1)
 			}
 		}
 		errs = errors.Join(errs, err)
 		if err := j.step(); err != nil {
-			return err
+			return retained, err
 		}
 	}
-	return errs
+	return retained, errs
 }
 
-// release merges a hidden point into those that need it, and tells whether none does any more.
-func (d dir) release(j *job, all []entry, p entry) (free bool, err error) {
+// release merges a hidden point into those that need it. If that is not possible now, it returns why.
+func (d dir) release(j *job, all []entry, p entry) (why, err error) {
 	var children []*entry
 	for i, e := range all {
-		needs := slices.ContainsFunc(e.Disks, func(disk protection.PointDisk) bool { return disk.Parent == p.ID })
 		switch {
-		case e.damage != nil && p.damage == nil && (!e.removed || isParent(all, e.ID)):
-			return false, fmt.Errorf("the space of %s stays in use until a point that may need it is repaired or removed: %w", p.ID, e.damage)
-		case !needs:
-		case e.removed || e.Key != "" || held(e.Point) || p.damage != nil:
-			return false, nil
+		case !e.needs(p.ID):
+		case e.damage != nil:
+			return fmt.Errorf("%s may need it, until that is repaired or removed (%w)", e.ID, e.damage), nil
+		case e.Key != "":
+			return errors.New("later encrypted points need it, until all of them up to the next full one are removed"), nil
+		case e.removed, p.damage != nil:
+			return errors.New("later points need some of its blocks, until they are removed too"), nil
+		case held(e.Point):
+			return fmt.Errorf("%s needs some of its blocks, and is held", e.ID), nil
 		default:
 			children = append(children, &all[i])
 		}
 	}
 	for i, child := range children {
-		if err := d.merge(j, p.Point, &child.Point, i == len(children)-1); err != nil {
-			return false, fmt.Errorf("cannot merge %s into %s: %w", p.ID, child.ID, err)
+		if err := d.merge(j, p.Point, &child.Point, i == len(children)-1); IsFull(err) {
+			return fmt.Errorf("%s needs some of its blocks; those that it does not need were freed", child.ID), nil
+		} else if err != nil {
+			return nil, fmt.Errorf("cannot merge %s into %s: %w", p.ID, child.ID, err)
 		}
 	}
-	return true, nil
-}
-
-func isParent(all []entry, id string) bool {
-	return slices.ContainsFunc(all, func(e entry) bool {
-		return slices.ContainsFunc(e.Disks, func(disk protection.PointDisk) bool { return disk.Parent == id })
-	})
+	return nil, nil
 }

@@ -12,11 +12,7 @@ package store
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -43,6 +39,10 @@ var (
 	ErrStalled = errors.New("the backup target does not answer")
 	// ErrBusy means that another Remove for the machine is under way.
 	ErrBusy = errors.New("another node is removing points of the machine")
+	// ErrInUse means that a point was not removed because a restore, verification or export reads it.
+	ErrInUse = errors.New("the point is being read")
+	// ErrOtherMachine means that a snapshot or an existing point is not of the VM with Request.UUID.
+	ErrOtherMachine = errors.New("it is another machine with the same name")
 	// ErrSuperseded means that a later Write or Remove for the machine has discarded a Write.
 	ErrSuperseded = errors.New("another job for the machine has discarded the unfinished point")
 )
@@ -50,17 +50,12 @@ var (
 // format is the version of docs/backup-format.md.
 const format = 1
 
-// markerFile tells a target from the empty folder on which its share should be mounted.
-const markerFile = "quorate-backups.json"
-
-type marker struct {
-	Format int `json:"format"`
-}
-
 // Options of a Store.
 type Options struct {
 	// Dir is the target's directory.
 	Dir string
+	// ID is the one that Identify returned. A directory with another marker is then not the target. Empty: any is accepted.
+	ID string
 	// AppendOnly refuses to remove points.
 	AppendOnly bool
 	// Stall is how long a call may make no progress until it fails with ErrStalled; 0: two minutes.
@@ -74,6 +69,8 @@ type Store struct {
 	abandoned atomic.Int64
 	// onStep is called between any two changes of the directory, by tests.
 	onStep func()
+	// noHoles is set by tests: the target behaves like a file system without holes.
+	noHoles bool
 }
 
 // New does no I/O.
@@ -92,53 +89,6 @@ type Pace struct {
 	Progress func(protection.Progress)
 }
 
-// Init makes an existing directory a target, unless it is one.
-func (s *Store) Init(ctx context.Context) error {
-	_, err := watch(ctx, s, Pace{}, func(j *job) (none, error) {
-		d, err := s.open()
-		if err == nil {
-			return none{}, d.Close()
-		}
-		if !errors.Is(err, ErrNoStore) {
-			return none{}, err
-		}
-		root, err := os.OpenRoot(s.o.Dir)
-		if err != nil {
-			return none{}, fmt.Errorf("the directory of a backup target must exist: %w", err)
-		}
-		defer root.Close()
-		return none{}, dir{root}.replaceJSON(j, markerFile, marker{format})
-	}, nil)
-	return err
-}
-
-// open opens the target. No link in it leads outside.
-func (s *Store) open() (dir, error) {
-	root, err := os.OpenRoot(s.o.Dir)
-	if err == nil {
-		if err = (dir{root}).checkMarker(); err == nil {
-			return dir{root}, nil
-		}
-		_ = root.Close()
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w: %s has no file %s; check that its share is mounted", ErrNoStore, s.o.Dir, markerFile)
-	}
-	return dir{}, err
-}
-
-func (d dir) checkMarker() error {
-	text, err := d.read(markerFile, maxIndex)
-	if err != nil {
-		return err
-	}
-	var m marker
-	if err := json.Unmarshal(text, &m); err != nil || m.Format != format {
-		return fmt.Errorf("%s/%s does not name format %d: it is damaged, or a later version of Quorate wrote it", d.Name(), markerFile, format)
-	}
-	return nil
-}
-
 // Space returns the free and the total space of the target, in bytes.
 func (s *Store) Space(ctx context.Context) (free, total int64, err error) {
 	st, err := within(ctx, s, Pace{}, func(_ *job, d dir) (st unix.Statfs_t, err error) {
@@ -147,3 +97,6 @@ func (s *Store) Space(ctx context.Context) (free, total int64, err error) {
 	})
 	return int64(st.Bavail) * st.Frsize, int64(st.Blocks) * st.Frsize, err
 }
+
+// IsFull reports whether an error means that the target has no free space, or that a quota is used up.
+func IsFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }

@@ -89,6 +89,9 @@ func (p *reader) verify() error {
 
 func verifyEncrypted(c *chains, p protection.Point) error {
 	defer c.Close()
+	if err := c.lockForReading(p.ID); err != nil {
+		return err
+	}
 	type fixed struct {
 		file io.Reader
 		name string

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path"
 	"slices"
 	"time"
@@ -22,6 +23,10 @@ import (
 type Request struct {
 	// Machine and ID name it; see protection.CheckMachine and protection.CheckID.
 	Machine, ID string
+	// Name is the VM's name, if Machine is a directory from Locate.
+	Name string
+	// UUID makes Write fail with ErrOtherMachine if the snapshot is of another VM. Empty: any is accepted.
+	UUID string
 	// Full makes a point that needs no other one.
 	Full bool
 	// FullAfter stores a disk in full again after so many increments; 0: no limit. A target with an
@@ -83,6 +88,9 @@ func (s *Store) Write(ctx context.Context, r Request, source protection.Source) 
 func (s *Store) existing(ctx context.Context, r Request, err error) (p protection.Point, _ error) {
 	if errors.Is(err, ErrExists) {
 		p, _ = withinMachine(ctx, s, r.Machine, Pace{}, func(_ *job, d dir) (protection.Point, error) { return d.index(r.ID) })
+		if r.UUID != "" && p.UUID != "" && p.UUID != r.UUID {
+			return protection.Point{}, fmt.Errorf("%w: %s has its point %s", ErrOtherMachine, r.Machine, r.ID)
+		}
 	}
 	return p, err
 }
@@ -107,7 +115,7 @@ func (s *Store) begin(j *job, r Request, encrypt encryption) (*draft, error) {
 	}
 	d := &draft{chains: chains{job: j, dir: machine}, folder: unfinishedPrefix + rand.Text(), encrypt: encrypt, known: map[string]sums{}}
 	d.point = protection.Point{
-		Format: format, Machine: r.Machine, ID: r.ID, Sequence: 1, Key: encrypt.id(),
+		Format: format, Machine: r.Machine, ID: r.ID, UUID: r.UUID, Name: r.Name, Sequence: 1, Key: encrypt.id(),
 		HoldUntil: r.HoldUntil.UTC(), Labels: maps.Clone(r.Labels), Checksums: map[string]string{},
 	}
 	earlier, err := machine.folders() // not those that come later, or two writers could both lose
@@ -118,6 +126,9 @@ func (s *Store) begin(j *job, r Request, encrypt encryption) (*draft, error) {
 		err = machine.Mkdir(d.folder, dirMode)
 	}
 	if err == nil {
+		if lock, err := machine.OpenFile(lockFile, os.O_CREATE, fileMode); err == nil { // a full target may refuse it later
+			_ = lock.Close()
+		}
 		err = machine.sweep(j, earlier)
 	}
 	if err == nil {
@@ -225,6 +236,11 @@ func (d *draft) close() {
 func (d *draft) write(snapshot protection.Snapshot, approve func(context.Context) error) (protection.Point, error) {
 	m := snapshot.Moment()
 	d.point.Time, d.point.Consistency, d.point.Warning, d.point.Mark = m.Time.UTC(), m.Consistency, m.Warning, m.Mark
+	uuid := uuidIn(m.Files[settingsFile])
+	if d.point.UUID != "" && uuid != d.point.UUID {
+		return protection.Point{}, fmt.Errorf("%w: its UUID is %s instead of %s", ErrOtherMachine, uuid, d.point.UUID)
+	}
+	d.point.UUID = uuid
 	plans, err := d.plan(snapshot.Disks())
 	if err == nil {
 		err = d.writeSmallFiles(m.Files)

@@ -1,0 +1,71 @@
+package agent
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+)
+
+const (
+	// failureReminder is how often a background job that keeps failing is an event.
+	failureReminder = 24 * time.Hour
+	// lastingFailure is how long an action of the agent must have failed in every attempt until that is an event. Shorter
+	// failures are part of failovers, which have their own events.
+	lastingFailure = 2 * time.Minute
+)
+
+// jobFailures remembers failures of background jobs, so that not every repetition is an event.
+type jobFailures struct {
+	// reported has, for each job whose last run failed, the time of its last event.
+	reported sync.Map
+	// streaks are by lane, and guarded by Agent.mu.
+	streaks map[string]failureStreak
+}
+
+type failureStreak struct{ first, last time.Time }
+
+// actionFailed reports an action that keeps failing, once in each lastingFailure at most. The caller holds a.mu.
+func (a *Agent) actionFailed(lane string, err error) {
+	now, streak := a.clock().Now(), a.jobs.streaks[lane]
+	if _, failing := a.failing[lane]; !failing || now.Sub(streak.last) > lastingFailure {
+		streak.first = now
+	}
+	if now.Sub(streak.first) >= lastingFailure {
+		streak.first = now
+		a.ReportJob("the action "+lane, "", err)
+	}
+	if a.jobs.streaks == nil {
+		a.jobs.streaks = map[string]failureStreak{}
+	}
+	a.jobs.streaks[lane] = failureStreak{streak.first, now}
+}
+
+// ReportJob records how a run of a background job has ended. A failure is logged. It is also an event, unless the previous
+// run failed too and that was one recently. job is a phrase such as "removing old files"; subject is the event's, or empty
+// for this node. It does not wait for the event to be committed.
+func (a *Agent) ReportJob(job, subject string, err error) {
+	if err == nil || a.Ctx.Err() != nil {
+		a.jobs.reported.Delete(job)
+		return
+	}
+	a.Log.Warn("a background job has failed", zap.String("job", job), zap.Error(err))
+	now := a.clock().Now()
+	if last, failing := a.jobs.reported.Load(job); failing && now.Sub(last.(time.Time)) < failureReminder {
+		return
+	}
+	a.jobs.reported.Store(job, now)
+	if subject == "" {
+		subject = a.ID.NodeName
+	}
+	note := &pb.Note{Level: cluster.Warning, Kind: "job-failed", Subject: subject, Text: fmt.Sprintf("%s has failed on %s: %v", job, a.ID.NodeName, err)}
+	a.clock().Go(func() {
+		if _, err := a.Propose(a.Ctx, &pb.Command{Kind: &pb.Command_Note{Note: note}}); err != nil {
+			a.jobs.reported.Delete(job) // the next failure tries again
+		}
+	})
+}

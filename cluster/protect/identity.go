@@ -1,0 +1,107 @@
+package protect
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"quorate/cluster"
+	"quorate/cluster/agent"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/backupjob"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/protection/store"
+	"quorate/resources/vm"
+)
+
+// settingsTimeout is how long the settings of a VM may take to be read. Backups must be usable while the SAN hangs.
+const settingsTimeout = 3 * time.Second
+
+// identities are the VMs of the cluster whose settings can be read.
+type identities struct {
+	uuids map[string]string // by name
+	names map[string]string // by UUID
+}
+
+// identitiesOf looks up one VM, or all if the name is empty.
+func identitiesOf(ctx context.Context, m *member.Member, name string) identities {
+	vms := identities{map[string]string{}, map[string]string{}}
+	if name == "" {
+		for name, place := range m.Machines() {
+			vms.uuids[name], vms.names[place.UUID] = place.UUID, name
+		}
+	} else if m.Known(name) {
+		if uuid := uuidAt(ctx, m.HomeOf(name)); uuid != "" {
+			vms.uuids[name], vms.names[uuid] = uuid, name
+		}
+	}
+	return vms
+}
+
+// uuidAt returns the UUID of the VM in a directory, or an empty string.
+func uuidAt(ctx context.Context, folder string) string {
+	ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
+	defer cancel()
+	s, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.Load(folder) })
+	if err != nil {
+		return ""
+	}
+	return s.UUID
+}
+
+// RecordName tells the backup targets that the VM in a directory was renamed, so that its points are found by the new name
+// even if the VM is lost before its next backup. A target that does not answer learns the name with that backup.
+func RecordName(ctx context.Context, m *member.Member, folder, old, name string) {
+	targets, _ := targetsNamed(m, "") // it fails only if there is none
+	if len(targets) == 0 {
+		return
+	}
+	who := store.Identity{UUID: uuidAt(ctx, folder), Name: old}
+	if who.UUID == "" {
+		return
+	}
+	m.DB.View(func(s *pb.State) { who.Since = backupjob.AddedAt(s.Groups[name]) })
+	var work sync.WaitGroup
+	for _, t := range targets {
+		work.Go(func() {
+			limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), spaceTimeout)
+			defer cancel()
+			st, err := open(limited, m, t)
+			if err == nil {
+				err = st.Rename(limited, who, name)
+			}
+			if err != nil {
+				m.Moves.TellEvent(cluster.Warning, "job-failed", name, fmt.Sprintf(
+					"until the next backup of %s, the backup target %s knows it only as %s: %v", name, t.Name, old, err))
+			}
+		})
+	}
+	work.Wait()
+}
+
+// needsNewIdentity reports whether a restore makes a copy, which gets its own UUID and MAC addresses. It refuses to replace
+// a VM by an earlier one of the same name.
+func needsNewIdentity(ctx context.Context, point reading, p vm.FromPoint, name string, req *apipb.BackupRestoreRequest) (bool, error) {
+	isCopy := name != point.Machine && !req.KeepIdentity
+	if !p.Replace {
+		return isCopy, nil
+	}
+	if typed := req.Point.GetMachine(); req.NewName == "" && typed != name && point.m.Known(typed) {
+		return false, refused("the point %s is of the machine that is now named %s, not of the present %s: use that name, or restore with --as NAME",
+			point.ID, name, typed)
+	}
+	restored, _, _, err := p.Settings()
+	if err != nil {
+		return false, coded(err)
+	}
+	switch present := uuidAt(ctx, p.Folder); {
+	case present == restored.UUID:
+		return false, nil
+	case present != "" && name == point.Machine:
+		return false, refused("the point %s is of another machine that was named %s (UUID %s, not %s): restore it with --as NAME, or delete %s first",
+			point.ID, name, restored.UUID, present, name)
+	}
+	return isCopy, nil
+}

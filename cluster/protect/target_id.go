@@ -1,0 +1,92 @@
+package protect
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/protection/store"
+)
+
+// identifyRetry is how long the leader waits until it tries again to give a target an ID.
+const identifyRetry = time.Minute
+
+// unmark removes the marker that a refused `backup target add` has created. The directory may be a bare mount point, which
+// must not pass for the target later. The marker stays if a concurrent request has added the same directory.
+func unmark(ctx context.Context, m *member.Member, st *store.Store, t *pb.BackupTarget) {
+	others, _ := targetsNamed(m, "") // it fails only if there is none
+	for _, other := range others {
+		if other.Directory == t.Directory && other.Id == t.Id {
+			return
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), spaceTimeout)
+	defer cancel()
+	if err := st.Unmark(ctx); err != nil {
+		m.Moves.TellEvent(cluster.Warning, "job-failed", m.ID.NodeName,
+			fmt.Sprintf("%s on %s was not added, but is still marked as a backup target: %v", t.Directory, m.ID.NodeName, err))
+	}
+}
+
+// IdentifyTargets gives an ID to each target that was added before the database had IDs, while this node leads, until ctx
+// ends. Any node may see an old marker in a bare mount point, so all nodes must be up and find the same ID.
+func IdentifyTargets(ctx context.Context, m *member.Member, leads func() bool) {
+	tried, reported := map[string]time.Time{}, map[string]bool{}
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		targets, _ := targetsNamed(m, "") // it fails only if there is none
+		for _, t := range targets {
+			if t.Id != "" || time.Since(tried[t.Name]) < identifyRetry || !leads() || !canIdentify(m) {
+				continue
+			}
+			tried[t.Name] = time.Now()
+			if err := identify(ctx, m, t); err != nil && ctx.Err() == nil && !reported[t.Name] {
+				reported[t.Name] = true
+				m.Moves.TellEvent(cluster.Error, "job-failed", t.Name,
+					fmt.Sprintf("not every node has the same %s, so backups to %s may go to a node's own disk: mount its share (%v)", t.Directory, t.Name, err))
+			}
+		}
+	}
+}
+
+func canIdentify(m *member.Member) (can bool) {
+	m.DB.View(func(s *pb.State) {
+		can = cluster.FormatOf(s) >= cluster.IdentityFormat
+		for _, n := range s.Nodes {
+			can = can && n.State == pb.NodeState_NODE_STATE_UP
+		}
+	})
+	return can
+}
+
+func identify(ctx context.Context, m *member.Member, t *pb.BackupTarget) error {
+	ctx, cancel := context.WithTimeout(ctx, addTimeout)
+	defer cancel()
+	st, err := open(ctx, m, t)
+	if err == nil {
+		_, _, err = st.Space(ctx) // Identify alone would mark a bare mount point
+	}
+	if err == nil {
+		t.Id, _, err = st.Identify(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", m.ID.NodeName, err)
+	} else if t.Id == "" { // it is read-only or full
+		return nil
+	}
+	if err := reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Id: t.Id}); err != nil {
+		return err
+	}
+	record(ctx, m, &pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Target: t, Identify: true}}})
+	return nil
+}

@@ -1,0 +1,58 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Readers of a point share a lock on its archive of small files, which no merge replaces. The file system carries the lock
+// to the other nodes, and releases it when a reader or its node dies.
+
+// lockRetry is how often a reader tries to get the lock.
+const lockRetry = 50 * time.Millisecond
+
+// openSmallFiles returns nil if the point has no such archive: nobody can read it then.
+func (d dir) openSmallFiles(id string, flags int) (*os.File, error) {
+	for _, name := range []string{smallFiles, smallFiles + ageSuffix} {
+		if f, err := d.OpenFile(path.Join(id, name), flags, 0); !errors.Is(err, fs.ErrNotExist) {
+			return f, err
+		}
+	}
+	return nil, nil //nolint:nilnil // see above
+}
+
+// lockForReading keeps a point from being removed until Close. The caller checks afterwards that it was not removed before.
+func (c *chains) lockForReading(id string) error {
+	f, err := c.dir.openSmallFiles(id, os.O_RDONLY)
+	if f == nil {
+		return err
+	}
+	c.openFiles = append(c.openFiles, f)
+	// Other errors are ignored: on a share without locks, points must still be restored, and none can be removed.
+	for errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK) {
+		time.Sleep(lockRetry)
+		if err := c.job.step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// excludeReaders fails with ErrInUse if a point is being read, and otherwise makes readers wait until Close.
+func (c *chains) excludeReaders(id string) error {
+	f, err := c.dir.openSmallFiles(id, os.O_RDWR) // over NFS, an exclusive lock needs that (flock(2), "NFS details")
+	if f == nil {
+		return err
+	}
+	c.openFiles = append(c.openFiles, f)
+	if err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
+		return fmt.Errorf("%w: a restore, verification or export uses %s", ErrInUse, id)
+	}
+	return err
+}
