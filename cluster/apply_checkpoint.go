@@ -163,7 +163,7 @@ func (d *Database) checkpointRevert(c *pb.Command, k *pb.CheckpointRevert) *pb.R
 	if res := d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED, Hard: true}); res.Code != pb.Code_CODE_OK {
 		return res
 	}
-	return request(c, g, &pb.CheckpointRequest{Revert: to.Id, Name: to.Name, Start: start})
+	return request(c, g, &pb.CheckpointRequest{Revert: to.Id, Name: to.Name, Start: start, WithoutMemory: k.WithoutMemory, Trash: k.Trash})
 }
 
 func (d *Database) checkpointDelete(c *pb.Command, k *pb.CheckpointDelete) *pb.Result {

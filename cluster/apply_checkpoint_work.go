@@ -138,13 +138,15 @@ func (d *Database) reverted(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest)
 	cp := g.Checkpoints
 	cp.Current, cp.Top, cp.Reverted, cp.Request, g.Saved = to.Id, r.Id, r.Id, nil, nil
 	prune(cp)
-	if m := to.Memory; m != nil {
+	if m := to.Memory; m != nil && !r.WithoutMemory {
 		d.s.NextSave++
 		g.Saved = &pb.SavedState{Id: d.s.NextSave, Size: m.Size, Crc32C: m.Crc32C, AtMs: to.AtMs, By: m.By, Revert: r.Id}
 	}
 	asked := &pb.Command{AtMs: c.AtMs, AskedBy: r.By}
-	d.event(asked, d.warningUnlessPlanned(true), "checkpoint-reverted", g.Name,
-		"%s has returned to the checkpoint %s: what it wrote since then is discarded", g.Name, to.Name)
+	if r.Trash == "" { // otherwise the caller records what was restored
+		d.event(asked, d.warningUnlessPlanned(true), "checkpoint-reverted", g.Name,
+			"%s has returned to the checkpoint %s: what it wrote since then is discarded", g.Name, to.Name)
+	}
 	if !r.Start {
 		return ok()
 	}

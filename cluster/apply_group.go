@@ -43,6 +43,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	g.Saving, g.Saved, g.NotSaved, g.Resumed = nil, nil, "", 0
 	g.Policy, g.Failovers, g.Away, g.Health, g.Answers = nil, nil, 0, nil, nil
 	g.Next, g.StopTimeoutMs, g.Checkpoints = nil, 0, nil
+	g.Identity, g.LostFiles = nil, nil
 	g.Backups = d.firstBackups(c)
 	g.Epoch, g.Desire, g.Migration, g.StorageMove, g.Restarts = 1, pb.Desire_DESIRE_STOPPED, nil, nil, 0
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: 1, AtMs: c.AtMs}
@@ -74,6 +75,7 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 	delete(d.s.Groups, k.Name)
 	d.forgetAffinities(k.Name)
 	d.forgetAfter(k.Name)
+	d.forgetName(k.Name)
 	d.event(c, Info, "group-removed", g.Name, "%s is no longer highly available", g.Name)
 	return ok()
 }

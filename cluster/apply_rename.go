@@ -51,6 +51,7 @@ func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 			n.Returning.Setbacks[k.NewName] = back
 		}
 	}
+	d.renameInLists(k.Name, k.NewName)
 	d.event(c, Info, "group-renamed", g.Name, "%s is now named %s", k.Name, k.NewName)
 	return ok()
 }

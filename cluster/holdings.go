@@ -217,6 +217,8 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return nil, false
 	case *pb.Command_TaskCommit, *pb.Command_TaskEnd, *pb.Command_TaskProgress, *pb.Command_ReplicaYield, *pb.Command_LeftoverRemoved:
 		return nil, false
+	case *pb.Command_GroupIdentify, *pb.Command_GroupFiles, *pb.Command_TrashSet:
+		return nil, false
 	case *pb.Command_SiteAlive, *pb.Command_ReplicaDue, *pb.Command_ReplicaLate, *pb.Command_ReplicaReceive:
 		return nil, false
 	case *pb.Command_NodeUp: // which turns off groups with the priority no-auto-start

@@ -4,8 +4,10 @@ import (
 	"context"
 	"path/filepath"
 
+	"quorate/cluster"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/trash"
 	"quorate/resources/vm"
 )
 
@@ -27,6 +29,13 @@ func (a *Agent) newCheckpoints() *checkpoint.Worker {
 				return nil, err
 			}
 			return a.World.Machines.SavedBy(ctx, s)
+		},
+		Discard: func(folder string, e trash.Entry, fill func(string) error) {
+			// The revert is committed, so a broken trash must not keep the machine off.
+			volume := filepath.Base(filepath.Dir(folder))
+			if id, err := a.Discard(volume, e, fill); id == "" && err != nil {
+				a.noteTrash(cluster.Warning, "trash-failed", volume, "%s is lost, because the trash of %s did not take it: %v", e, volume, err)
+			}
 		},
 	}
 	return w

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -265,6 +266,18 @@ func (a *Agent) placesOn(volume string) ([]vm.Place, error) {
 		out = append(out, vm.Place{Settings: s, Folder: folder})
 	}
 	return out, nil
+}
+
+// PlacesOnVolumes returns the machines on all volumes that answer here, also those that are not highly available.
+func (a *Agent) PlacesOnVolumes() (all []vm.Place) {
+	here, _ := a.readableVolumes()
+	for _, volume := range here {
+		ctx, cancel := context.WithTimeout(a.Ctx, settingsTimeout)
+		places, _ := Awaited(ctx, func() ([]vm.Place, error) { return a.placesOn(volume) })
+		cancel()
+		all = append(all, places...)
+	}
+	return all
 }
 
 // Unused refuses to touch a medium that a machine has, or may have.

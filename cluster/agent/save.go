@@ -243,11 +243,15 @@ func (a *Agent) Unsuited(ctx context.Context, name, volume string, by *pb.SavedB
 		return nil, err
 	}
 	needs := migration.Needs{Name: name, MemoryMiB: int64(memory), CPUModel: by.GetCpuModel(), MachineType: by.GetMachineType(), Volume: volume, Networks: by.GetNetworks()}
-	from := factsOf(&apipb.MigrationFactsResponse{
+	return faults(migration.Check(needs, factsOfSave(by), factsOf(there))), nil
+}
+
+// factsOfSave describes the node that has saved a state, as it was then.
+func factsOfSave(by *pb.SavedBy) migration.NodeFacts {
+	return factsOf(&apipb.MigrationFactsResponse{
 		Name: by.GetNode(), Kvm: by.GetKvm(), CpuVendor: by.GetCpuVendor(), CpuFamily: by.GetCpuFamily(), CpuModelNumber: by.GetCpuModelNumber(), QemuVersion: by.GetQemuVersion(),
 		Cpu: &apipb.CpuVerdict{Known: true, Missing: by.GetCpuMissing(), Features: by.GetCpuFeatures()},
 	})
-	return faults(migration.Check(needs, from, factsOf(there))), nil
 }
 
 // FactsAt are what a node is to a machine with such cards and processor.

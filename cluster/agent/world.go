@@ -2,15 +2,16 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"os"
+	"path/filepath"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"quorate/cluster"
 	"quorate/cluster/agent/internal/meter"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/trash"
 	migrator "quorate/migration/agent"
 	"quorate/migration/migrationpb"
 	"quorate/resources/service"
@@ -84,6 +85,9 @@ func (m machines) Ending(name string) bool { return m.a.Host.Ending(name) }
 // Start implements Machines.
 func (m machines) Start(ctx context.Context, folder string) (Machine, error) {
 	settings, err := vm.Load(folder)
+	if err == nil {
+		err = m.a.ClaimIdentity(ctx, settings.Name, settings)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -97,6 +101,11 @@ func (m machines) StartIncoming(ctx context.Context, s vm.Settings, folder strin
 
 // Restore implements Machines.
 func (m machines) Restore(ctx context.Context, folder, path string, want vm.StateInfo) (Machine, error) {
+	if then, err := vm.StateSettings(path); err == nil { // otherwise Restore says what is wrong with the file
+		if err := m.a.ClaimIdentity(ctx, filepath.Base(folder), then); err != nil {
+			return nil, fmt.Errorf("%w: %w", vm.ErrState, err)
+		}
+	}
 	return orNone(m.a.Host.Restore(ctx, folder, path, want))
 }
 
@@ -134,9 +143,8 @@ func (m machines) Misfits(ctx context.Context, s vm.Settings, volume string, nod
 
 // Room implements Machines.
 func (machines) Room(folder string) (int64, error) {
-	var st unix.Statfs_t
-	err := unix.Statfs(folder, &st)
-	return int64(st.Bavail) * st.Bsize >> 20, err
+	free, err := trash.Bin{Volume: filepath.Dir(folder)}.Available()
+	return free >> 20, err
 }
 
 // StateSize implements Machines.

@@ -23,6 +23,32 @@ type subject struct {
 	what, name, list string
 	there            bool           // the cluster has it
 	named            *regexp.Regexp // a text that names it
+	// former are the names that a machine had before, the latest first.
+	former []formerName
+}
+
+// formerName is a name that a machine had between two events.
+type formerName struct {
+	name         string
+	after, until uint64
+}
+
+// formerNames follows the renames of a machine back through the events.
+func formerNames(events []*pb.Event, name string) (out []formerName) {
+	for _, e := range slices.Backward(events) {
+		old, renamed := strings.CutSuffix(e.Text, " is now named "+name)
+		if renamed = renamed && e.Kind == "group-renamed"; e.Subject != name || !renamed && e.Kind != "group-added" {
+			continue
+		}
+		if len(out) > 0 {
+			out[len(out)-1].after = e.Id - 1 // earlier events of that name are about a namesake
+		}
+		if !renamed {
+			break
+		}
+		out, name = append(out, formerName{name: old, until: e.Id}), old
+	}
+	return out
 }
 
 // NewEventFilter makes the filter of a request. Its error says which value no event can match.
@@ -36,9 +62,9 @@ func NewEventFilter(s *pb.State, r *apipb.EventsRequest) (*EventFilter, error) {
 		node = node || n.Name == r.Node
 	}
 	for _, of := range []subject{
-		{"machine or group", r.Group, "`clusterctl group list`", s.Groups[r.Group] != nil, nil},
-		{"node", r.Node, "`clusterctl node list`", node, nil},
-		{"volume", r.Volume, "`clusterctl csv list`", s.Volumes[r.Volume] != nil, nil},
+		{"machine or group", r.Group, "`clusterctl group list`", s.Groups[r.Group] != nil, nil, formerNames(s.Events, r.Group)},
+		{"node", r.Node, "`clusterctl node list`", node, nil, nil},
+		{"volume", r.Volume, "`clusterctl csv list`", s.Volumes[r.Volume] != nil, nil, nil},
 	} {
 		if of.name == "" {
 			continue
@@ -72,4 +98,7 @@ func (f *EventFilter) After(s *pb.State, id uint64) (out []*apipb.Event) {
 }
 
 // has tells whether an event is about this, or names it: the move of a machine is also about both nodes.
-func (of subject) has(e *pb.Event) bool { return e.Subject == of.name || of.named.MatchString(e.Text) }
+func (of subject) has(e *pb.Event) bool {
+	return e.Subject == of.name || of.named.MatchString(e.Text) ||
+		slices.ContainsFunc(of.former, func(f formerName) bool { return e.Subject == f.name && f.after < e.Id && e.Id < f.until })
+}

@@ -169,6 +169,11 @@ func groupProblem(g *apipb.GroupInfo, add teller) {
 	if g.Type != cluster.TypeVM {
 		noun, see = "group", "clusterctl group show "+shell.Quote(g.Name)
 	}
+	if len(g.LostFiles) > 0 {
+		add(Critical, "files", g.Name, g.Name+" runs with files that were deleted, moved or replaced: "+strings.Join(g.LostFiles, ", "),
+			"A deleted disk exists only until the machine stops. The machine cannot start again, fail over or be backed up.",
+			"Do not stop it. Move the files back, or copy its data out: see \"Deleted files\" in recovery.md")
+	}
 	why := reason(g.Detail)
 	switch {
 	case g.State == "failed":

@@ -199,6 +199,7 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 	}
 	saving(s, g, out)
 	checkpointsOf(g, out)
+	out.LostFiles = cluster.LostFiles(g)
 	out.Policy, out.Watch = Policy(s, g), Watch(g)
 	out.Resources = Resources(g, time.Now())
 	if g.StorageMove.GetStep() == pb.StorageStep_STORAGE_STEP_COPYING {

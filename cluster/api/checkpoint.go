@@ -42,7 +42,11 @@ func (h *API) CheckpointRevert(ctx context.Context, r *connect.Request[apipb.Che
 // CheckpointDelete implements the service.
 func (h *API) CheckpointDelete(ctx context.Context, r *connect.Request[apipb.CheckpointDeleteRequest]) (*connect.Response[apipb.CheckpointDeleteResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.CheckpointDeleteResponse, error) {
+		had := m.CheckpointsNow(ctx, r.Msg.Name)
 		names, err := m.DeleteCheckpoints(ctx, r.Msg)
-		return &apipb.CheckpointDeleteResponse{Deleted: names}, err
+		if err != nil {
+			return nil, err
+		}
+		return &apipb.CheckpointDeleteResponse{Deleted: names, TrashDropped: m.DropReverted(ctx, r.Msg.Name, had)}, nil
 	})
 }

@@ -11,10 +11,11 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/member"
+	"quorate/internal/trash"
 )
 
 // ownEntries are what a directory has by itself.
-var ownEntries = []string{"lost+found", ".snapshot", ".quorate"}
+var ownEntries = []string{"lost+found", ".snapshot", ".quorate", trash.Dir}
 
 // emptyDirectory refuses a directory with files in it: as a volume it would show them to machines.
 func (h *API) emptyDirectory(dir string) error {

@@ -15,6 +15,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/durable"
 	"quorate/internal/qmp"
+	"quorate/internal/trash"
 	"quorate/resources/vm"
 	"quorate/resources/vm/overlay"
 )
@@ -25,6 +26,9 @@ type Server struct {
 	Machine func(group string) *vm.Machine
 	// SavedBy returns what is kept of this node with the memory of a machine, or why that finds no room.
 	SavedBy func(ctx context.Context, s vm.Settings, folder string) (*pb.SavedBy, error)
+	// Discard puts what a revert has discarded into the trash of the machine's volume, as trash.Bin.Put
+	// does, if that is possible. It may be nil.
+	Discard func(folder string, e trash.Entry, fill func(content string) error)
 }
 
 // index is the file vm.CheckpointIndex.
@@ -60,9 +64,9 @@ func (Server) Index(_ context.Context, folder string) (*pb.Checkpoints, error) {
 }
 
 // WriteIndex implements Folders.
-func (Server) WriteIndex(_ context.Context, folder string, cp *pb.Checkpoints, reverted bool) (err error) {
+func (s Server) WriteIndex(ctx context.Context, folder string, cp *pb.Checkpoints, reverted bool) (err error) {
 	if reverted && cp.Top == cp.Reverted {
-		if err := overlay.RestoreTPM(folder, cp.Current, folder); err != nil {
+		if err := s.finishRevert(ctx, folder, cp); err != nil {
 			return err
 		}
 	}
@@ -84,11 +88,7 @@ func (Server) WriteIndex(_ context.Context, folder string, cp *pb.Checkpoints, r
 func (s Server) NewLayer(ctx context.Context, g *pb.Group, folder string) ([]*pb.CheckpointDisk, error) {
 	cp, r := g.Checkpoints, g.Checkpoints.Request
 	if to := cluster.CheckpointOf(cp, r.Revert); to != nil {
-		err := DisksOf(folder, cp).NewLayer(ctx, r.Id, to.Layer)
-		if err == nil && to.Memory != nil {
-			err = overlay.LinkState(folder, to.Id, r.Id)
-		}
-		return cp.Disks, err
+		return cp.Disks, revertLayer(ctx, folder, cp, to)
 	}
 	disks, err := s.disks(ctx, g, folder)
 	if err == nil {

@@ -4038,8 +4038,9 @@ type Cluster struct {
 	Placement        *PlacementSettings     `protobuf:"bytes,210,opt,name=placement,proto3" json:"placement,omitempty"`
 	Shortages        []*Shortage            `protobuf:"bytes,211,rep,name=shortages,proto3" json:"shortages,omitempty"` // losses that it could not carry, as its leader saw last
 	Balance          *BalanceSettings       `protobuf:"bytes,240,opt,name=balance,proto3" json:"balance,omitempty"`
-	Update           *Update                `protobuf:"bytes,241,opt,name=update,proto3" json:"update,omitempty"` // the latest
-	Trust            *Trust                 `protobuf:"bytes,430,opt,name=trust,proto3" json:"trust,omitempty"`   // unset: as it was when the cluster was of format 9 or less
+	Update           *Update                `protobuf:"bytes,241,opt,name=update,proto3" json:"update,omitempty"`                                        // the latest
+	Trust            *Trust                 `protobuf:"bytes,430,opt,name=trust,proto3" json:"trust,omitempty"`                                          // unset: as it was when the cluster was of format 9 or less
+	TrashKeepMs      *int64                 `protobuf:"varint,1440,opt,name=trash_keep_ms,json=trashKeepMs,proto3,oneof" json:"trash_keep_ms,omitempty"` // how long the trash of volumes keeps an entry; 0: it is off; unset: the default
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4205,6 +4206,13 @@ func (x *Cluster) GetTrust() *Trust {
 		return x.Trust
 	}
 	return nil
+}
+
+func (x *Cluster) GetTrashKeepMs() int64 {
+	if x != nil && x.TrashKeepMs != nil {
+		return *x.TrashKeepMs
+	}
+	return 0
 }
 
 // Trust says whose certificates count, and by which key gossip is encrypted. The keys
@@ -7771,6 +7779,8 @@ type Group struct {
 	Next          *MachineSize           `protobuf:"bytes,700,opt,name=next,proto3" json:"next,omitempty"`                                           // that it gets when it next starts; unset: what it has
 	StopTimeoutMs int64                  `protobuf:"varint,701,opt,name=stop_timeout_ms,json=stopTimeoutMs,proto3" json:"stop_timeout_ms,omitempty"` // for how long the guest may shut down this time; 0: as its settings say
 	Checkpoints   *Checkpoints           `protobuf:"bytes,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                            // unset: it never had any
+	Identity      *MachineIdentity       `protobuf:"bytes,1440,opt,name=identity,proto3" json:"identity,omitempty"`                                  // with which it runs or last ran; no other group has a part of it
+	LostFiles     []string               `protobuf:"bytes,1441,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`               // files that were deleted while the machine runs with them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8032,6 +8042,20 @@ func (x *Group) GetStopTimeoutMs() int64 {
 func (x *Group) GetCheckpoints() *Checkpoints {
 	if x != nil {
 		return x.Checkpoints
+	}
+	return nil
+}
+
+func (x *Group) GetIdentity() *MachineIdentity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *Group) GetLostFiles() []string {
+	if x != nil {
+		return x.LostFiles
 	}
 	return nil
 }
@@ -9386,6 +9410,8 @@ type CheckpointRequest struct {
 	Revert        uint64                 `protobuf:"varint,4,opt,name=revert,proto3" json:"revert,omitempty"` // the checkpoint to return to; 0: a new one is made
 	Start         bool                   `protobuf:"varint,5,opt,name=start,proto3" json:"start,omitempty"`   // the machine starts after the revert
 	By            string                 `protobuf:"bytes,6,opt,name=by,proto3" json:"by,omitempty"`
+	WithoutMemory bool                   `protobuf:"varint,1440,opt,name=without_memory,json=withoutMemory,proto3" json:"without_memory,omitempty"` // as in CheckpointRevert
+	Trash         string                 `protobuf:"bytes,1441,opt,name=trash,proto3" json:"trash,omitempty"`                                       // as in CheckpointRevert
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9458,6 +9484,20 @@ func (x *CheckpointRequest) GetStart() bool {
 func (x *CheckpointRequest) GetBy() string {
 	if x != nil {
 		return x.By
+	}
+	return ""
+}
+
+func (x *CheckpointRequest) GetWithoutMemory() bool {
+	if x != nil {
+		return x.WithoutMemory
+	}
+	return false
+}
+
+func (x *CheckpointRequest) GetTrash() string {
+	if x != nil {
+		return x.Trash
 	}
 	return ""
 }
@@ -10414,6 +10454,9 @@ type Command struct {
 	//	*Command_BackupLatest
 	//	*Command_BackupRead
 	//	*Command_NodeDisk
+	//	*Command_TrashSet
+	//	*Command_GroupIdentify
+	//	*Command_GroupFiles
 	//	*Command_TaskBegin
 	//	*Command_TaskCommit
 	//	*Command_TaskEnd
@@ -11675,6 +11718,33 @@ func (x *Command) GetNodeDisk() *NodeDisk {
 	return nil
 }
 
+func (x *Command) GetTrashSet() *TrashSet {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_TrashSet); ok {
+			return x.TrashSet
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetGroupIdentify() *GroupIdentify {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_GroupIdentify); ok {
+			return x.GroupIdentify
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetGroupFiles() *GroupFiles {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_GroupFiles); ok {
+			return x.GroupFiles
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetTaskBegin() *TaskBegin {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_TaskBegin); ok {
@@ -12262,6 +12332,18 @@ type Command_NodeDisk struct {
 	NodeDisk *NodeDisk `protobuf:"bytes,1300,opt,name=node_disk,json=nodeDisk,proto3,oneof"`
 }
 
+type Command_TrashSet struct {
+	TrashSet *TrashSet `protobuf:"bytes,1440,opt,name=trash_set,json=trashSet,proto3,oneof"`
+}
+
+type Command_GroupIdentify struct {
+	GroupIdentify *GroupIdentify `protobuf:"bytes,1441,opt,name=group_identify,json=groupIdentify,proto3,oneof"`
+}
+
+type Command_GroupFiles struct {
+	GroupFiles *GroupFiles `protobuf:"bytes,1442,opt,name=group_files,json=groupFiles,proto3,oneof"`
+}
+
 type Command_TaskBegin struct {
 	TaskBegin *TaskBegin `protobuf:"bytes,1401,opt,name=task_begin,json=taskBegin,proto3,oneof"`
 }
@@ -12549,6 +12631,12 @@ func (*Command_BackupLatest) isCommand_Kind() {}
 func (*Command_BackupRead) isCommand_Kind() {}
 
 func (*Command_NodeDisk) isCommand_Kind() {}
+
+func (*Command_TrashSet) isCommand_Kind() {}
+
+func (*Command_GroupIdentify) isCommand_Kind() {}
+
+func (*Command_GroupFiles) isCommand_Kind() {}
 
 func (*Command_TaskBegin) isCommand_Kind() {}
 
@@ -18479,6 +18567,8 @@ type CheckpointRevert struct {
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	StayOff       bool                   `protobuf:"varint,3,opt,name=stay_off,json=stayOff,proto3" json:"stay_off,omitempty"`
+	WithoutMemory bool                   `protobuf:"varint,1440,opt,name=without_memory,json=withoutMemory,proto3" json:"without_memory,omitempty"` // the machine boots, even if the checkpoint has its memory
+	Trash         string                 `protobuf:"bytes,1441,opt,name=trash,proto3" json:"trash,omitempty"`                                       // VOLUME/ID of an entry of the trash: the machine gets the disks that a revert had discarded
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18532,6 +18622,20 @@ func (x *CheckpointRevert) GetStayOff() bool {
 		return x.StayOff
 	}
 	return false
+}
+
+func (x *CheckpointRevert) GetWithoutMemory() bool {
+	if x != nil {
+		return x.WithoutMemory
+	}
+	return false
+}
+
+func (x *CheckpointRevert) GetTrash() string {
+	if x != nil {
+		return x.Trash
+	}
+	return ""
 }
 
 type CheckpointDelete struct {
@@ -20995,6 +21099,227 @@ func (x *NodeHeld) GetReason() string {
 	return ""
 }
 
+// TrashSet sets how long the trash of every volume keeps an entry.
+type TrashSet struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeepMs        int64                  `protobuf:"varint,1,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"` // 0 turns the trash off
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashSet) Reset() {
+	*x = TrashSet{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashSet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashSet) ProtoMessage() {}
+
+func (x *TrashSet) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashSet.ProtoReflect.Descriptor instead.
+func (*TrashSet) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
+}
+
+func (x *TrashSet) GetKeepMs() int64 {
+	if x != nil {
+		return x.KeepMs
+	}
+	return 0
+}
+
+// MachineIdentity is what two running machines must never have in common.
+type MachineIdentity struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Uuid          string                 `protobuf:"bytes,1,opt,name=uuid,proto3" json:"uuid,omitempty"` // in lower case
+	Macs          []string               `protobuf:"bytes,2,rep,name=macs,proto3" json:"macs,omitempty"` // sorted, in lower case with colons
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MachineIdentity) Reset() {
+	*x = MachineIdentity{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MachineIdentity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MachineIdentity) ProtoMessage() {}
+
+func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MachineIdentity.ProtoReflect.Descriptor instead.
+func (*MachineIdentity) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
+}
+
+func (x *MachineIdentity) GetUuid() string {
+	if x != nil {
+		return x.Uuid
+	}
+	return ""
+}
+
+func (x *MachineIdentity) GetMacs() []string {
+	if x != nil {
+		return x.Macs
+	}
+	return nil
+}
+
+// GroupIdentify claims an identity for a machine before its process is started. It is refused while
+// another machine runs with a part of it.
+type GroupIdentify struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Identity      *MachineIdentity       `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupIdentify) Reset() {
+	*x = GroupIdentify{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupIdentify) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupIdentify) ProtoMessage() {}
+
+func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupIdentify.ProtoReflect.Descriptor instead.
+func (*GroupIdentify) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
+}
+
+func (x *GroupIdentify) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GroupIdentify) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *GroupIdentify) GetIdentity() *MachineIdentity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+// GroupFiles reports which files of a running machine were deleted.
+type GroupFiles struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Lost          []string               `protobuf:"bytes,3,rep,name=lost,proto3" json:"lost,omitempty"` // absolute paths; empty: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupFiles) Reset() {
+	*x = GroupFiles{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupFiles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupFiles) ProtoMessage() {}
+
+func (x *GroupFiles) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupFiles.ProtoReflect.Descriptor instead.
+func (*GroupFiles) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
+}
+
+func (x *GroupFiles) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GroupFiles) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *GroupFiles) GetLost() []string {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
 var file_cluster_clusterpb_cluster_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
@@ -21404,7 +21729,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x121\n" +
 	"\x06placed\x18\x04 \x01(\v2\x19.quorate.cluster.v1.StampR\x06placed\x125\n" +
 	"\bstarting\x18\x05 \x01(\v2\x19.quorate.cluster.v1.StampR\bstarting\x121\n" +
-	"\x06online\x18\x06 \x01(\v2\x19.quorate.cluster.v1.StampR\x06online\"\xa2\x06\n" +
+	"\x06online\x18\x06 \x01(\v2\x19.quorate.cluster.v1.StampR\x06online\"\xde\x06\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -21426,7 +21751,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\tshortages\x18\xd3\x01 \x03(\v2\x1c.quorate.cluster.v1.ShortageR\tshortages\x12>\n" +
 	"\abalance\x18\xf0\x01 \x01(\v2#.quorate.cluster.v1.BalanceSettingsR\abalance\x123\n" +
 	"\x06update\x18\xf1\x01 \x01(\v2\x1a.quorate.cluster.v1.UpdateR\x06update\x120\n" +
-	"\x05trust\x18\xae\x03 \x01(\v2\x19.quorate.cluster.v1.TrustR\x05trust\"\xf3\x01\n" +
+	"\x05trust\x18\xae\x03 \x01(\v2\x19.quorate.cluster.v1.TrustR\x05trust\x12(\n" +
+	"\rtrash_keep_ms\x18\xa0\v \x01(\x03H\x00R\vtrashKeepMs\x88\x01\x01B\x10\n" +
+	"\x0e_trash_keep_ms\"\xf3\x01\n" +
 	"\x05Trust\x12?\n" +
 	"\vauthorities\x18\x01 \x03(\v2\x1d.quorate.cluster.v1.AuthorityR\vauthorities\x12%\n" +
 	"\x0enext_authority\x18\x02 \x01(\x04R\rnextAuthority\x12I\n" +
@@ -21790,8 +22117,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06counts\x18\x01 \x03(\rR\x06counts\x12\x17\n" +
 	"\alast_ms\x18\x02 \x01(\x03R\x06lastMs\x12\x1d\n" +
 	"\n" +
-	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\xed\n" +
-	"\n" +
+	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\xdb\v\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
@@ -21828,7 +22154,10 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\aanswers\x18\xc1\x02 \x03(\v2\x1f.quorate.cluster.v1.WatchAnswerR\aanswers\x12:\n" +
 	"\x04next\x18\xbc\x05 \x01(\v2\x1f.quorate.cluster.v1.MachineSizeB\x04\x90\xb5\x18\x01R\x04next\x12-\n" +
 	"\x0fstop_timeout_ms\x18\xbd\x05 \x01(\x03B\x04\x90\xb5\x18\x01R\rstopTimeoutMs\x12H\n" +
-	"\vcheckpoints\x18\xe8\a \x01(\v2\x1f.quorate.cluster.v1.CheckpointsB\x04\x88\xb5\x18\rR\vcheckpoints:\x04\x88\xb5\x18\x01\"\xe3\x01\n" +
+	"\vcheckpoints\x18\xe8\a \x01(\v2\x1f.quorate.cluster.v1.CheckpointsB\x04\x88\xb5\x18\rR\vcheckpoints\x12F\n" +
+	"\bidentity\x18\xa0\v \x01(\v2#.quorate.cluster.v1.MachineIdentityB\x04\x88\xb5\x18\x10R\bidentity\x12$\n" +
+	"\n" +
+	"lost_files\x18\xa1\v \x03(\tB\x04\x88\xb5\x18\x10R\tlostFiles:\x04\x88\xb5\x18\x01\"\xe3\x01\n" +
 	"\x05Watch\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\bR\x05agent\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\bR\x04disk\x12\x18\n" +
@@ -21954,14 +22283,16 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x0eCheckpointDisk\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06format\x18\x02 \x01(\tR\x06format\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\x8d\x01\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xd8\x01\n" +
 	"\x11CheckpointRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06memory\x18\x03 \x01(\bR\x06memory\x12\x16\n" +
 	"\x06revert\x18\x04 \x01(\x04R\x06revert\x12\x14\n" +
 	"\x05start\x18\x05 \x01(\bR\x05start\x12\x0e\n" +
-	"\x02by\x18\x06 \x01(\tR\x02by\"\xda\x02\n" +
+	"\x02by\x18\x06 \x01(\tR\x02by\x12,\n" +
+	"\x0ewithout_memory\x18\xa0\v \x01(\bB\x04\x88\xb5\x18\x10R\rwithoutMemory\x12\x1b\n" +
+	"\x05trash\x18\xa1\v \x01(\tB\x04\x88\xb5\x18\x10R\x05trash\"\xda\x02\n" +
 	"\aSavedBy\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x10\n" +
 	"\x03kvm\x18\x02 \x01(\bR\x03kvm\x12\x1d\n" +
@@ -22037,7 +22368,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06Result\x12,\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\x99Q\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xfaR\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x0e\n" +
@@ -22218,7 +22549,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vbackup_read\x18\x86\b \x01(\v2\x1e.quorate.cluster.v1.BackupReadB\x04\x88\xb5\x18\rH\x00R\n" +
 	"backupRead\x12B\n" +
 	"\tnode_disk\x18\x94\n" +
-	" \x01(\v2\x1c.quorate.cluster.v1.NodeDiskB\x04\x88\xb5\x18\x10H\x00R\bnodeDisk\x12E\n" +
+	" \x01(\v2\x1c.quorate.cluster.v1.NodeDiskB\x04\x88\xb5\x18\x10H\x00R\bnodeDisk\x12B\n" +
+	"\ttrash_set\x18\xa0\v \x01(\v2\x1c.quorate.cluster.v1.TrashSetB\x04\x88\xb5\x18\x10H\x00R\btrashSet\x12Q\n" +
+	"\x0egroup_identify\x18\xa1\v \x01(\v2!.quorate.cluster.v1.GroupIdentifyB\x04\x88\xb5\x18\x10H\x00R\rgroupIdentify\x12H\n" +
+	"\vgroup_files\x18\xa2\v \x01(\v2\x1e.quorate.cluster.v1.GroupFilesB\x04\x88\xb5\x18\x10H\x00R\n" +
+	"groupFiles\x12E\n" +
 	"\n" +
 	"task_begin\x18\xf9\n" +
 	" \x01(\v2\x1d.quorate.cluster.v1.TaskBeginB\x04\x88\xb5\x18\x10H\x00R\ttaskBegin\x12H\n" +
@@ -22648,11 +22983,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x10CheckpointCreate\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06memory\x18\x03 \x01(\bR\x06memory\"S\n" +
+	"\x06memory\x18\x03 \x01(\bR\x06memory\"\x9e\x01\n" +
 	"\x10CheckpointRevert\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x19\n" +
-	"\bstay_off\x18\x03 \x01(\bR\astayOff\":\n" +
+	"\bstay_off\x18\x03 \x01(\bR\astayOff\x12,\n" +
+	"\x0ewithout_memory\x18\xa0\v \x01(\bB\x04\x88\xb5\x18\x10R\rwithoutMemory\x12\x1b\n" +
+	"\x05trash\x18\xa1\v \x01(\tB\x04\x88\xb5\x18\x10R\x05trash\":\n" +
 	"\x10CheckpointDelete\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\x04R\x03ids\">\n" +
@@ -22829,7 +23166,21 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bNodeHeld\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason*\xa3\x04\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"#\n" +
+	"\bTrashSet\x12\x17\n" +
+	"\akeep_ms\x18\x01 \x01(\x03R\x06keepMs\"9\n" +
+	"\x0fMachineIdentity\x12\x12\n" +
+	"\x04uuid\x18\x01 \x01(\tR\x04uuid\x12\x12\n" +
+	"\x04macs\x18\x02 \x03(\tR\x04macs\"z\n" +
+	"\rGroupIdentify\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12?\n" +
+	"\bidentity\x18\x03 \x01(\v2#.quorate.cluster.v1.MachineIdentityR\bidentity\"J\n" +
+	"\n" +
+	"GroupFiles\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04lost\x18\x03 \x03(\tR\x04lost*\xa3\x04\n" +
 	"\tOperation\x12\x19\n" +
 	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOPERATION_START\x10\x01\x12\x12\n" +
@@ -23008,7 +23359,7 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 25)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 259)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 263)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -23270,56 +23621,60 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*DisarmLeft)(nil),                    // 257: quorate.cluster.v1.DisarmLeft
 	(*Arm)(nil),                           // 258: quorate.cluster.v1.Arm
 	(*NodeHeld)(nil),                      // 259: quorate.cluster.v1.NodeHeld
-	nil,                                   // 260: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 261: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 262: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 263: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 264: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 265: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 266: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 267: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 268: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 269: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 270: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 271: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 272: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 273: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 274: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 275: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 276: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 277: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 278: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 279: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 280: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 281: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 282: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 283: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*descriptorpb.FieldOptions)(nil),     // 284: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 285: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 286: google.protobuf.MessageOptions
+	(*TrashSet)(nil),                      // 260: quorate.cluster.v1.TrashSet
+	(*MachineIdentity)(nil),               // 261: quorate.cluster.v1.MachineIdentity
+	(*GroupIdentify)(nil),                 // 262: quorate.cluster.v1.GroupIdentify
+	(*GroupFiles)(nil),                    // 263: quorate.cluster.v1.GroupFiles
+	nil,                                   // 264: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 265: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 266: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 267: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 268: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 269: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 270: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 271: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 272: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 273: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 274: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 275: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 276: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 277: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 278: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 279: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 280: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 281: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 282: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 283: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 284: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 285: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 286: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 287: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*descriptorpb.FieldOptions)(nil),     // 288: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 289: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 290: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	50,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	260, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	264, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
 	83,  // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	261, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	262, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	263, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	265, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	266, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	267, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
 	114, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
 	115, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	264, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	265, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	266, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	268, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	269, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	270, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
 	47,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	267, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	268, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	269, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	271, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	272, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	273, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
 	42,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
 	43,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	270, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	271, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	274, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	275, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
 	38,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
-	272, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	276, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
 	26,  // 21: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
 	26,  // 22: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
 	28,  // 23: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
@@ -23334,8 +23689,8 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	36,  // 32: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
 	38,  // 33: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
 	39,  // 34: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	273, // 35: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	274, // 36: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	277, // 35: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	278, // 36: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
 	2,   // 37: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
 	40,  // 38: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
 	41,  // 39: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
@@ -23371,7 +23726,7 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	8,   // 69: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
 	63,  // 70: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
 	9,   // 71: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	275, // 72: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	279, // 72: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
 	72,  // 73: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
 	10,  // 74: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
 	82,  // 75: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
@@ -23380,10 +23735,10 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	68,  // 78: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
 	70,  // 79: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
 	67,  // 80: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	276, // 81: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	280, // 81: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
 	11,  // 82: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	277, // 83: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	278, // 84: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	281, // 83: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	282, // 84: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
 	80,  // 85: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
 	78,  // 86: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
 	77,  // 87: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
@@ -23391,14 +23746,14 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	75,  // 89: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
 	74,  // 90: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
 	79,  // 91: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	279, // 92: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	283, // 92: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
 	12,  // 93: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
 	81,  // 94: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
 	13,  // 95: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
 	14,  // 96: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	280, // 97: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	284, // 97: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
 	85,  // 98: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	281, // 99: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	285, // 99: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
 	87,  // 100: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
 	90,  // 101: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
 	89,  // 102: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
@@ -23417,253 +23772,258 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	94,  // 115: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
 	112, // 116: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
 	104, // 117: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	17,  // 118: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	18,  // 119: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	18,  // 120: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	18,  // 121: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	18,  // 122: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	17,  // 123: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	282, // 124: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	96,  // 125: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	97,  // 126: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	19,  // 127: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	20,  // 128: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	92,  // 129: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	21,  // 130: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	108, // 131: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	105, // 132: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	106, // 133: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	107, // 134: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	103, // 135: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	22,  // 136: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	16,  // 137: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	110, // 138: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	98,  // 139: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	112, // 140: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	112, // 141: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	23,  // 142: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	110, // 143: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	63,  // 144: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	116, // 145: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	24,  // 146: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	160, // 147: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	164, // 148: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	165, // 149: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	170, // 150: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	171, // 151: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	161, // 152: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	172, // 153: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	175, // 154: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	176, // 155: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	174, // 156: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	178, // 157: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	179, // 158: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	180, // 159: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	181, // 160: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	163, // 161: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	189, // 162: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	208, // 163: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	209, // 164: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	210, // 165: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	211, // 166: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	229, // 167: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	237, // 168: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	238, // 169: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	239, // 170: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	240, // 171: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	177, // 172: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	162, // 173: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	241, // 174: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	243, // 175: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	244, // 176: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	245, // 177: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	159, // 178: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	173, // 179: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	182, // 180: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	183, // 181: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	188, // 182: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	184, // 183: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	185, // 184: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	186, // 185: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	230, // 186: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	231, // 187: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	232, // 188: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	233, // 189: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	234, // 190: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	235, // 191: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	236, // 192: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	187, // 193: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	212, // 194: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	213, // 195: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	214, // 196: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	215, // 197: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	216, // 198: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	228, // 199: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	227, // 200: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	140, // 201: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	141, // 202: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	142, // 203: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	143, // 204: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	144, // 205: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	145, // 206: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	146, // 207: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	147, // 208: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	148, // 209: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	149, // 210: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	150, // 211: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	151, // 212: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	152, // 213: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	153, // 214: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	217, // 215: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	218, // 216: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	219, // 217: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	220, // 218: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	221, // 219: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	224, // 220: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	225, // 221: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	226, // 222: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	246, // 223: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	249, // 224: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	250, // 225: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	251, // 226: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	252, // 227: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	253, // 228: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	254, // 229: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	255, // 230: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	256, // 231: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	257, // 232: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	258, // 233: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	259, // 234: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	190, // 235: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	195, // 236: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	196, // 237: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	197, // 238: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	207, // 239: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	198, // 240: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	199, // 241: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	200, // 242: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	201, // 243: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	202, // 244: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	203, // 245: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	204, // 246: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	205, // 247: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	206, // 248: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	166, // 249: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	167, // 250: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	169, // 251: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	168, // 252: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	191, // 253: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	192, // 254: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	193, // 255: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	194, // 256: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	154, // 257: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	155, // 258: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	156, // 259: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	157, // 260: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	158, // 261: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	126, // 262: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	127, // 263: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	128, // 264: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	129, // 265: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	130, // 266: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	131, // 267: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	132, // 268: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	133, // 269: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	134, // 270: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	135, // 271: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	136, // 272: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	137, // 273: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	139, // 274: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	138, // 275: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	248, // 276: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	118, // 277: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	119, // 278: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	120, // 279: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	121, // 280: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	122, // 281: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	124, // 282: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	125, // 283: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	0,   // 284: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	123, // 285: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	29,  // 286: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	31,  // 287: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	33,  // 288: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	35,  // 289: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	40,  // 290: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	40,  // 291: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	42,  // 292: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	41,  // 293: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	45,  // 294: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	45,  // 295: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	40,  // 296: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	44,  // 297: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	53,  // 298: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	66,  // 299: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	81,  // 300: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	67,  // 301: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	73,  // 302: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	72,  // 303: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	84,  // 304: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	85,  // 305: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 306: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	88,  // 307: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	91,  // 308: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	100, // 309: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	95,  // 310: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	93,  // 311: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 312: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	101, // 313: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	59,  // 314: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	56,  // 315: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	54,  // 316: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 317: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 318: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	60,  // 319: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 320: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	112, // 321: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	111, // 322: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	108, // 323: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	222, // 324: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	223, // 325: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	106, // 326: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	103, // 327: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	104, // 328: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	63,  // 329: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	62,  // 330: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	9,   // 331: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	242, // 332: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	71,  // 333: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	283, // 334: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	247, // 335: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 336: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	66,  // 337: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	84,  // 338: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	86,  // 339: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	91,  // 340: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	64,  // 341: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	65,  // 342: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	101, // 343: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	29,  // 344: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	41,  // 345: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	44,  // 346: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	33,  // 347: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	35,  // 348: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	27,  // 349: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	40,  // 350: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	69,  // 351: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	69,  // 352: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	88,  // 353: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	284, // 354: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	284, // 355: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	284, // 356: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	285, // 357: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	285, // 358: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	286, // 359: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	360, // [360:360] is the sub-list for method output_type
-	360, // [360:360] is the sub-list for method input_type
-	360, // [360:360] is the sub-list for extension type_name
-	354, // [354:360] is the sub-list for extension extendee
-	0,   // [0:354] is the sub-list for field type_name
+	261, // 118: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	17,  // 119: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	18,  // 120: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	18,  // 121: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	18,  // 122: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	18,  // 123: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	17,  // 124: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	286, // 125: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	96,  // 126: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	97,  // 127: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	19,  // 128: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	20,  // 129: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	92,  // 130: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	21,  // 131: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	108, // 132: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	105, // 133: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	106, // 134: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	107, // 135: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	103, // 136: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	22,  // 137: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	16,  // 138: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	110, // 139: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	98,  // 140: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	112, // 141: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	112, // 142: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	23,  // 143: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	110, // 144: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	63,  // 145: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	116, // 146: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	24,  // 147: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	160, // 148: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	164, // 149: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	165, // 150: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	170, // 151: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	171, // 152: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	161, // 153: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	172, // 154: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	175, // 155: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	176, // 156: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	174, // 157: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	178, // 158: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	179, // 159: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	180, // 160: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	181, // 161: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	163, // 162: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	189, // 163: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	208, // 164: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	209, // 165: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	210, // 166: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	211, // 167: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	229, // 168: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	237, // 169: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	238, // 170: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	239, // 171: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	240, // 172: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	177, // 173: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	162, // 174: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	241, // 175: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	243, // 176: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	244, // 177: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	245, // 178: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	159, // 179: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	173, // 180: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	182, // 181: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	183, // 182: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	188, // 183: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	184, // 184: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	185, // 185: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	186, // 186: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	230, // 187: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	231, // 188: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	232, // 189: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	233, // 190: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	234, // 191: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	235, // 192: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	236, // 193: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	187, // 194: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	212, // 195: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	213, // 196: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	214, // 197: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	215, // 198: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	216, // 199: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	228, // 200: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	227, // 201: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	140, // 202: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	141, // 203: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	142, // 204: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	143, // 205: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	144, // 206: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	145, // 207: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	146, // 208: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	147, // 209: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	148, // 210: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	149, // 211: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	150, // 212: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	151, // 213: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	152, // 214: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	153, // 215: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	217, // 216: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	218, // 217: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	219, // 218: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	220, // 219: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	221, // 220: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	224, // 221: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	225, // 222: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	226, // 223: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	246, // 224: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	249, // 225: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	250, // 226: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	251, // 227: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	252, // 228: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	253, // 229: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	254, // 230: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	255, // 231: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	256, // 232: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	257, // 233: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	258, // 234: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	259, // 235: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	190, // 236: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	195, // 237: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	196, // 238: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	197, // 239: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	207, // 240: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	198, // 241: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	199, // 242: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	200, // 243: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	201, // 244: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	202, // 245: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	203, // 246: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	204, // 247: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	205, // 248: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	206, // 249: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	166, // 250: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	167, // 251: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	169, // 252: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	168, // 253: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	191, // 254: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	192, // 255: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	193, // 256: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	194, // 257: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	154, // 258: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	155, // 259: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	156, // 260: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	157, // 261: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	158, // 262: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	126, // 263: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	127, // 264: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	128, // 265: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	129, // 266: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	130, // 267: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	131, // 268: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	132, // 269: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	133, // 270: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	134, // 271: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	135, // 272: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	136, // 273: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	137, // 274: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	139, // 275: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	138, // 276: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	248, // 277: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	260, // 278: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	262, // 279: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	263, // 280: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	118, // 281: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	119, // 282: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	120, // 283: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	121, // 284: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	122, // 285: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	124, // 286: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	125, // 287: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	0,   // 288: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	123, // 289: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	29,  // 290: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	31,  // 291: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 292: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	35,  // 293: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	40,  // 294: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	40,  // 295: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	42,  // 296: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	41,  // 297: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	45,  // 298: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	45,  // 299: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	40,  // 300: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	44,  // 301: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	53,  // 302: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	66,  // 303: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	81,  // 304: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	67,  // 305: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	73,  // 306: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	72,  // 307: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	84,  // 308: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	85,  // 309: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 310: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	88,  // 311: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	91,  // 312: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	100, // 313: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	95,  // 314: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	93,  // 315: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 316: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	101, // 317: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	59,  // 318: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	56,  // 319: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	54,  // 320: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 321: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 322: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	60,  // 323: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 324: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	112, // 325: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	111, // 326: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	108, // 327: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	222, // 328: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	223, // 329: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	106, // 330: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	103, // 331: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	104, // 332: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	63,  // 333: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	62,  // 334: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	9,   // 335: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	242, // 336: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	71,  // 337: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	287, // 338: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	247, // 339: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 340: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	261, // 341: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	66,  // 342: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	84,  // 343: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	86,  // 344: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	91,  // 345: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	64,  // 346: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	65,  // 347: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	101, // 348: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	29,  // 349: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	41,  // 350: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	44,  // 351: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	33,  // 352: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	35,  // 353: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	27,  // 354: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	40,  // 355: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	69,  // 356: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	69,  // 357: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	88,  // 358: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	288, // 359: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	288, // 360: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	288, // 361: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	289, // 362: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	289, // 363: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	290, // 364: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	365, // [365:365] is the sub-list for method output_type
+	365, // [365:365] is the sub-list for method input_type
+	365, // [365:365] is the sub-list for extension type_name
+	359, // [359:365] is the sub-list for extension extendee
+	0,   // [0:359] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -23671,6 +24031,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 	if File_cluster_clusterpb_cluster_proto != nil {
 		return
 	}
+	file_cluster_clusterpb_cluster_proto_msgTypes[25].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[38].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[92].OneofWrappers = []any{
 		(*Command_NodeAdd)(nil),
@@ -23803,6 +24164,9 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_BackupLatest)(nil),
 		(*Command_BackupRead)(nil),
 		(*Command_NodeDisk)(nil),
+		(*Command_TrashSet)(nil),
+		(*Command_GroupIdentify)(nil),
+		(*Command_GroupFiles)(nil),
 		(*Command_TaskBegin)(nil),
 		(*Command_TaskCommit)(nil),
 		(*Command_TaskEnd)(nil),
@@ -23826,7 +24190,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      25,
-			NumMessages:   259,
+			NumMessages:   263,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

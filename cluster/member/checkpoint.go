@@ -158,22 +158,36 @@ func (m *Member) RevertCheckpoint(ctx context.Context, r *apipb.CheckpointRevert
 	if err != nil {
 		return nil, err
 	}
-	revert := &pb.CheckpointRevert{Group: r.Name, Id: to.Id, StayOff: r.StayOff}
-	if _, err := m.requestOfOwner(ctx, r.Name, &pb.Command{Kind: &pb.Command_CheckpointRevert{CheckpointRevert: revert}}); err != nil {
-		return nil, err
-	}
-	err = m.Until(ctx, agent.StateTimeout, r.Name+" runs again", func(s *pb.State) (bool, error) {
-		g := s.Groups[r.Name]
-		if g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0 {
-			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s has returned to the checkpoint %s, but did not start: %s", r.Name, to.Name, g.Status.Detail))
-		}
-		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE || cluster.StartHeld(s, g) != "", nil
-	})
+	entry, err := m.revert(ctx, g, to, &pb.CheckpointRevert{Group: r.Name, Id: to.Id, StayOff: r.StayOff, WithoutMemory: r.WithoutMemory})
 	if err != nil {
 		return nil, err
 	}
 	info, err := m.GroupInfo(r.Name)
-	return &apipb.CheckpointRevertResponse{Checkpoint: to.Name, Group: info}, err
+	return &apipb.CheckpointRevertResponse{Checkpoint: to.Name, Group: info, Trash: entry}, err
+}
+
+// revert checks a revert and carries it out. It returns the entry of the trash that has the discarded state, if any.
+func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, revert *pb.CheckpointRevert) (entry string, err error) {
+	if err := m.checkRevert(ctx, g, to, revert); err != nil {
+		return "", err
+	}
+	name := g.Name
+	id, err := m.requestOfOwner(ctx, name, &pb.Command{Kind: &pb.Command_CheckpointRevert{CheckpointRevert: revert}})
+	if err != nil {
+		return "", err
+	}
+	entry = m.KeptInTrash(g.Volume, checkpoint.TrashID(name, cluster.CheckpointOf(g.Checkpoints, g.Checkpoints.Current), id))
+	err = m.Until(ctx, agent.StateTimeout, name+" runs again", func(s *pb.State) (bool, error) {
+		g := s.Groups[name]
+		if g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0 {
+			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s has returned to the checkpoint %s, but did not start: %s", name, to.Name, g.Status.Detail))
+		}
+		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE || cluster.StartHeld(s, g) != "", nil
+	})
+	if err != nil && entry != "" {
+		err = fmt.Errorf("%w. `clusterctl trash restore %s` brings its previous disks back", err, entry)
+	}
+	return entry, err
 }
 
 // DeleteCheckpoints deletes checkpoints of a machine, and returns their names. They are merged afterwards.

@@ -154,8 +154,9 @@ func (c *cmdCheckpointRevert) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "revert MACHINE [CHECKPOINT]", Short: "Return a machine to a checkpoint", Args: cobra.RangeArgs(1, 2),
 		Long: `Cuts the machine's power and returns it to a checkpoint: by default the one on which its present state
-is based. What it wrote since its latest checkpoint is lost, so make another one first if you may
-need that. All checkpoints stay, and so do the machine's settings.
+is based. What it wrote since its latest checkpoint goes to the volume's trash, and its present memory
+is lost. All checkpoints stay, and so do the machine's settings. Nothing is changed if the machine
+could not run afterwards.
 
 A machine that ran starts again. One that was off stays off, or is saved if the checkpoint has its
 memory. The command asks you to type the machine's name.`,
@@ -163,6 +164,7 @@ memory. The command asks you to type the machine's name.`,
 		ValidArgsFunction: c.app.checkpointNames(),
 		RunE:              c.app.long(c.run),
 	}
+	cmd.Flags().BoolVar(&c.req.WithoutMemory, "without-memory", false, "boot from the checkpoint's disks, even if it has the memory")
 	cmd.Flags().BoolVar(&c.req.StayOff, "stay-off", false, "do not start the machine again")
 	cmd.Flags().BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
 	return cmd
@@ -174,10 +176,8 @@ func (c *cmdCheckpointRevert) run(ctx context.Context, cl *client.Client, args [
 			return usage("the name of the checkpoint is empty: leave it out for the current one")
 		}
 	}
-	if !c.yes {
-		if err := c.app.confirmMachine(args[0], "The power of "+clean(args[0])+" will be cut, and what it wrote since its latest checkpoint will be lost.\n"); err != nil {
-			return err
-		}
+	if err := c.confirm(ctx, cl); err != nil {
+		return err
 	}
 	res, err := cl.Cluster.CheckpointRevert(ctx, connect.NewRequest(&c.req))
 	if err != nil {
@@ -185,10 +185,38 @@ func (c *cmdCheckpointRevert) run(ctx context.Context, cl *client.Client, args [
 	}
 	g := res.Msg.Group
 	if c.app.asJSON() {
-		return c.app.printJSON(joined{map[string]string{"checkpoint": res.Msg.Checkpoint}, machine(g)})
+		keys := map[string]string{"checkpoint": res.Msg.Checkpoint}
+		if res.Msg.Trash != "" {
+			keys["trash"] = res.Msg.Trash
+		}
+		return c.app.printJSON(joined{keys, machine(g)})
 	}
 	c.app.printf("%s has returned to the checkpoint %s, and is %s on %s.\n", clean(g.GetName()), clean(res.Msg.Checkpoint), clean(g.GetState()), clean(g.GetOwner()))
+	c.app.printUndo(res.Msg.Trash)
 	return nil
+}
+
+// confirm names what will be lost, and asks.
+func (c *cmdCheckpointRevert) confirm(ctx context.Context, cl *client.Client) error {
+	if c.yes && !c.req.WithoutMemory {
+		return nil
+	}
+	text := "The power of " + clean(c.req.Name) + " will be cut, and what it wrote since its latest checkpoint will be "
+	res, err := cl.Cluster.CheckpointRevertCheck(ctx, connect.NewRequest(&c.req))
+	switch {
+	case connect.CodeOf(err) == connect.CodeUnimplemented && !c.req.WithoutMemory: // a node of an older version, which would ignore that flag
+		text += "lost.\n"
+	case err != nil || c.yes:
+		return err
+	case res.Msg.TrashKeepMs == 0:
+		text += "lost. The trash does not keep it: " + clean(res.Msg.NotKept) + ".\n"
+	default:
+		text += "discarded.\n" + trashPromise(res.Msg.TrashKeepMs)
+		if res.Msg.LosesMemory {
+			text += "It does not keep the machine's present memory.\n"
+		}
+	}
+	return c.app.confirmMachine(c.req.Name, text)
 }
 
 type cmdCheckpointDelete struct {
@@ -201,7 +229,8 @@ func (c *cmdCheckpointDelete) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete MACHINE [CHECKPOINT...]", Short: "Delete checkpoints of a machine", Args: cobra.MinimumNArgs(1),
 		Long: `Deletes checkpoints. The machine keeps its present state and its other checkpoints: what was written after
-a deleted one is merged into it, while the machine runs or is off.
+a deleted one is merged into it, while the machine runs or is off. A state in the trash that is based on a
+deleted checkpoint is deleted with it.
 
 The command shows how far the merge is. It continues if you interrupt the command, and after a move
 or a failover.`,
@@ -235,6 +264,9 @@ func (c *cmdCheckpointDelete) run(ctx context.Context, cl *client.Client, args [
 		c.app.printf("%s has no checkpoints.\n", clean(args[0]))
 	default:
 		c.app.printf("Deleted checkpoints of %s: %s.\n", clean(args[0]), clean(list(res.Msg.Deleted)))
+		if gone := res.Msg.TrashDropped; len(gone) > 0 {
+			c.app.printf("The states in the trash that were based on them are deleted too: %s.\n", clean(list(gone)))
+		}
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (c *cmdVMDelete) command() *cobra.Command {
 		Use: "delete NAME", Short: "Delete a machine with its disks", Args: cobra.ExactArgs(1),
 		Long: `Removes a machine from the cluster and deletes its folder with its disks and all other files there.
 It must be off. The command shows what is deleted and asks you to type the machine's name. Disks
-outside the folder are not deleted.
+outside the folder are not deleted. The folder goes to the volume's trash: see ` + "`clusterctl trash --help`" + `.
 
 To keep the folder, use ` + "`clusterctl vm remove`" + `.`,
 		Example:           "  clusterctl vm delete vWS08-SQL01\n  clusterctl vm delete vWS08-SQL01 --yes",
@@ -67,6 +67,10 @@ func (c *cmdVMDelete) run(ctx context.Context, cl *client.Client, args []string)
 		return c.app.printJSON(joined{map[string]string{"deleted": args[0]}, message(m)})
 	}
 	c.app.printf("%s was deleted.\n", clean(args[0]))
+	c.app.printUndo(m.Trash)
+	if m.Trash == "" && m.TrashKeepMs > 0 {
+		c.app.printf("Its volume is short of space, so the trash has not kept it.\n")
+	}
 	if len(m.Stays) > 0 {
 		c.app.printf("Its disks outside its folder were not deleted: %s.\n", clean(strings.Join(m.Stays, ", ")))
 	}
@@ -87,6 +91,12 @@ func deletionText(m *apipb.VmDeleteResponse) string {
 		}
 		if n > foreignShown {
 			text += fmt.Sprintf("  and %d more\n", n-foreignShown)
+		}
+	}
+	if m.TrashKeepMs > 0 {
+		text += trashPromise(m.TrashKeepMs)
+		if m.Saved {
+			text += "It does not keep the saved memory.\n"
 		}
 	}
 	return text

@@ -186,7 +186,7 @@ Unmount the disk in the guest first: many guests release a disk that they still 
 			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_RemoveDisk{RemoveDisk: remove}}, done)
 		}),
 	}
-	cmd.Flags().BoolVar(&c.delete, "delete", false, "delete its file, with all data")
+	cmd.Flags().BoolVar(&c.delete, "delete", false, "move its file to the volume's trash")
 	return cmd
 }
 

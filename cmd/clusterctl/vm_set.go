@@ -143,6 +143,7 @@ func (a *app) change(ctx context.Context, cl *client.Client, r *apipb.VmChangeRe
 	case m.Running:
 		a.printf("The change applies immediately.\n")
 	}
+	a.printUndo(m.Trash)
 	return nil
 }
 

@@ -149,6 +149,9 @@ type FromPoint struct {
 	Write func(paths map[string]string) error
 	// Check may refuse the machine before anything is written.
 	Check func(Settings) error
+	// Discard may move the directory of the machine that is replaced elsewhere on its volume, and returns
+	// where to. If it is nil or returns no path, the directory is deleted.
+	Discard func(folder string) (movedTo string, err error)
 }
 
 // Settings returns the settings of the new machine, their text, and the file in its folder for each disk of
@@ -315,6 +318,19 @@ func (p FromPoint) fill(tmp string, s Settings, text []byte, names map[string]st
 func (p FromPoint) publish(tmp string, unlock func()) error {
 	if _, err := os.Lstat(p.Folder); err != nil || !p.Replace {
 		return publish(tmp, p.Folder)
+	}
+	if p.Discard != nil {
+		kept, err := p.Discard(p.Folder)
+		if err == nil && kept != "" {
+			if err = publish(tmp, p.Folder); err == nil {
+				return nil
+			}
+		}
+		if err != nil && kept != "" {
+			return errors.Join(err, publish(kept, p.Folder))
+		} else if err != nil {
+			return err
+		}
 	}
 	aside := deletedName(p.Folder)
 	if err := publish(p.Folder, aside); err != nil {

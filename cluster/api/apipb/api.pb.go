@@ -9825,6 +9825,9 @@ type BackupUpdate struct {
 	Volume        string                 `protobuf:"bytes,7,opt,name=volume,proto3" json:"volume,omitempty"`
 	Replaces      bool                   `protobuf:"varint,8,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	Warning       string                 `protobuf:"bytes,9,opt,name=warning,proto3" json:"warning,omitempty"`
+	DroppedDisks  []string               `protobuf:"bytes,1440,rep,name=dropped_disks,json=droppedDisks,proto3" json:"dropped_disks,omitempty"` // disks of the replaced machine that the point does not have
+	Trash         string                 `protobuf:"bytes,1441,opt,name=trash,proto3" json:"trash,omitempty"`                                   // the entry of the trash that has the replaced machine; empty: there is none
+	TrashKeepMs   int64                  `protobuf:"varint,1442,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps an entry; 0: it is off
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9920,6 +9923,27 @@ func (x *BackupUpdate) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *BackupUpdate) GetDroppedDisks() []string {
+	if x != nil {
+		return x.DroppedDisks
+	}
+	return nil
+}
+
+func (x *BackupUpdate) GetTrash() string {
+	if x != nil {
+		return x.Trash
+	}
+	return ""
+}
+
+func (x *BackupUpdate) GetTrashKeepMs() int64 {
+	if x != nil {
+		return x.TrashKeepMs
+	}
+	return 0
 }
 
 type FenceNowRequest struct {
@@ -15521,6 +15545,7 @@ type GroupInfo struct {
 	OldCheckpoint   string                 `protobuf:"bytes,1001,opt,name=old_checkpoint,json=oldCheckpoint,proto3" json:"old_checkpoint,omitempty"`        // the oldest one that is more than a week old
 	CheckpointBytes int64                  `protobuf:"varint,1002,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"` // what they took when they became large; 0: they are not
 	MergeFault      string                 `protobuf:"bytes,1003,opt,name=merge_fault,json=mergeFault,proto3" json:"merge_fault,omitempty"`                 // why deleted ones cannot be merged
+	LostFiles       []string               `protobuf:"bytes,1440,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`                    // files that were deleted while the machine runs with them
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -15728,6 +15753,13 @@ func (x *GroupInfo) GetMergeFault() string {
 		return x.MergeFault
 	}
 	return ""
+}
+
+func (x *GroupInfo) GetLostFiles() []string {
+	if x != nil {
+		return x.LostFiles
+	}
+	return nil
 }
 
 // WatchInfo is what is watched in a machine, how it stands, and what is done when it fails.
@@ -20444,9 +20476,11 @@ type VmDeleteResponse struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Folder          string                 `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
 	HighlyAvailable bool                   `protobuf:"varint,2,opt,name=highly_available,json=highlyAvailable,proto3" json:"highly_available,omitempty"`
-	Saved           bool                   `protobuf:"varint,3,opt,name=saved,proto3" json:"saved,omitempty"`    // its memory was saved, which is deleted too
-	Foreign         []string               `protobuf:"bytes,4,rep,name=foreign,proto3" json:"foreign,omitempty"` // what is in its folder beside its own files, and is deleted too
-	Stays           []string               `protobuf:"bytes,5,rep,name=stays,proto3" json:"stays,omitempty"`     // its disks elsewhere, which are not deleted
+	Saved           bool                   `protobuf:"varint,3,opt,name=saved,proto3" json:"saved,omitempty"`                                     // its memory was saved, which is deleted too
+	Foreign         []string               `protobuf:"bytes,4,rep,name=foreign,proto3" json:"foreign,omitempty"`                                  // what is in its folder beside its own files, and is deleted too
+	Stays           []string               `protobuf:"bytes,5,rep,name=stays,proto3" json:"stays,omitempty"`                                      // its disks elsewhere, which are not deleted
+	Trash           string                 `protobuf:"bytes,1440,opt,name=trash,proto3" json:"trash,omitempty"`                                   // the entry of the trash that has the machine now; empty: there is none
+	TrashKeepMs     int64                  `protobuf:"varint,1441,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps an entry; 0: it is off
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -20514,6 +20548,20 @@ func (x *VmDeleteResponse) GetStays() []string {
 		return x.Stays
 	}
 	return nil
+}
+
+func (x *VmDeleteResponse) GetTrash() string {
+	if x != nil {
+		return x.Trash
+	}
+	return ""
+}
+
+func (x *VmDeleteResponse) GetTrashKeepMs() int64 {
+	if x != nil {
+		return x.TrashKeepMs
+	}
+	return 0
 }
 
 type VmCloneRequest struct {
@@ -22523,8 +22571,9 @@ func (x *CheckpointCreateRequest) GetMemory() bool {
 type CheckpointRevertRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Checkpoint    string                 `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`           // empty: the current one
-	StayOff       bool                   `protobuf:"varint,3,opt,name=stay_off,json=stayOff,proto3" json:"stay_off,omitempty"` // otherwise a machine that ran starts again
+	Checkpoint    string                 `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`                                // empty: the current one
+	StayOff       bool                   `protobuf:"varint,3,opt,name=stay_off,json=stayOff,proto3" json:"stay_off,omitempty"`                      // otherwise a machine that ran starts again
+	WithoutMemory bool                   `protobuf:"varint,1440,opt,name=without_memory,json=withoutMemory,proto3" json:"without_memory,omitempty"` // the machine boots, even if the checkpoint has its memory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22580,10 +22629,18 @@ func (x *CheckpointRevertRequest) GetStayOff() bool {
 	return false
 }
 
+func (x *CheckpointRevertRequest) GetWithoutMemory() bool {
+	if x != nil {
+		return x.WithoutMemory
+	}
+	return false
+}
+
 type CheckpointRevertResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Checkpoint    string                 `protobuf:"bytes,1,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
 	Group         *GroupInfo             `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Trash         string                 `protobuf:"bytes,1440,opt,name=trash,proto3" json:"trash,omitempty"` // the entry of the trash that has the discarded state; empty: there is none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22630,6 +22687,13 @@ func (x *CheckpointRevertResponse) GetGroup() *GroupInfo {
 		return x.Group
 	}
 	return nil
+}
+
+func (x *CheckpointRevertResponse) GetTrash() string {
+	if x != nil {
+		return x.Trash
+	}
+	return ""
 }
 
 type CheckpointDeleteRequest struct {
@@ -22695,6 +22759,7 @@ func (x *CheckpointDeleteRequest) GetAll() bool {
 type CheckpointDeleteResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Deleted       []string               `protobuf:"bytes,1,rep,name=deleted,proto3" json:"deleted,omitempty"`
+	TrashDropped  []string               `protobuf:"bytes,1440,rep,name=trash_dropped,json=trashDropped,proto3" json:"trash_dropped,omitempty"` // entries of the trash that were based on these checkpoints, and are gone with them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22732,6 +22797,13 @@ func (*CheckpointDeleteResponse) Descriptor() ([]byte, []int) {
 func (x *CheckpointDeleteResponse) GetDeleted() []string {
 	if x != nil {
 		return x.Deleted
+	}
+	return nil
+}
+
+func (x *CheckpointDeleteResponse) GetTrashDropped() []string {
+	if x != nil {
+		return x.TrashDropped
 	}
 	return nil
 }
@@ -23786,10 +23858,11 @@ func (x *VmCardRemove) GetCard() string {
 type VmChangeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Running       bool                   `protobuf:"varint,1,opt,name=running,proto3" json:"running,omitempty"`
-	Saved         bool                   `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`  // it continues with its former settings first
-	Waits         []*VmDifference        `protobuf:"bytes,3,rep,name=waits,proto3" json:"waits,omitempty"`   // the part of the change that applies from the next start
-	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`       // it does not apply immediately, if that is unusual
-	Device        string                 `protobuf:"bytes,5,opt,name=device,proto3" json:"device,omitempty"` // the path of the added disk, or the address of the added card
+	Saved         bool                   `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`   // it continues with its former settings first
+	Waits         []*VmDifference        `protobuf:"bytes,3,rep,name=waits,proto3" json:"waits,omitempty"`    // the part of the change that applies from the next start
+	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`        // it does not apply immediately, if that is unusual
+	Device        string                 `protobuf:"bytes,5,opt,name=device,proto3" json:"device,omitempty"`  // the path of the added disk, or the address of the added card
+	Trash         string                 `protobuf:"bytes,1440,opt,name=trash,proto3" json:"trash,omitempty"` // the entry of the trash that has the deleted disk; empty: there is none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -23855,6 +23928,13 @@ func (x *VmChangeResponse) GetWhy() string {
 func (x *VmChangeResponse) GetDevice() string {
 	if x != nil {
 		return x.Device
+	}
+	return ""
+}
+
+func (x *VmChangeResponse) GetTrash() string {
+	if x != nil {
+		return x.Trash
 	}
 	return ""
 }
@@ -26657,6 +26737,647 @@ func (x *Event) GetBy() string {
 	return ""
 }
 
+type CheckpointRevertCheckResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Checkpoint    string                 `protobuf:"bytes,1,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	LosesMemory   bool                   `protobuf:"varint,2,opt,name=loses_memory,json=losesMemory,proto3" json:"loses_memory,omitempty"`   // the machine runs or is saved, and its present memory is lost
+	TrashKeepMs   int64                  `protobuf:"varint,3,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps the present state of its disks; 0: it is lost
+	NotKept       string                 `protobuf:"bytes,4,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`                // why the trash does not keep it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckpointRevertCheckResponse) Reset() {
+	*x = CheckpointRevertCheckResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckpointRevertCheckResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckpointRevertCheckResponse) ProtoMessage() {}
+
+func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckpointRevertCheckResponse.ProtoReflect.Descriptor instead.
+func (*CheckpointRevertCheckResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
+}
+
+func (x *CheckpointRevertCheckResponse) GetCheckpoint() string {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return ""
+}
+
+func (x *CheckpointRevertCheckResponse) GetLosesMemory() bool {
+	if x != nil {
+		return x.LosesMemory
+	}
+	return false
+}
+
+func (x *CheckpointRevertCheckResponse) GetTrashKeepMs() int64 {
+	if x != nil {
+		return x.TrashKeepMs
+	}
+	return 0
+}
+
+func (x *CheckpointRevertCheckResponse) GetNotKept() string {
+	if x != nil {
+		return x.NotKept
+	}
+	return ""
+}
+
+// TrashEntry is something that a command has discarded.
+type TrashEntry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`                             // deleted (a machine), replaced (a machine, by a restore), disk, reverted (the state before a revert)
+	Machine       string                 `protobuf:"bytes,4,opt,name=machine,proto3" json:"machine,omitempty"`                       // its name at that time
+	Uuid          string                 `protobuf:"bytes,5,opt,name=uuid,proto3" json:"uuid,omitempty"`                             // of the machine; empty if its settings were unreadable
+	Disk          string                 `protobuf:"bytes,6,opt,name=disk,proto3" json:"disk,omitempty"`                             // the path that a disk had in the settings
+	Checkpoint    string                 `protobuf:"bytes,7,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`                 // on which a reverted state is based
+	AtMs          int64                  `protobuf:"varint,8,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`                // when it was discarded
+	ExpiresMs     int64                  `protobuf:"varint,9,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"` // when it is deleted at the latest
+	Bytes         int64                  `protobuf:"varint,10,opt,name=bytes,proto3" json:"bytes,omitempty"`                         // the space that it takes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashEntry) Reset() {
+	*x = TrashEntry{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashEntry) ProtoMessage() {}
+
+func (x *TrashEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashEntry.ProtoReflect.Descriptor instead.
+func (*TrashEntry) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
+}
+
+func (x *TrashEntry) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *TrashEntry) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *TrashEntry) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *TrashEntry) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *TrashEntry) GetUuid() string {
+	if x != nil {
+		return x.Uuid
+	}
+	return ""
+}
+
+func (x *TrashEntry) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
+func (x *TrashEntry) GetCheckpoint() string {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return ""
+}
+
+func (x *TrashEntry) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *TrashEntry) GetExpiresMs() int64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
+}
+
+func (x *TrashEntry) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+type TrashListRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"` // empty: all
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashListRequest) Reset() {
+	*x = TrashListRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashListRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashListRequest) ProtoMessage() {}
+
+func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
+func (*TrashListRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
+}
+
+func (x *TrashListRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+type TrashListResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       []*TrashEntry          `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	KeepMs        int64                  `protobuf:"varint,2,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"` // how long the trash keeps an entry; 0: it is off
+	Unreadable    []string               `protobuf:"bytes,3,rep,name=unreadable,proto3" json:"unreadable,omitempty"`        // volumes whose trash cannot be read now, each with the reason
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashListResponse) Reset() {
+	*x = TrashListResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashListResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashListResponse) ProtoMessage() {}
+
+func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashListResponse.ProtoReflect.Descriptor instead.
+func (*TrashListResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
+}
+
+func (x *TrashListResponse) GetEntries() []*TrashEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *TrashListResponse) GetKeepMs() int64 {
+	if x != nil {
+		return x.KeepMs
+	}
+	return 0
+}
+
+func (x *TrashListResponse) GetUnreadable() []string {
+	if x != nil {
+		return x.Unreadable
+	}
+	return nil
+}
+
+type TrashRestoreRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entry         string                 `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`                    // its ID, or the name of a machine that has only one entry
+	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`                  // empty: search all
+	NewName       string                 `protobuf:"bytes,3,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"` // restore a machine under this name
+	Replace       bool                   `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`               // a machine that is in the way goes to the trash
+	Check         bool                   `protobuf:"varint,5,opt,name=check,proto3" json:"check,omitempty"`                   // only refuse what would be refused, and tell what would be replaced
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashRestoreRequest) Reset() {
+	*x = TrashRestoreRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashRestoreRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashRestoreRequest) ProtoMessage() {}
+
+func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashRestoreRequest.ProtoReflect.Descriptor instead.
+func (*TrashRestoreRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
+}
+
+func (x *TrashRestoreRequest) GetEntry() string {
+	if x != nil {
+		return x.Entry
+	}
+	return ""
+}
+
+func (x *TrashRestoreRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *TrashRestoreRequest) GetNewName() string {
+	if x != nil {
+		return x.NewName
+	}
+	return ""
+}
+
+func (x *TrashRestoreRequest) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
+func (x *TrashRestoreRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
+}
+
+type TrashRestoreResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entry         *TrashEntry            `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`                                   // of the machine that has it now
+	Replaces      bool                   `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"`                          // the machine, or the present state of its disks, goes to the trash
+	NewIdentity   bool                   `protobuf:"varint,4,opt,name=new_identity,json=newIdentity,proto3" json:"new_identity,omitempty"` // the machine has got a new UUID and new MAC addresses, because another one has the old ones
+	Trash         string                 `protobuf:"bytes,5,opt,name=trash,proto3" json:"trash,omitempty"`                                 // the entry of the trash that has what was replaced; empty: there is none
+	Warnings      []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`                           // what was not restored
+	NotKept       string                 `protobuf:"bytes,7,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`              // with check: why the trash would not keep what is replaced
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashRestoreResponse) Reset() {
+	*x = TrashRestoreResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashRestoreResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashRestoreResponse) ProtoMessage() {}
+
+func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashRestoreResponse.ProtoReflect.Descriptor instead.
+func (*TrashRestoreResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
+}
+
+func (x *TrashRestoreResponse) GetEntry() *TrashEntry {
+	if x != nil {
+		return x.Entry
+	}
+	return nil
+}
+
+func (x *TrashRestoreResponse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TrashRestoreResponse) GetReplaces() bool {
+	if x != nil {
+		return x.Replaces
+	}
+	return false
+}
+
+func (x *TrashRestoreResponse) GetNewIdentity() bool {
+	if x != nil {
+		return x.NewIdentity
+	}
+	return false
+}
+
+func (x *TrashRestoreResponse) GetTrash() string {
+	if x != nil {
+		return x.Trash
+	}
+	return ""
+}
+
+func (x *TrashRestoreResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *TrashRestoreResponse) GetNotKept() string {
+	if x != nil {
+		return x.NotKept
+	}
+	return ""
+}
+
+type TrashEmptyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       []string               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // IDs; empty: all
+	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`   // empty: all
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashEmptyRequest) Reset() {
+	*x = TrashEmptyRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashEmptyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashEmptyRequest) ProtoMessage() {}
+
+func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
+func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
+}
+
+func (x *TrashEmptyRequest) GetEntries() []string {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *TrashEmptyRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+type TrashEmptyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Deleted       []*TrashEntry          `protobuf:"bytes,1,rep,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashEmptyResponse) Reset() {
+	*x = TrashEmptyResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashEmptyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashEmptyResponse) ProtoMessage() {}
+
+func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashEmptyResponse.ProtoReflect.Descriptor instead.
+func (*TrashEmptyResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
+}
+
+func (x *TrashEmptyResponse) GetDeleted() []*TrashEntry {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+type TrashSetRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeepMs        *int64                 `protobuf:"varint,1,opt,name=keep_ms,json=keepMs,proto3,oneof" json:"keep_ms,omitempty"` // 0 turns the trash off; unset: the default, seven days
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashSetRequest) Reset() {
+	*x = TrashSetRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashSetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashSetRequest) ProtoMessage() {}
+
+func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashSetRequest.ProtoReflect.Descriptor instead.
+func (*TrashSetRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
+}
+
+func (x *TrashSetRequest) GetKeepMs() int64 {
+	if x != nil && x.KeepMs != nil {
+		return *x.KeepMs
+	}
+	return 0
+}
+
+type TrashSetResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeepMs        int64                  `protobuf:"varint,1,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashSetResponse) Reset() {
+	*x = TrashSetResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashSetResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashSetResponse) ProtoMessage() {}
+
+func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashSetResponse.ProtoReflect.Descriptor instead.
+func (*TrashSetResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
+}
+
+func (x *TrashSetResponse) GetKeepMs() int64 {
+	if x != nil {
+		return x.KeepMs
+	}
+	return 0
+}
+
 var file_cluster_api_apipb_api_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.MessageOptions)(nil),
@@ -27486,7 +28207,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06volume\x18\x04 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\x12\x18\n" +
 	"\areplace\x18\x05 \x01(\bR\areplace\x12#\n" +
 	"\rkeep_identity\x18\x06 \x01(\bR\fkeepIdentity\x12\x14\n" +
-	"\x05check\x18\a \x01(\bR\x05check\"\xfb\x01\n" +
+	"\x05check\x18\a \x01(\bR\x05check\"\xdd\x02\n" +
 	"\fBackupUpdate\x12\x14\n" +
 	"\x05phase\x18\x01 \x01(\tR\x05phase\x125\n" +
 	"\x05point\x18\x02 \x01(\v2\x1f.quorate.api.v1.BackupPointInfoR\x05point\x12\x12\n" +
@@ -27496,7 +28217,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04name\x18\x06 \x01(\tR\x04name\x12\x16\n" +
 	"\x06volume\x18\a \x01(\tR\x06volume\x12\x1a\n" +
 	"\breplaces\x18\b \x01(\bR\breplaces\x12\x18\n" +
-	"\awarning\x18\t \x01(\tR\awarning\"+\n" +
+	"\awarning\x18\t \x01(\tR\awarning\x12$\n" +
+	"\rdropped_disks\x18\xa0\v \x03(\tR\fdroppedDisks\x12\x15\n" +
+	"\x05trash\x18\xa1\v \x01(\tR\x05trash\x12#\n" +
+	"\rtrash_keep_ms\x18\xa2\v \x01(\x03R\vtrashKeepMs\"+\n" +
 	"\x0fFenceNowRequest\x12\x18\n" +
 	"\x04node\x18\x01 \x01(\tB\x04\x80\xb5\x18\x02R\x04node\"<\n" +
 	"\x10FenceNowResponse\x12\x12\n" +
@@ -27933,7 +28657,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"PauseCount\x12\x18\n" +
 	"\bup_to_ms\x18\x01 \x01(\x03R\x06upToMs\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\rR\x05count\"\xe2\a\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"\x82\b\n" +
 	"\tGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
@@ -27965,7 +28689,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eold_checkpoint\x18\xe9\a \x01(\tR\roldCheckpoint\x12*\n" +
 	"\x10checkpoint_bytes\x18\xea\a \x01(\x03R\x0fcheckpointBytes\x12 \n" +
 	"\vmerge_fault\x18\xeb\a \x01(\tR\n" +
-	"mergeFault:\xae\x01ҵ\x18\"name type state detail owner epochڵ\x18\x1a* policy resources? watch?\xe2\xb5\x18f* desired migrating_to volume memory_mib cpus ended saved_ms saved_bytes saved_fault storage_to watch?\"\xce\x01\n" +
+	"mergeFault\x12\x1e\n" +
+	"\n" +
+	"lost_files\x18\xa0\v \x03(\tR\tlostFiles:\xae\x01ҵ\x18\"name type state detail owner epochڵ\x18\x1a* policy resources? watch?\xe2\xb5\x18f* desired migrating_to volume memory_mib cpus ended saved_ms saved_bytes saved_fault storage_to watch?\"\xce\x01\n" +
 	"\tWatchInfo\x12/\n" +
 	"\x05items\x18\x01 \x03(\v2\x19.quorate.api.v1.WatchItemR\x05items\x12\x19\n" +
 	"\bafter_ms\x18\x02 \x01(\x03R\aafterMs\x12\x16\n" +
@@ -28347,13 +29073,15 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0fVmDeleteRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1c\n" +
 	"\x06volume\x18\x02 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\x12\x14\n" +
-	"\x05check\x18\x03 \x01(\bR\x05check\"\xb5\x01\n" +
+	"\x05check\x18\x03 \x01(\bR\x05check\"\xf8\x01\n" +
 	"\x10VmDeleteResponse\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12)\n" +
 	"\x10highly_available\x18\x02 \x01(\bR\x0fhighlyAvailable\x12\x14\n" +
 	"\x05saved\x18\x03 \x01(\bR\x05saved\x12\x18\n" +
 	"\aforeign\x18\x04 \x03(\tR\aforeign\x12\x14\n" +
-	"\x05stays\x18\x05 \x03(\tR\x05stays:\x18ҵ\x18\x14folder foreign stays\"\xc3\x01\n" +
+	"\x05stays\x18\x05 \x03(\tR\x05stays\x12\x15\n" +
+	"\x05trash\x18\xa0\v \x01(\tR\x05trash\x12#\n" +
+	"\rtrash_keep_ms\x18\xa1\v \x01(\x03R\vtrashKeepMs:\x1fҵ\x18\x1bfolder foreign stays trash?\"\xc3\x01\n" +
 	"\x0eVmCloneRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1f\n" +
 	"\bnew_name\x18\x02 \x01(\tB\x04\x80\xb5\x18\x03R\anewName\x12\x1c\n" +
@@ -28505,24 +29233,27 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"checkpoint\x18\x02 \x01(\tR\n" +
 	"checkpoint\x12\x16\n" +
-	"\x06memory\x18\x03 \x01(\bR\x06memory\"n\n" +
+	"\x06memory\x18\x03 \x01(\bR\x06memory\"\x96\x01\n" +
 	"\x17CheckpointRevertRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1e\n" +
 	"\n" +
 	"checkpoint\x18\x02 \x01(\tR\n" +
 	"checkpoint\x12\x19\n" +
-	"\bstay_off\x18\x03 \x01(\bR\astayOff\"k\n" +
+	"\bstay_off\x18\x03 \x01(\bR\astayOff\x12&\n" +
+	"\x0ewithout_memory\x18\xa0\v \x01(\bR\rwithoutMemory\"\x82\x01\n" +
 	"\x18CheckpointRevertResponse\x12\x1e\n" +
 	"\n" +
 	"checkpoint\x18\x01 \x01(\tR\n" +
 	"checkpoint\x12/\n" +
-	"\x05group\x18\x02 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\"g\n" +
+	"\x05group\x18\x02 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\x12\x15\n" +
+	"\x05trash\x18\xa0\v \x01(\tR\x05trash\"g\n" +
 	"\x17CheckpointDeleteRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12 \n" +
 	"\vcheckpoints\x18\x02 \x03(\tR\vcheckpoints\x12\x10\n" +
-	"\x03all\x18\x03 \x01(\bR\x03all\"4\n" +
+	"\x03all\x18\x03 \x01(\bR\x03all\"Z\n" +
 	"\x18CheckpointDeleteResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x03(\tR\adeleted\"1\n" +
+	"\adeleted\x18\x01 \x03(\tR\adeleted\x12$\n" +
+	"\rtrash_dropped\x18\xa0\v \x03(\tR\ftrashDropped\"1\n" +
 	"\x15VmDiscardStateRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\"I\n" +
 	"\x16VmDiscardStateResponse\x12/\n" +
@@ -28607,13 +29338,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06_modelB\a\n" +
 	"\x05_vlan\"\"\n" +
 	"\fVmCardRemove\x12\x12\n" +
-	"\x04card\x18\x01 \x01(\tR\x04card\"\xc4\x01\n" +
+	"\x04card\x18\x01 \x01(\tR\x04card\"\xe2\x01\n" +
 	"\x10VmChangeResponse\x12\x18\n" +
 	"\arunning\x18\x01 \x01(\bR\arunning\x12\x14\n" +
 	"\x05saved\x18\x02 \x01(\bR\x05saved\x122\n" +
 	"\x05waits\x18\x03 \x03(\v2\x1c.quorate.api.v1.VmDifferenceR\x05waits\x12\x10\n" +
 	"\x03why\x18\x04 \x01(\tR\x03why\x12\x16\n" +
-	"\x06device\x18\x05 \x01(\tR\x06device:\"ҵ\x18\x1erunning saved device waits why\"N\n" +
+	"\x06device\x18\x05 \x01(\tR\x06device\x12\x15\n" +
+	"\x05trash\x18\xa0\v \x01(\tR\x05trash:)ҵ\x18%running saved device waits why trash?\"N\n" +
 	"\fVmDifference\x12\x18\n" +
 	"\asetting\x18\x01 \x01(\tR\asetting\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\tR\x03now\x12\x12\n" +
@@ -28849,7 +29581,63 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x12\n" +
 	"\x04text\x18\x06 \x01(\tR\x04text\x12\x0e\n" +
-	"\x02by\x18\a \x01(\tR\x02by2\xb7\x01\n" +
+	"\x02by\x18\a \x01(\tR\x02by\"\xa1\x01\n" +
+	"\x1dCheckpointRevertCheckResponse\x12\x1e\n" +
+	"\n" +
+	"checkpoint\x18\x01 \x01(\tR\n" +
+	"checkpoint\x12!\n" +
+	"\floses_memory\x18\x02 \x01(\bR\vlosesMemory\x12\"\n" +
+	"\rtrash_keep_ms\x18\x03 \x01(\x03R\vtrashKeepMs\x12\x19\n" +
+	"\bnot_kept\x18\x04 \x01(\tR\anotKept\"\xf4\x01\n" +
+	"\n" +
+	"TrashEntry\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x18\n" +
+	"\amachine\x18\x04 \x01(\tR\amachine\x12\x12\n" +
+	"\x04uuid\x18\x05 \x01(\tR\x04uuid\x12\x12\n" +
+	"\x04disk\x18\x06 \x01(\tR\x04disk\x12\x1e\n" +
+	"\n" +
+	"checkpoint\x18\a \x01(\tR\n" +
+	"checkpoint\x12\x13\n" +
+	"\x05at_ms\x18\b \x01(\x03R\x04atMs\x12\x1d\n" +
+	"\n" +
+	"expires_ms\x18\t \x01(\x03R\texpiresMs\x12\x14\n" +
+	"\x05bytes\x18\n" +
+	" \x01(\x03R\x05bytes\"0\n" +
+	"\x10TrashListRequest\x12\x1c\n" +
+	"\x06volume\x18\x01 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\"\x82\x01\n" +
+	"\x11TrashListResponse\x124\n" +
+	"\aentries\x18\x01 \x03(\v2\x1a.quorate.api.v1.TrashEntryR\aentries\x12\x17\n" +
+	"\akeep_ms\x18\x02 \x01(\x03R\x06keepMs\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x03 \x03(\tR\n" +
+	"unreadable\"\x94\x01\n" +
+	"\x13TrashRestoreRequest\x12\x14\n" +
+	"\x05entry\x18\x01 \x01(\tR\x05entry\x12\x1c\n" +
+	"\x06volume\x18\x02 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\x12\x19\n" +
+	"\bnew_name\x18\x03 \x01(\tR\anewName\x12\x18\n" +
+	"\areplace\x18\x04 \x01(\bR\areplace\x12\x14\n" +
+	"\x05check\x18\x05 \x01(\bR\x05check\"\x9e\x02\n" +
+	"\x14TrashRestoreResponse\x120\n" +
+	"\x05entry\x18\x01 \x01(\v2\x1a.quorate.api.v1.TrashEntryR\x05entry\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
+	"\breplaces\x18\x03 \x01(\bR\breplaces\x12!\n" +
+	"\fnew_identity\x18\x04 \x01(\bR\vnewIdentity\x12\x14\n" +
+	"\x05trash\x18\x05 \x01(\tR\x05trash\x12\x1a\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12\x19\n" +
+	"\bnot_kept\x18\a \x01(\tR\anotKept:4ҵ\x180entry name replaces new_identity trash? warnings\"K\n" +
+	"\x11TrashEmptyRequest\x12\x18\n" +
+	"\aentries\x18\x01 \x03(\tR\aentries\x12\x1c\n" +
+	"\x06volume\x18\x02 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\"J\n" +
+	"\x12TrashEmptyResponse\x124\n" +
+	"\adeleted\x18\x01 \x03(\v2\x1a.quorate.api.v1.TrashEntryR\adeleted\";\n" +
+	"\x0fTrashSetRequest\x12\x1c\n" +
+	"\akeep_ms\x18\x01 \x01(\x03H\x00R\x06keepMs\x88\x01\x01B\n" +
+	"\n" +
+	"\b_keep_ms\"+\n" +
+	"\x10TrashSetResponse\x12\x17\n" +
+	"\akeep_ms\x18\x01 \x01(\x03R\x06keepMs2\xb7\x01\n" +
 	"\x10EnrolmentService\x12X\n" +
 	"\tChallenge\x12 .quorate.api.v1.ChallengeRequest\x1a!.quorate.api.v1.ChallengeResponse\"\x06\x82\xb5\x18\x02\b\x01\x12I\n" +
 	"\x04Open\x12\x1b.quorate.api.v1.OpenRequest\x1a\x1c.quorate.api.v1.OpenResponse\"\x06\x82\xb5\x18\x02\b\x012\xbc\x14\n" +
@@ -28890,7 +29678,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eBackupProgress\x12%.quorate.api.v1.BackupProgressRequest\x1a&.quorate.api.v1.BackupProgressResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12`\n" +
 	"\vBackupReach\x12\".quorate.api.v1.BackupReachRequest\x1a#.quorate.api.v1.BackupReachResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12R\n" +
 	"\aCertify\x12\x1e.quorate.api.v1.CertifyRequest\x1a\x1f.quorate.api.v1.CertifyResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12O\n" +
-	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xdbt\n" +
+	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\x9by\n" +
 	"\x0eClusterService\x12T\n" +
 	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12W\n" +
 	"\bValidate\x12\x1f.quorate.api.v1.ValidateRequest\x1a\x1e.quorate.api.v1.ValidateUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12\xa2\x01\n" +
@@ -28978,7 +29766,13 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eCheckpointList\x12%.quorate.api.v1.CheckpointListRequest\x1a&.quorate.api.v1.CheckpointListResponse\"\n" +
 	"\x82\xb5\x18\x06\x18\x01(\x01@\x01\x12e\n" +
 	"\x10CheckpointCreate\x12'.quorate.api.v1.CheckpointCreateRequest\x1a\x1e.quorate.api.v1.CheckpointInfo\"\b\x82\xb5\x18\x04(\x01H\x01\x12o\n" +
-	"\x10CheckpointRevert\x12'.quorate.api.v1.CheckpointRevertRequest\x1a(.quorate.api.v1.CheckpointRevertResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12o\n" +
+	"\x10CheckpointRevert\x12'.quorate.api.v1.CheckpointRevertRequest\x1a(.quorate.api.v1.CheckpointRevertResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12y\n" +
+	"\x15CheckpointRevertCheck\x12'.quorate.api.v1.CheckpointRevertRequest\x1a-.quorate.api.v1.CheckpointRevertCheckResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
+	"\tTrashList\x12 .quorate.api.v1.TrashListRequest\x1a!.quorate.api.v1.TrashListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12c\n" +
+	"\fTrashRestore\x12#.quorate.api.v1.TrashRestoreRequest\x1a$.quorate.api.v1.TrashRestoreResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12\xa8\x01\n" +
+	"\n" +
+	"TrashEmpty\x12!.quorate.api.v1.TrashEmptyRequest\x1a\".quorate.api.v1.TrashEmptyResponse\"S\x82\xb5\x18O(\x012Konly root on a node can empty the trash: run `clusterctl trash empty` there\x12W\n" +
+	"\bTrashSet\x12\x1f.quorate.api.v1.TrashSetRequest\x1a .quorate.api.v1.TrashSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12o\n" +
 	"\x10CheckpointDelete\x12'.quorate.api.v1.CheckpointDeleteRequest\x1a(.quorate.api.v1.CheckpointDeleteResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Q\n" +
 	"\x06VmMove\x12\x1d.quorate.api.v1.VmMoveRequest\x1a\x1e.quorate.api.v1.VmMoveResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12S\n" +
 	"\x06VmShow\x12\x1d.quorate.api.v1.VmShowRequest\x1a\x1e.quorate.api.v1.VmShowResponse\"\n" +
@@ -29081,428 +29875,438 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 	return file_cluster_api_apipb_api_proto_rawDescData
 }
 
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 419)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 429)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
-	(*QuorumLost)(nil),                   // 0: quorate.api.v1.QuorumLost
-	(*ChallengeRequest)(nil),             // 1: quorate.api.v1.ChallengeRequest
-	(*ChallengeResponse)(nil),            // 2: quorate.api.v1.ChallengeResponse
-	(*OpenRequest)(nil),                  // 3: quorate.api.v1.OpenRequest
-	(*OpenResponse)(nil),                 // 4: quorate.api.v1.OpenResponse
-	(*Address)(nil),                      // 5: quorate.api.v1.Address
-	(*DescribeRequest)(nil),              // 6: quorate.api.v1.DescribeRequest
-	(*NodeDescription)(nil),              // 7: quorate.api.v1.NodeDescription
-	(*FuseLimits)(nil),                   // 8: quorate.api.v1.FuseLimits
-	(*Bridges)(nil),                      // 9: quorate.api.v1.Bridges
-	(*Bridge)(nil),                       // 10: quorate.api.v1.Bridge
-	(*CpuModel)(nil),                     // 11: quorate.api.v1.CpuModel
-	(*EnrollRequest)(nil),                // 12: quorate.api.v1.EnrollRequest
-	(*EnrollResponse)(nil),               // 13: quorate.api.v1.EnrollResponse
-	(*JoinRequest)(nil),                  // 14: quorate.api.v1.JoinRequest
-	(*Peer)(nil),                         // 15: quorate.api.v1.Peer
-	(*JoinResponse)(nil),                 // 16: quorate.api.v1.JoinResponse
-	(*Chap)(nil),                         // 17: quorate.api.v1.Chap
-	(*SanDiscoverRequest)(nil),           // 18: quorate.api.v1.SanDiscoverRequest
-	(*SanDiscoverResponse)(nil),          // 19: quorate.api.v1.SanDiscoverResponse
-	(*SanTarget)(nil),                    // 20: quorate.api.v1.SanTarget
-	(*Lun)(nil),                          // 21: quorate.api.v1.Lun
-	(*SanLoginRequest)(nil),              // 22: quorate.api.v1.SanLoginRequest
-	(*SanLoginResponse)(nil),             // 23: quorate.api.v1.SanLoginResponse
-	(*SanListRequest)(nil),               // 24: quorate.api.v1.SanListRequest
-	(*SanListResponse)(nil),              // 25: quorate.api.v1.SanListResponse
-	(*ProbeLunRequest)(nil),              // 26: quorate.api.v1.ProbeLunRequest
-	(*ProbeLunResponse)(nil),             // 27: quorate.api.v1.ProbeLunResponse
-	(*ProbeShareRequest)(nil),            // 28: quorate.api.v1.ProbeShareRequest
-	(*ProbeShareResponse)(nil),           // 29: quorate.api.v1.ProbeShareResponse
-	(*ProbeUnitRequest)(nil),             // 30: quorate.api.v1.ProbeUnitRequest
-	(*ProbeUnitResponse)(nil),            // 31: quorate.api.v1.ProbeUnitResponse
-	(*StandingRequest)(nil),              // 32: quorate.api.v1.StandingRequest
-	(*StandingResponse)(nil),             // 33: quorate.api.v1.StandingResponse
-	(*ReachRequest)(nil),                 // 34: quorate.api.v1.ReachRequest
-	(*ReachResponse)(nil),                // 35: quorate.api.v1.ReachResponse
-	(*Reached)(nil),                      // 36: quorate.api.v1.Reached
-	(*SurveyRequest)(nil),                // 37: quorate.api.v1.SurveyRequest
-	(*SurveyResponse)(nil),               // 38: quorate.api.v1.SurveyResponse
-	(*QemuBuild)(nil),                    // 39: quorate.api.v1.QemuBuild
-	(*SurveyedBridge)(nil),               // 40: quorate.api.v1.SurveyedBridge
-	(*ProbeVlansRequest)(nil),            // 41: quorate.api.v1.ProbeVlansRequest
-	(*ProbeVlansResponse)(nil),           // 42: quorate.api.v1.ProbeVlansResponse
-	(*ProbedInterface)(nil),              // 43: quorate.api.v1.ProbedInterface
-	(*ReceivedProbes)(nil),               // 44: quorate.api.v1.ReceivedProbes
-	(*TimeSource)(nil),                   // 45: quorate.api.v1.TimeSource
-	(*ResolvedHost)(nil),                 // 46: quorate.api.v1.ResolvedHost
-	(*Program)(nil),                      // 47: quorate.api.v1.Program
-	(*MigrationsRequest)(nil),            // 48: quorate.api.v1.MigrationsRequest
-	(*MigrationsResponse)(nil),           // 49: quorate.api.v1.MigrationsResponse
-	(*StorageProgressRequest)(nil),       // 50: quorate.api.v1.StorageProgressRequest
-	(*StorageProgressResponse)(nil),      // 51: quorate.api.v1.StorageProgressResponse
-	(*VmMoveStorageRequest)(nil),         // 52: quorate.api.v1.VmMoveStorageRequest
-	(*StorageUpdate)(nil),                // 53: quorate.api.v1.StorageUpdate
-	(*Progress)(nil),                     // 54: quorate.api.v1.Progress
-	(*VersionRequest)(nil),               // 55: quorate.api.v1.VersionRequest
-	(*VersionResponse)(nil),              // 56: quorate.api.v1.VersionResponse
-	(*ValidateRequest)(nil),              // 57: quorate.api.v1.ValidateRequest
-	(*ValidateUpdate)(nil),               // 58: quorate.api.v1.ValidateUpdate
-	(*Check)(nil),                        // 59: quorate.api.v1.Check
-	(*Report)(nil),                       // 60: quorate.api.v1.Report
-	(*CreateRequest)(nil),                // 61: quorate.api.v1.CreateRequest
-	(*NodeAddRequest)(nil),               // 62: quorate.api.v1.NodeAddRequest
-	(*NodeSetRequest)(nil),               // 63: quorate.api.v1.NodeSetRequest
-	(*ClassList)(nil),                    // 64: quorate.api.v1.ClassList
-	(*LoadRequest)(nil),                  // 65: quorate.api.v1.LoadRequest
-	(*LoadResponse)(nil),                 // 66: quorate.api.v1.LoadResponse
-	(*Use)(nil),                          // 67: quorate.api.v1.Use
-	(*UpdateRunRequest)(nil),             // 68: quorate.api.v1.UpdateRunRequest
-	(*UpdateShowRequest)(nil),            // 69: quorate.api.v1.UpdateShowRequest
-	(*UpdateCancelRequest)(nil),          // 70: quorate.api.v1.UpdateCancelRequest
-	(*UpdateInfo)(nil),                   // 71: quorate.api.v1.UpdateInfo
-	(*UpdateNodeInfo)(nil),               // 72: quorate.api.v1.UpdateNodeInfo
-	(*BalanceShowRequest)(nil),           // 73: quorate.api.v1.BalanceShowRequest
-	(*BalanceSetRequest)(nil),            // 74: quorate.api.v1.BalanceSetRequest
-	(*BalanceInfo)(nil),                  // 75: quorate.api.v1.BalanceInfo
-	(*NodeLoad)(nil),                     // 76: quorate.api.v1.NodeLoad
-	(*BalanceRunRequest)(nil),            // 77: quorate.api.v1.BalanceRunRequest
-	(*BalanceRunResponse)(nil),           // 78: quorate.api.v1.BalanceRunResponse
-	(*BalanceMove)(nil),                  // 79: quorate.api.v1.BalanceMove
-	(*BalanceTestRequest)(nil),           // 80: quorate.api.v1.BalanceTestRequest
-	(*BalanceTestResponse)(nil),          // 81: quorate.api.v1.BalanceTestResponse
-	(*NodeSetResponse)(nil),              // 82: quorate.api.v1.NodeSetResponse
-	(*NodeRemoveRequest)(nil),            // 83: quorate.api.v1.NodeRemoveRequest
-	(*NodeRemoveResponse)(nil),           // 84: quorate.api.v1.NodeRemoveResponse
-	(*NodeDrainRequest)(nil),             // 85: quorate.api.v1.NodeDrainRequest
-	(*NodeDrainResponse)(nil),            // 86: quorate.api.v1.NodeDrainResponse
-	(*DrainItem)(nil),                    // 87: quorate.api.v1.DrainItem
-	(*DrainInfo)(nil),                    // 88: quorate.api.v1.DrainInfo
-	(*NodeResumeRequest)(nil),            // 89: quorate.api.v1.NodeResumeRequest
-	(*NodeResumeResponse)(nil),           // 90: quorate.api.v1.NodeResumeResponse
-	(*FenceInfo)(nil),                    // 91: quorate.api.v1.FenceInfo
-	(*FenceListRequest)(nil),             // 92: quorate.api.v1.FenceListRequest
-	(*FenceListResponse)(nil),            // 93: quorate.api.v1.FenceListResponse
-	(*FenceSetRequest)(nil),              // 94: quorate.api.v1.FenceSetRequest
-	(*FenceTestRequest)(nil),             // 95: quorate.api.v1.FenceTestRequest
-	(*FenceTestResponse)(nil),            // 96: quorate.api.v1.FenceTestResponse
-	(*PowerState)(nil),                   // 97: quorate.api.v1.PowerState
-	(*NotifyInfo)(nil),                   // 98: quorate.api.v1.NotifyInfo
-	(*NotifyListRequest)(nil),            // 99: quorate.api.v1.NotifyListRequest
-	(*NotifyListResponse)(nil),           // 100: quorate.api.v1.NotifyListResponse
-	(*NotifyAddRequest)(nil),             // 101: quorate.api.v1.NotifyAddRequest
-	(*NotifyRemoveRequest)(nil),          // 102: quorate.api.v1.NotifyRemoveRequest
-	(*NotifyRemoveResponse)(nil),         // 103: quorate.api.v1.NotifyRemoveResponse
-	(*NotifyTestRequest)(nil),            // 104: quorate.api.v1.NotifyTestRequest
-	(*NotifyTestResponse)(nil),           // 105: quorate.api.v1.NotifyTestResponse
-	(*SentTest)(nil),                     // 106: quorate.api.v1.SentTest
-	(*SendTestRequest)(nil),              // 107: quorate.api.v1.SendTestRequest
-	(*SendTestResponse)(nil),             // 108: quorate.api.v1.SendTestResponse
-	(*BackupTargetInfo)(nil),             // 109: quorate.api.v1.BackupTargetInfo
-	(*BackupArchive)(nil),                // 110: quorate.api.v1.BackupArchive
-	(*BackupTargetSettings)(nil),         // 111: quorate.api.v1.BackupTargetSettings
-	(*BackupTargetListRequest)(nil),      // 112: quorate.api.v1.BackupTargetListRequest
-	(*BackupTargetListResponse)(nil),     // 113: quorate.api.v1.BackupTargetListResponse
-	(*BackupTargetAddRequest)(nil),       // 114: quorate.api.v1.BackupTargetAddRequest
-	(*BackupTargetSetRequest)(nil),       // 115: quorate.api.v1.BackupTargetSetRequest
-	(*BackupTargetRemoveRequest)(nil),    // 116: quorate.api.v1.BackupTargetRemoveRequest
-	(*BackupTargetRemoveResponse)(nil),   // 117: quorate.api.v1.BackupTargetRemoveResponse
-	(*BackupReachRequest)(nil),           // 118: quorate.api.v1.BackupReachRequest
-	(*BackupReachResponse)(nil),          // 119: quorate.api.v1.BackupReachResponse
-	(*BackupScheduleInfo)(nil),           // 120: quorate.api.v1.BackupScheduleInfo
-	(*BackupScheduleListRequest)(nil),    // 121: quorate.api.v1.BackupScheduleListRequest
-	(*BackupScheduleListResponse)(nil),   // 122: quorate.api.v1.BackupScheduleListResponse
-	(*BackupScheduleSetRequest)(nil),     // 123: quorate.api.v1.BackupScheduleSetRequest
-	(*BackupScheduleRemoveRequest)(nil),  // 124: quorate.api.v1.BackupScheduleRemoveRequest
-	(*BackupScheduleRemoveResponse)(nil), // 125: quorate.api.v1.BackupScheduleRemoveResponse
-	(*BackupStanding)(nil),               // 126: quorate.api.v1.BackupStanding
-	(*BackupStatusRequest)(nil),          // 127: quorate.api.v1.BackupStatusRequest
-	(*BackupStatusResponse)(nil),         // 128: quorate.api.v1.BackupStatusResponse
-	(*BackupJobInfo)(nil),                // 129: quorate.api.v1.BackupJobInfo
-	(*TaskListRequest)(nil),              // 130: quorate.api.v1.TaskListRequest
-	(*TaskListResponse)(nil),             // 131: quorate.api.v1.TaskListResponse
-	(*TaskRequest)(nil),                  // 132: quorate.api.v1.TaskRequest
-	(*TaskInfo)(nil),                     // 133: quorate.api.v1.TaskInfo
-	(*BackupRunRequest)(nil),             // 134: quorate.api.v1.BackupRunRequest
-	(*BackupJobsRequest)(nil),            // 135: quorate.api.v1.BackupJobsRequest
-	(*BackupJobsResponse)(nil),           // 136: quorate.api.v1.BackupJobsResponse
-	(*BackupCancelRequest)(nil),          // 137: quorate.api.v1.BackupCancelRequest
-	(*BackupCancelResponse)(nil),         // 138: quorate.api.v1.BackupCancelResponse
-	(*BackupProgressRequest)(nil),        // 139: quorate.api.v1.BackupProgressRequest
-	(*BackupProgressResponse)(nil),       // 140: quorate.api.v1.BackupProgressResponse
-	(*BackupPointInfo)(nil),              // 141: quorate.api.v1.BackupPointInfo
-	(*BackupDiskInfo)(nil),               // 142: quorate.api.v1.BackupDiskInfo
-	(*BackupListRequest)(nil),            // 143: quorate.api.v1.BackupListRequest
-	(*BackupListResponse)(nil),           // 144: quorate.api.v1.BackupListResponse
-	(*BackupChoice)(nil),                 // 145: quorate.api.v1.BackupChoice
-	(*BackupShowRequest)(nil),            // 146: quorate.api.v1.BackupShowRequest
-	(*BackupFetchRequest)(nil),           // 147: quorate.api.v1.BackupFetchRequest
-	(*BackupFetchResponse)(nil),          // 148: quorate.api.v1.BackupFetchResponse
-	(*BackupRemoveRequest)(nil),          // 149: quorate.api.v1.BackupRemoveRequest
-	(*BackupVerifyRequest)(nil),          // 150: quorate.api.v1.BackupVerifyRequest
-	(*BackupRestoreRequest)(nil),         // 151: quorate.api.v1.BackupRestoreRequest
-	(*BackupUpdate)(nil),                 // 152: quorate.api.v1.BackupUpdate
-	(*FenceNowRequest)(nil),              // 153: quorate.api.v1.FenceNowRequest
-	(*FenceNowResponse)(nil),             // 154: quorate.api.v1.FenceNowResponse
-	(*TestPowerRequest)(nil),             // 155: quorate.api.v1.TestPowerRequest
-	(*TestPowerResponse)(nil),            // 156: quorate.api.v1.TestPowerResponse
-	(*QuarantineClearRequest)(nil),       // 157: quorate.api.v1.QuarantineClearRequest
-	(*QuarantineClearResponse)(nil),      // 158: quorate.api.v1.QuarantineClearResponse
-	(*DisarmRequest)(nil),                // 159: quorate.api.v1.DisarmRequest
-	(*DisarmResponse)(nil),               // 160: quorate.api.v1.DisarmResponse
-	(*DisarmInfo)(nil),                   // 161: quorate.api.v1.DisarmInfo
-	(*ArmRequest)(nil),                   // 162: quorate.api.v1.ArmRequest
-	(*ArmResponse)(nil),                  // 163: quorate.api.v1.ArmResponse
-	(*StatusRequest)(nil),                // 164: quorate.api.v1.StatusRequest
-	(*StatusResponse)(nil),               // 165: quorate.api.v1.StatusResponse
-	(*SanPathInfo)(nil),                  // 166: quorate.api.v1.SanPathInfo
-	(*ProblemInfo)(nil),                  // 167: quorate.api.v1.ProblemInfo
-	(*GroupSetRequest)(nil),              // 168: quorate.api.v1.GroupSetRequest
-	(*GroupNames)(nil),                   // 169: quorate.api.v1.GroupNames
-	(*NodeNames)(nil),                    // 170: quorate.api.v1.NodeNames
-	(*GroupSetResponse)(nil),             // 171: quorate.api.v1.GroupSetResponse
-	(*RuleSetRequest)(nil),               // 172: quorate.api.v1.RuleSetRequest
-	(*RuleSetResponse)(nil),              // 173: quorate.api.v1.RuleSetResponse
-	(*RuleRemoveRequest)(nil),            // 174: quorate.api.v1.RuleRemoveRequest
-	(*RuleRemoveResponse)(nil),           // 175: quorate.api.v1.RuleRemoveResponse
-	(*ExplainRequest)(nil),               // 176: quorate.api.v1.ExplainRequest
-	(*ExplainResponse)(nil),              // 177: quorate.api.v1.ExplainResponse
-	(*NodeVerdict)(nil),                  // 178: quorate.api.v1.NodeVerdict
-	(*PlanRequest)(nil),                  // 179: quorate.api.v1.PlanRequest
-	(*PlanResponse)(nil),                 // 180: quorate.api.v1.PlanResponse
-	(*PlanItem)(nil),                     // 181: quorate.api.v1.PlanItem
-	(*VirtualNetworkInfo)(nil),           // 182: quorate.api.v1.VirtualNetworkInfo
-	(*VirtualNetworkNode)(nil),           // 183: quorate.api.v1.VirtualNetworkNode
-	(*VirtualNetworkSetRequest)(nil),     // 184: quorate.api.v1.VirtualNetworkSetRequest
-	(*VirtualNetworkSetResponse)(nil),    // 185: quorate.api.v1.VirtualNetworkSetResponse
-	(*VirtualNetworkRemoveRequest)(nil),  // 186: quorate.api.v1.VirtualNetworkRemoveRequest
-	(*VirtualNetworkRemoveResponse)(nil), // 187: quorate.api.v1.VirtualNetworkRemoveResponse
-	(*NetworkInfo)(nil),                  // 188: quorate.api.v1.NetworkInfo
-	(*NetworkAddress)(nil),               // 189: quorate.api.v1.NetworkAddress
-	(*ClusterSetRequest)(nil),            // 190: quorate.api.v1.ClusterSetRequest
-	(*ClusterSetResponse)(nil),           // 191: quorate.api.v1.ClusterSetResponse
-	(*ClusterCpuRequest)(nil),            // 192: quorate.api.v1.ClusterCpuRequest
-	(*ClusterCpuSetRequest)(nil),         // 193: quorate.api.v1.ClusterCpuSetRequest
-	(*ClusterCpuResponse)(nil),           // 194: quorate.api.v1.ClusterCpuResponse
-	(*CpuNode)(nil),                      // 195: quorate.api.v1.CpuNode
-	(*CpuMachine)(nil),                   // 196: quorate.api.v1.CpuMachine
-	(*ClusterUpgradeRequest)(nil),        // 197: quorate.api.v1.ClusterUpgradeRequest
-	(*ClusterUpgradeResponse)(nil),       // 198: quorate.api.v1.ClusterUpgradeResponse
-	(*ClusterBackupRequest)(nil),         // 199: quorate.api.v1.ClusterBackupRequest
-	(*ClusterBackupResponse)(nil),        // 200: quorate.api.v1.ClusterBackupResponse
-	(*ClusterRestoreRequest)(nil),        // 201: quorate.api.v1.ClusterRestoreRequest
-	(*ClusterDestroyRequest)(nil),        // 202: quorate.api.v1.ClusterDestroyRequest
-	(*ConfigExportRequest)(nil),          // 203: quorate.api.v1.ConfigExportRequest
-	(*ConfigExportResponse)(nil),         // 204: quorate.api.v1.ConfigExportResponse
-	(*UserAddRequest)(nil),               // 205: quorate.api.v1.UserAddRequest
-	(*UserRenewRequest)(nil),             // 206: quorate.api.v1.UserRenewRequest
-	(*UserRenewResponse)(nil),            // 207: quorate.api.v1.UserRenewResponse
-	(*ConsoleLoginRequest)(nil),          // 208: quorate.api.v1.ConsoleLoginRequest
-	(*ConsoleLoginResponse)(nil),         // 209: quorate.api.v1.ConsoleLoginResponse
-	(*ConsoleRedeemRequest)(nil),         // 210: quorate.api.v1.ConsoleRedeemRequest
-	(*ConsoleRedeemResponse)(nil),        // 211: quorate.api.v1.ConsoleRedeemResponse
-	(*ConsoleSignOutRequest)(nil),        // 212: quorate.api.v1.ConsoleSignOutRequest
-	(*ConsoleSignOutResponse)(nil),       // 213: quorate.api.v1.ConsoleSignOutResponse
-	(*ConfigListRequest)(nil),            // 214: quorate.api.v1.ConfigListRequest
-	(*ConfigListResponse)(nil),           // 215: quorate.api.v1.ConfigListResponse
-	(*AdministratorInfo)(nil),            // 216: quorate.api.v1.AdministratorInfo
-	(*ConfigRevokeRequest)(nil),          // 217: quorate.api.v1.ConfigRevokeRequest
-	(*ConfigRevokeResponse)(nil),         // 218: quorate.api.v1.ConfigRevokeResponse
-	(*CertifyRequest)(nil),               // 219: quorate.api.v1.CertifyRequest
-	(*CertifyResponse)(nil),              // 220: quorate.api.v1.CertifyResponse
-	(*SecretRequest)(nil),                // 221: quorate.api.v1.SecretRequest
-	(*SecretResponse)(nil),               // 222: quorate.api.v1.SecretResponse
-	(*TrustShowRequest)(nil),             // 223: quorate.api.v1.TrustShowRequest
-	(*TrustInfo)(nil),                    // 224: quorate.api.v1.TrustInfo
-	(*AuthorityInfo)(nil),                // 225: quorate.api.v1.AuthorityInfo
-	(*TrustNode)(nil),                    // 226: quorate.api.v1.TrustNode
-	(*TrustRotateRequest)(nil),           // 227: quorate.api.v1.TrustRotateRequest
-	(*NetworkSetRequest)(nil),            // 228: quorate.api.v1.NetworkSetRequest
-	(*NetworkSetResponse)(nil),           // 229: quorate.api.v1.NetworkSetResponse
-	(*ClusterInfo)(nil),                  // 230: quorate.api.v1.ClusterInfo
-	(*QuorumInfo)(nil),                   // 231: quorate.api.v1.QuorumInfo
-	(*Vote)(nil),                         // 232: quorate.api.v1.Vote
-	(*Witness)(nil),                      // 233: quorate.api.v1.Witness
-	(*NodeInfo)(nil),                     // 234: quorate.api.v1.NodeInfo
-	(*WatchdogInfo)(nil),                 // 235: quorate.api.v1.WatchdogInfo
-	(*DiskInfo)(nil),                     // 236: quorate.api.v1.DiskInfo
-	(*VolumeInfo)(nil),                   // 237: quorate.api.v1.VolumeInfo
-	(*VolumeOnNode)(nil),                 // 238: quorate.api.v1.VolumeOnNode
-	(*PauseCount)(nil),                   // 239: quorate.api.v1.PauseCount
-	(*GroupInfo)(nil),                    // 240: quorate.api.v1.GroupInfo
-	(*WatchInfo)(nil),                    // 241: quorate.api.v1.WatchInfo
-	(*WatchItem)(nil),                    // 242: quorate.api.v1.WatchItem
-	(*ResourceInfo)(nil),                 // 243: quorate.api.v1.ResourceInfo
-	(*GroupCreateRequest)(nil),           // 244: quorate.api.v1.GroupCreateRequest
-	(*GroupCreateResponse)(nil),          // 245: quorate.api.v1.GroupCreateResponse
-	(*GroupMoveRequest)(nil),             // 246: quorate.api.v1.GroupMoveRequest
-	(*GroupMoveResponse)(nil),            // 247: quorate.api.v1.GroupMoveResponse
-	(*ResourceSetRequest)(nil),           // 248: quorate.api.v1.ResourceSetRequest
-	(*Needs)(nil),                        // 249: quorate.api.v1.Needs
-	(*ResourceSetResponse)(nil),          // 250: quorate.api.v1.ResourceSetResponse
-	(*ResourceRemoveRequest)(nil),        // 251: quorate.api.v1.ResourceRemoveRequest
-	(*ResourceRemoveResponse)(nil),       // 252: quorate.api.v1.ResourceRemoveResponse
-	(*PolicyInfo)(nil),                   // 253: quorate.api.v1.PolicyInfo
-	(*PlacementSetRequest)(nil),          // 254: quorate.api.v1.PlacementSetRequest
-	(*PlacementShowRequest)(nil),         // 255: quorate.api.v1.PlacementShowRequest
-	(*PlacementInfo)(nil),                // 256: quorate.api.v1.PlacementInfo
-	(*RoomInfo)(nil),                     // 257: quorate.api.v1.RoomInfo
-	(*ShortageInfo)(nil),                 // 258: quorate.api.v1.ShortageInfo
-	(*FailoverListRequest)(nil),          // 259: quorate.api.v1.FailoverListRequest
-	(*FailoverListResponse)(nil),         // 260: quorate.api.v1.FailoverListResponse
-	(*FailoverInfo)(nil),                 // 261: quorate.api.v1.FailoverInfo
-	(*FailoverProofInfo)(nil),            // 262: quorate.api.v1.FailoverProofInfo
-	(*FailoverGroupInfo)(nil),            // 263: quorate.api.v1.FailoverGroupInfo
-	(*FailoverPartInfo)(nil),             // 264: quorate.api.v1.FailoverPartInfo
-	(*RuleInfo)(nil),                     // 265: quorate.api.v1.RuleInfo
-	(*Profile)(nil),                      // 266: quorate.api.v1.Profile
-	(*QuorumSetRequest)(nil),             // 267: quorate.api.v1.QuorumSetRequest
-	(*QuorumForceRequest)(nil),           // 268: quorate.api.v1.QuorumForceRequest
-	(*QuorumForceResponse)(nil),          // 269: quorate.api.v1.QuorumForceResponse
-	(*QuorumSetResponse)(nil),            // 270: quorate.api.v1.QuorumSetResponse
-	(*DiskAddRequest)(nil),               // 271: quorate.api.v1.DiskAddRequest
-	(*DiskAddResponse)(nil),              // 272: quorate.api.v1.DiskAddResponse
-	(*CsvEnableRequest)(nil),             // 273: quorate.api.v1.CsvEnableRequest
-	(*CsvEnableResponse)(nil),            // 274: quorate.api.v1.CsvEnableResponse
-	(*CsvAddRequest)(nil),                // 275: quorate.api.v1.CsvAddRequest
-	(*CsvAddResponse)(nil),               // 276: quorate.api.v1.CsvAddResponse
-	(*CsvCheckRequest)(nil),              // 277: quorate.api.v1.CsvCheckRequest
-	(*CsvCheckResponse)(nil),             // 278: quorate.api.v1.CsvCheckResponse
-	(*VolumeFinding)(nil),                // 279: quorate.api.v1.VolumeFinding
-	(*CsvMaintenanceRequest)(nil),        // 280: quorate.api.v1.CsvMaintenanceRequest
-	(*CsvMaintenanceResponse)(nil),       // 281: quorate.api.v1.CsvMaintenanceResponse
-	(*CsvSetRequest)(nil),                // 282: quorate.api.v1.CsvSetRequest
-	(*CsvSetResponse)(nil),               // 283: quorate.api.v1.CsvSetResponse
-	(*CsvRemoveRequest)(nil),             // 284: quorate.api.v1.CsvRemoveRequest
-	(*CsvRemoveResponse)(nil),            // 285: quorate.api.v1.CsvRemoveResponse
-	(*AnswerDirectoryRequest)(nil),       // 286: quorate.api.v1.AnswerDirectoryRequest
-	(*AnswerDirectoryResponse)(nil),      // 287: quorate.api.v1.AnswerDirectoryResponse
-	(*GrowVolumeRequest)(nil),            // 288: quorate.api.v1.GrowVolumeRequest
-	(*GrowVolumeResponse)(nil),           // 289: quorate.api.v1.GrowVolumeResponse
-	(*CsvTrafficRequest)(nil),            // 290: quorate.api.v1.CsvTrafficRequest
-	(*CsvTrafficResponse)(nil),           // 291: quorate.api.v1.CsvTrafficResponse
-	(*VolumeTraffic)(nil),                // 292: quorate.api.v1.VolumeTraffic
-	(*CsvGrowRequest)(nil),               // 293: quorate.api.v1.CsvGrowRequest
-	(*CsvGrowResponse)(nil),              // 294: quorate.api.v1.CsvGrowResponse
-	(*CsvMoveRequest)(nil),               // 295: quorate.api.v1.CsvMoveRequest
-	(*CsvMoveResponse)(nil),              // 296: quorate.api.v1.CsvMoveResponse
-	(*VmCreateRequest)(nil),              // 297: quorate.api.v1.VmCreateRequest
-	(*CloudInit)(nil),                    // 298: quorate.api.v1.CloudInit
-	(*VmHardware)(nil),                   // 299: quorate.api.v1.VmHardware
-	(*VmCreateResponse)(nil),             // 300: quorate.api.v1.VmCreateResponse
-	(*VmImportRequest)(nil),              // 301: quorate.api.v1.VmImportRequest
-	(*ImportNetwork)(nil),                // 302: quorate.api.v1.ImportNetwork
-	(*VmImportResponse)(nil),             // 303: quorate.api.v1.VmImportResponse
-	(*ImportedDisk)(nil),                 // 304: quorate.api.v1.ImportedDisk
-	(*ImportedCard)(nil),                 // 305: quorate.api.v1.ImportedCard
-	(*VmCreateProgressRequest)(nil),      // 306: quorate.api.v1.VmCreateProgressRequest
-	(*VmCreateProgressResponse)(nil),     // 307: quorate.api.v1.VmCreateProgressResponse
-	(*VmAddRequest)(nil),                 // 308: quorate.api.v1.VmAddRequest
-	(*VmAddResponse)(nil),                // 309: quorate.api.v1.VmAddResponse
-	(*VmRemoveRequest)(nil),              // 310: quorate.api.v1.VmRemoveRequest
-	(*VmRemoveResponse)(nil),             // 311: quorate.api.v1.VmRemoveResponse
-	(*VmDeleteRequest)(nil),              // 312: quorate.api.v1.VmDeleteRequest
-	(*VmDeleteResponse)(nil),             // 313: quorate.api.v1.VmDeleteResponse
-	(*VmCloneRequest)(nil),               // 314: quorate.api.v1.VmCloneRequest
-	(*VmCloneResponse)(nil),              // 315: quorate.api.v1.VmCloneResponse
-	(*VmTemplateRequest)(nil),            // 316: quorate.api.v1.VmTemplateRequest
-	(*VmTemplateResponse)(nil),           // 317: quorate.api.v1.VmTemplateResponse
-	(*VmRenameRequest)(nil),              // 318: quorate.api.v1.VmRenameRequest
-	(*VmRenameResponse)(nil),             // 319: quorate.api.v1.VmRenameResponse
-	(*VmStartRequest)(nil),               // 320: quorate.api.v1.VmStartRequest
-	(*VmStartResponse)(nil),              // 321: quorate.api.v1.VmStartResponse
-	(*VmStopRequest)(nil),                // 322: quorate.api.v1.VmStopRequest
-	(*VmStopResponse)(nil),               // 323: quorate.api.v1.VmStopResponse
-	(*VmSaveRequest)(nil),                // 324: quorate.api.v1.VmSaveRequest
-	(*VmSaveResponse)(nil),               // 325: quorate.api.v1.VmSaveResponse
-	(*PeerInfo)(nil),                     // 326: quorate.api.v1.PeerInfo
-	(*PeerEnrollRequest)(nil),            // 327: quorate.api.v1.PeerEnrollRequest
-	(*PeerEnrollResponse)(nil),           // 328: quorate.api.v1.PeerEnrollResponse
-	(*PeerAddRequest)(nil),               // 329: quorate.api.v1.PeerAddRequest
-	(*PeerSetRequest)(nil),               // 330: quorate.api.v1.PeerSetRequest
-	(*PeerRequest)(nil),                  // 331: quorate.api.v1.PeerRequest
-	(*ReplicaInfo)(nil),                  // 332: quorate.api.v1.ReplicaInfo
-	(*ReplicaListRequest)(nil),           // 333: quorate.api.v1.ReplicaListRequest
-	(*ReplicaListResponse)(nil),          // 334: quorate.api.v1.ReplicaListResponse
-	(*ReplicaRequest)(nil),               // 335: quorate.api.v1.ReplicaRequest
-	(*ReplicaPointInfo)(nil),             // 336: quorate.api.v1.ReplicaPointInfo
-	(*ReplicaPointsResponse)(nil),        // 337: quorate.api.v1.ReplicaPointsResponse
-	(*ReplicaEnableRequest)(nil),         // 338: quorate.api.v1.ReplicaEnableRequest
-	(*ReplicaFailoverRequest)(nil),       // 339: quorate.api.v1.ReplicaFailoverRequest
-	(*ReplicaTestRequest)(nil),           // 340: quorate.api.v1.ReplicaTestRequest
-	(*ReplicaUpdate)(nil),                // 341: quorate.api.v1.ReplicaUpdate
-	(*CheckpointInfo)(nil),               // 342: quorate.api.v1.CheckpointInfo
-	(*CheckpointListRequest)(nil),        // 343: quorate.api.v1.CheckpointListRequest
-	(*CheckpointListResponse)(nil),       // 344: quorate.api.v1.CheckpointListResponse
-	(*CheckpointCreateRequest)(nil),      // 345: quorate.api.v1.CheckpointCreateRequest
-	(*CheckpointRevertRequest)(nil),      // 346: quorate.api.v1.CheckpointRevertRequest
-	(*CheckpointRevertResponse)(nil),     // 347: quorate.api.v1.CheckpointRevertResponse
-	(*CheckpointDeleteRequest)(nil),      // 348: quorate.api.v1.CheckpointDeleteRequest
-	(*CheckpointDeleteResponse)(nil),     // 349: quorate.api.v1.CheckpointDeleteResponse
-	(*VmDiscardStateRequest)(nil),        // 350: quorate.api.v1.VmDiscardStateRequest
-	(*VmDiscardStateResponse)(nil),       // 351: quorate.api.v1.VmDiscardStateResponse
-	(*VmMoveRequest)(nil),                // 352: quorate.api.v1.VmMoveRequest
-	(*VmMoveResponse)(nil),               // 353: quorate.api.v1.VmMoveResponse
-	(*VmMediumRequest)(nil),              // 354: quorate.api.v1.VmMediumRequest
-	(*VmMediumResponse)(nil),             // 355: quorate.api.v1.VmMediumResponse
-	(*VmChangeRequest)(nil),              // 356: quorate.api.v1.VmChangeRequest
-	(*VmSet)(nil),                        // 357: quorate.api.v1.VmSet
-	(*VmTags)(nil),                       // 358: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                    // 359: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                    // 360: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                   // 361: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                 // 362: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                    // 363: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                    // 364: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                 // 365: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),             // 366: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                 // 367: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                   // 368: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                   // 369: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                   // 370: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),              // 371: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                  // 372: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                    // 373: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),             // 374: quorate.api.v1.MediaAddResponse
-	(*MediaListRequest)(nil),             // 375: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),            // 376: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),           // 377: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),          // 378: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),          // 379: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),         // 380: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),            // 381: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),           // 382: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                // 383: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),               // 384: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                        // 385: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),          // 386: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),           // 387: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),             // 388: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),        // 389: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),       // 390: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                   // 391: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),        // 392: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),       // 393: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),             // 394: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),         // 395: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),        // 396: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),       // 397: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),      // 398: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),            // 399: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),          // 400: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),         // 401: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),              // 402: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),              // 403: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),             // 404: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),            // 405: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                     // 406: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                // 407: quorate.api.v1.EventsRequest
-	(*Event)(nil),                        // 408: quorate.api.v1.Event
-	nil,                                  // 409: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                  // 410: quorate.api.v1.ProbedInterface.DivertedEntry
-	nil,                                  // 411: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                  // 412: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                  // 413: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                  // 414: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                  // 415: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                  // 416: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                  // 417: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                  // 418: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*descriptorpb.MessageOptions)(nil),  // 419: google.protobuf.MessageOptions
+	(*QuorumLost)(nil),                    // 0: quorate.api.v1.QuorumLost
+	(*ChallengeRequest)(nil),              // 1: quorate.api.v1.ChallengeRequest
+	(*ChallengeResponse)(nil),             // 2: quorate.api.v1.ChallengeResponse
+	(*OpenRequest)(nil),                   // 3: quorate.api.v1.OpenRequest
+	(*OpenResponse)(nil),                  // 4: quorate.api.v1.OpenResponse
+	(*Address)(nil),                       // 5: quorate.api.v1.Address
+	(*DescribeRequest)(nil),               // 6: quorate.api.v1.DescribeRequest
+	(*NodeDescription)(nil),               // 7: quorate.api.v1.NodeDescription
+	(*FuseLimits)(nil),                    // 8: quorate.api.v1.FuseLimits
+	(*Bridges)(nil),                       // 9: quorate.api.v1.Bridges
+	(*Bridge)(nil),                        // 10: quorate.api.v1.Bridge
+	(*CpuModel)(nil),                      // 11: quorate.api.v1.CpuModel
+	(*EnrollRequest)(nil),                 // 12: quorate.api.v1.EnrollRequest
+	(*EnrollResponse)(nil),                // 13: quorate.api.v1.EnrollResponse
+	(*JoinRequest)(nil),                   // 14: quorate.api.v1.JoinRequest
+	(*Peer)(nil),                          // 15: quorate.api.v1.Peer
+	(*JoinResponse)(nil),                  // 16: quorate.api.v1.JoinResponse
+	(*Chap)(nil),                          // 17: quorate.api.v1.Chap
+	(*SanDiscoverRequest)(nil),            // 18: quorate.api.v1.SanDiscoverRequest
+	(*SanDiscoverResponse)(nil),           // 19: quorate.api.v1.SanDiscoverResponse
+	(*SanTarget)(nil),                     // 20: quorate.api.v1.SanTarget
+	(*Lun)(nil),                           // 21: quorate.api.v1.Lun
+	(*SanLoginRequest)(nil),               // 22: quorate.api.v1.SanLoginRequest
+	(*SanLoginResponse)(nil),              // 23: quorate.api.v1.SanLoginResponse
+	(*SanListRequest)(nil),                // 24: quorate.api.v1.SanListRequest
+	(*SanListResponse)(nil),               // 25: quorate.api.v1.SanListResponse
+	(*ProbeLunRequest)(nil),               // 26: quorate.api.v1.ProbeLunRequest
+	(*ProbeLunResponse)(nil),              // 27: quorate.api.v1.ProbeLunResponse
+	(*ProbeShareRequest)(nil),             // 28: quorate.api.v1.ProbeShareRequest
+	(*ProbeShareResponse)(nil),            // 29: quorate.api.v1.ProbeShareResponse
+	(*ProbeUnitRequest)(nil),              // 30: quorate.api.v1.ProbeUnitRequest
+	(*ProbeUnitResponse)(nil),             // 31: quorate.api.v1.ProbeUnitResponse
+	(*StandingRequest)(nil),               // 32: quorate.api.v1.StandingRequest
+	(*StandingResponse)(nil),              // 33: quorate.api.v1.StandingResponse
+	(*ReachRequest)(nil),                  // 34: quorate.api.v1.ReachRequest
+	(*ReachResponse)(nil),                 // 35: quorate.api.v1.ReachResponse
+	(*Reached)(nil),                       // 36: quorate.api.v1.Reached
+	(*SurveyRequest)(nil),                 // 37: quorate.api.v1.SurveyRequest
+	(*SurveyResponse)(nil),                // 38: quorate.api.v1.SurveyResponse
+	(*QemuBuild)(nil),                     // 39: quorate.api.v1.QemuBuild
+	(*SurveyedBridge)(nil),                // 40: quorate.api.v1.SurveyedBridge
+	(*ProbeVlansRequest)(nil),             // 41: quorate.api.v1.ProbeVlansRequest
+	(*ProbeVlansResponse)(nil),            // 42: quorate.api.v1.ProbeVlansResponse
+	(*ProbedInterface)(nil),               // 43: quorate.api.v1.ProbedInterface
+	(*ReceivedProbes)(nil),                // 44: quorate.api.v1.ReceivedProbes
+	(*TimeSource)(nil),                    // 45: quorate.api.v1.TimeSource
+	(*ResolvedHost)(nil),                  // 46: quorate.api.v1.ResolvedHost
+	(*Program)(nil),                       // 47: quorate.api.v1.Program
+	(*MigrationsRequest)(nil),             // 48: quorate.api.v1.MigrationsRequest
+	(*MigrationsResponse)(nil),            // 49: quorate.api.v1.MigrationsResponse
+	(*StorageProgressRequest)(nil),        // 50: quorate.api.v1.StorageProgressRequest
+	(*StorageProgressResponse)(nil),       // 51: quorate.api.v1.StorageProgressResponse
+	(*VmMoveStorageRequest)(nil),          // 52: quorate.api.v1.VmMoveStorageRequest
+	(*StorageUpdate)(nil),                 // 53: quorate.api.v1.StorageUpdate
+	(*Progress)(nil),                      // 54: quorate.api.v1.Progress
+	(*VersionRequest)(nil),                // 55: quorate.api.v1.VersionRequest
+	(*VersionResponse)(nil),               // 56: quorate.api.v1.VersionResponse
+	(*ValidateRequest)(nil),               // 57: quorate.api.v1.ValidateRequest
+	(*ValidateUpdate)(nil),                // 58: quorate.api.v1.ValidateUpdate
+	(*Check)(nil),                         // 59: quorate.api.v1.Check
+	(*Report)(nil),                        // 60: quorate.api.v1.Report
+	(*CreateRequest)(nil),                 // 61: quorate.api.v1.CreateRequest
+	(*NodeAddRequest)(nil),                // 62: quorate.api.v1.NodeAddRequest
+	(*NodeSetRequest)(nil),                // 63: quorate.api.v1.NodeSetRequest
+	(*ClassList)(nil),                     // 64: quorate.api.v1.ClassList
+	(*LoadRequest)(nil),                   // 65: quorate.api.v1.LoadRequest
+	(*LoadResponse)(nil),                  // 66: quorate.api.v1.LoadResponse
+	(*Use)(nil),                           // 67: quorate.api.v1.Use
+	(*UpdateRunRequest)(nil),              // 68: quorate.api.v1.UpdateRunRequest
+	(*UpdateShowRequest)(nil),             // 69: quorate.api.v1.UpdateShowRequest
+	(*UpdateCancelRequest)(nil),           // 70: quorate.api.v1.UpdateCancelRequest
+	(*UpdateInfo)(nil),                    // 71: quorate.api.v1.UpdateInfo
+	(*UpdateNodeInfo)(nil),                // 72: quorate.api.v1.UpdateNodeInfo
+	(*BalanceShowRequest)(nil),            // 73: quorate.api.v1.BalanceShowRequest
+	(*BalanceSetRequest)(nil),             // 74: quorate.api.v1.BalanceSetRequest
+	(*BalanceInfo)(nil),                   // 75: quorate.api.v1.BalanceInfo
+	(*NodeLoad)(nil),                      // 76: quorate.api.v1.NodeLoad
+	(*BalanceRunRequest)(nil),             // 77: quorate.api.v1.BalanceRunRequest
+	(*BalanceRunResponse)(nil),            // 78: quorate.api.v1.BalanceRunResponse
+	(*BalanceMove)(nil),                   // 79: quorate.api.v1.BalanceMove
+	(*BalanceTestRequest)(nil),            // 80: quorate.api.v1.BalanceTestRequest
+	(*BalanceTestResponse)(nil),           // 81: quorate.api.v1.BalanceTestResponse
+	(*NodeSetResponse)(nil),               // 82: quorate.api.v1.NodeSetResponse
+	(*NodeRemoveRequest)(nil),             // 83: quorate.api.v1.NodeRemoveRequest
+	(*NodeRemoveResponse)(nil),            // 84: quorate.api.v1.NodeRemoveResponse
+	(*NodeDrainRequest)(nil),              // 85: quorate.api.v1.NodeDrainRequest
+	(*NodeDrainResponse)(nil),             // 86: quorate.api.v1.NodeDrainResponse
+	(*DrainItem)(nil),                     // 87: quorate.api.v1.DrainItem
+	(*DrainInfo)(nil),                     // 88: quorate.api.v1.DrainInfo
+	(*NodeResumeRequest)(nil),             // 89: quorate.api.v1.NodeResumeRequest
+	(*NodeResumeResponse)(nil),            // 90: quorate.api.v1.NodeResumeResponse
+	(*FenceInfo)(nil),                     // 91: quorate.api.v1.FenceInfo
+	(*FenceListRequest)(nil),              // 92: quorate.api.v1.FenceListRequest
+	(*FenceListResponse)(nil),             // 93: quorate.api.v1.FenceListResponse
+	(*FenceSetRequest)(nil),               // 94: quorate.api.v1.FenceSetRequest
+	(*FenceTestRequest)(nil),              // 95: quorate.api.v1.FenceTestRequest
+	(*FenceTestResponse)(nil),             // 96: quorate.api.v1.FenceTestResponse
+	(*PowerState)(nil),                    // 97: quorate.api.v1.PowerState
+	(*NotifyInfo)(nil),                    // 98: quorate.api.v1.NotifyInfo
+	(*NotifyListRequest)(nil),             // 99: quorate.api.v1.NotifyListRequest
+	(*NotifyListResponse)(nil),            // 100: quorate.api.v1.NotifyListResponse
+	(*NotifyAddRequest)(nil),              // 101: quorate.api.v1.NotifyAddRequest
+	(*NotifyRemoveRequest)(nil),           // 102: quorate.api.v1.NotifyRemoveRequest
+	(*NotifyRemoveResponse)(nil),          // 103: quorate.api.v1.NotifyRemoveResponse
+	(*NotifyTestRequest)(nil),             // 104: quorate.api.v1.NotifyTestRequest
+	(*NotifyTestResponse)(nil),            // 105: quorate.api.v1.NotifyTestResponse
+	(*SentTest)(nil),                      // 106: quorate.api.v1.SentTest
+	(*SendTestRequest)(nil),               // 107: quorate.api.v1.SendTestRequest
+	(*SendTestResponse)(nil),              // 108: quorate.api.v1.SendTestResponse
+	(*BackupTargetInfo)(nil),              // 109: quorate.api.v1.BackupTargetInfo
+	(*BackupArchive)(nil),                 // 110: quorate.api.v1.BackupArchive
+	(*BackupTargetSettings)(nil),          // 111: quorate.api.v1.BackupTargetSettings
+	(*BackupTargetListRequest)(nil),       // 112: quorate.api.v1.BackupTargetListRequest
+	(*BackupTargetListResponse)(nil),      // 113: quorate.api.v1.BackupTargetListResponse
+	(*BackupTargetAddRequest)(nil),        // 114: quorate.api.v1.BackupTargetAddRequest
+	(*BackupTargetSetRequest)(nil),        // 115: quorate.api.v1.BackupTargetSetRequest
+	(*BackupTargetRemoveRequest)(nil),     // 116: quorate.api.v1.BackupTargetRemoveRequest
+	(*BackupTargetRemoveResponse)(nil),    // 117: quorate.api.v1.BackupTargetRemoveResponse
+	(*BackupReachRequest)(nil),            // 118: quorate.api.v1.BackupReachRequest
+	(*BackupReachResponse)(nil),           // 119: quorate.api.v1.BackupReachResponse
+	(*BackupScheduleInfo)(nil),            // 120: quorate.api.v1.BackupScheduleInfo
+	(*BackupScheduleListRequest)(nil),     // 121: quorate.api.v1.BackupScheduleListRequest
+	(*BackupScheduleListResponse)(nil),    // 122: quorate.api.v1.BackupScheduleListResponse
+	(*BackupScheduleSetRequest)(nil),      // 123: quorate.api.v1.BackupScheduleSetRequest
+	(*BackupScheduleRemoveRequest)(nil),   // 124: quorate.api.v1.BackupScheduleRemoveRequest
+	(*BackupScheduleRemoveResponse)(nil),  // 125: quorate.api.v1.BackupScheduleRemoveResponse
+	(*BackupStanding)(nil),                // 126: quorate.api.v1.BackupStanding
+	(*BackupStatusRequest)(nil),           // 127: quorate.api.v1.BackupStatusRequest
+	(*BackupStatusResponse)(nil),          // 128: quorate.api.v1.BackupStatusResponse
+	(*BackupJobInfo)(nil),                 // 129: quorate.api.v1.BackupJobInfo
+	(*TaskListRequest)(nil),               // 130: quorate.api.v1.TaskListRequest
+	(*TaskListResponse)(nil),              // 131: quorate.api.v1.TaskListResponse
+	(*TaskRequest)(nil),                   // 132: quorate.api.v1.TaskRequest
+	(*TaskInfo)(nil),                      // 133: quorate.api.v1.TaskInfo
+	(*BackupRunRequest)(nil),              // 134: quorate.api.v1.BackupRunRequest
+	(*BackupJobsRequest)(nil),             // 135: quorate.api.v1.BackupJobsRequest
+	(*BackupJobsResponse)(nil),            // 136: quorate.api.v1.BackupJobsResponse
+	(*BackupCancelRequest)(nil),           // 137: quorate.api.v1.BackupCancelRequest
+	(*BackupCancelResponse)(nil),          // 138: quorate.api.v1.BackupCancelResponse
+	(*BackupProgressRequest)(nil),         // 139: quorate.api.v1.BackupProgressRequest
+	(*BackupProgressResponse)(nil),        // 140: quorate.api.v1.BackupProgressResponse
+	(*BackupPointInfo)(nil),               // 141: quorate.api.v1.BackupPointInfo
+	(*BackupDiskInfo)(nil),                // 142: quorate.api.v1.BackupDiskInfo
+	(*BackupListRequest)(nil),             // 143: quorate.api.v1.BackupListRequest
+	(*BackupListResponse)(nil),            // 144: quorate.api.v1.BackupListResponse
+	(*BackupChoice)(nil),                  // 145: quorate.api.v1.BackupChoice
+	(*BackupShowRequest)(nil),             // 146: quorate.api.v1.BackupShowRequest
+	(*BackupFetchRequest)(nil),            // 147: quorate.api.v1.BackupFetchRequest
+	(*BackupFetchResponse)(nil),           // 148: quorate.api.v1.BackupFetchResponse
+	(*BackupRemoveRequest)(nil),           // 149: quorate.api.v1.BackupRemoveRequest
+	(*BackupVerifyRequest)(nil),           // 150: quorate.api.v1.BackupVerifyRequest
+	(*BackupRestoreRequest)(nil),          // 151: quorate.api.v1.BackupRestoreRequest
+	(*BackupUpdate)(nil),                  // 152: quorate.api.v1.BackupUpdate
+	(*FenceNowRequest)(nil),               // 153: quorate.api.v1.FenceNowRequest
+	(*FenceNowResponse)(nil),              // 154: quorate.api.v1.FenceNowResponse
+	(*TestPowerRequest)(nil),              // 155: quorate.api.v1.TestPowerRequest
+	(*TestPowerResponse)(nil),             // 156: quorate.api.v1.TestPowerResponse
+	(*QuarantineClearRequest)(nil),        // 157: quorate.api.v1.QuarantineClearRequest
+	(*QuarantineClearResponse)(nil),       // 158: quorate.api.v1.QuarantineClearResponse
+	(*DisarmRequest)(nil),                 // 159: quorate.api.v1.DisarmRequest
+	(*DisarmResponse)(nil),                // 160: quorate.api.v1.DisarmResponse
+	(*DisarmInfo)(nil),                    // 161: quorate.api.v1.DisarmInfo
+	(*ArmRequest)(nil),                    // 162: quorate.api.v1.ArmRequest
+	(*ArmResponse)(nil),                   // 163: quorate.api.v1.ArmResponse
+	(*StatusRequest)(nil),                 // 164: quorate.api.v1.StatusRequest
+	(*StatusResponse)(nil),                // 165: quorate.api.v1.StatusResponse
+	(*SanPathInfo)(nil),                   // 166: quorate.api.v1.SanPathInfo
+	(*ProblemInfo)(nil),                   // 167: quorate.api.v1.ProblemInfo
+	(*GroupSetRequest)(nil),               // 168: quorate.api.v1.GroupSetRequest
+	(*GroupNames)(nil),                    // 169: quorate.api.v1.GroupNames
+	(*NodeNames)(nil),                     // 170: quorate.api.v1.NodeNames
+	(*GroupSetResponse)(nil),              // 171: quorate.api.v1.GroupSetResponse
+	(*RuleSetRequest)(nil),                // 172: quorate.api.v1.RuleSetRequest
+	(*RuleSetResponse)(nil),               // 173: quorate.api.v1.RuleSetResponse
+	(*RuleRemoveRequest)(nil),             // 174: quorate.api.v1.RuleRemoveRequest
+	(*RuleRemoveResponse)(nil),            // 175: quorate.api.v1.RuleRemoveResponse
+	(*ExplainRequest)(nil),                // 176: quorate.api.v1.ExplainRequest
+	(*ExplainResponse)(nil),               // 177: quorate.api.v1.ExplainResponse
+	(*NodeVerdict)(nil),                   // 178: quorate.api.v1.NodeVerdict
+	(*PlanRequest)(nil),                   // 179: quorate.api.v1.PlanRequest
+	(*PlanResponse)(nil),                  // 180: quorate.api.v1.PlanResponse
+	(*PlanItem)(nil),                      // 181: quorate.api.v1.PlanItem
+	(*VirtualNetworkInfo)(nil),            // 182: quorate.api.v1.VirtualNetworkInfo
+	(*VirtualNetworkNode)(nil),            // 183: quorate.api.v1.VirtualNetworkNode
+	(*VirtualNetworkSetRequest)(nil),      // 184: quorate.api.v1.VirtualNetworkSetRequest
+	(*VirtualNetworkSetResponse)(nil),     // 185: quorate.api.v1.VirtualNetworkSetResponse
+	(*VirtualNetworkRemoveRequest)(nil),   // 186: quorate.api.v1.VirtualNetworkRemoveRequest
+	(*VirtualNetworkRemoveResponse)(nil),  // 187: quorate.api.v1.VirtualNetworkRemoveResponse
+	(*NetworkInfo)(nil),                   // 188: quorate.api.v1.NetworkInfo
+	(*NetworkAddress)(nil),                // 189: quorate.api.v1.NetworkAddress
+	(*ClusterSetRequest)(nil),             // 190: quorate.api.v1.ClusterSetRequest
+	(*ClusterSetResponse)(nil),            // 191: quorate.api.v1.ClusterSetResponse
+	(*ClusterCpuRequest)(nil),             // 192: quorate.api.v1.ClusterCpuRequest
+	(*ClusterCpuSetRequest)(nil),          // 193: quorate.api.v1.ClusterCpuSetRequest
+	(*ClusterCpuResponse)(nil),            // 194: quorate.api.v1.ClusterCpuResponse
+	(*CpuNode)(nil),                       // 195: quorate.api.v1.CpuNode
+	(*CpuMachine)(nil),                    // 196: quorate.api.v1.CpuMachine
+	(*ClusterUpgradeRequest)(nil),         // 197: quorate.api.v1.ClusterUpgradeRequest
+	(*ClusterUpgradeResponse)(nil),        // 198: quorate.api.v1.ClusterUpgradeResponse
+	(*ClusterBackupRequest)(nil),          // 199: quorate.api.v1.ClusterBackupRequest
+	(*ClusterBackupResponse)(nil),         // 200: quorate.api.v1.ClusterBackupResponse
+	(*ClusterRestoreRequest)(nil),         // 201: quorate.api.v1.ClusterRestoreRequest
+	(*ClusterDestroyRequest)(nil),         // 202: quorate.api.v1.ClusterDestroyRequest
+	(*ConfigExportRequest)(nil),           // 203: quorate.api.v1.ConfigExportRequest
+	(*ConfigExportResponse)(nil),          // 204: quorate.api.v1.ConfigExportResponse
+	(*UserAddRequest)(nil),                // 205: quorate.api.v1.UserAddRequest
+	(*UserRenewRequest)(nil),              // 206: quorate.api.v1.UserRenewRequest
+	(*UserRenewResponse)(nil),             // 207: quorate.api.v1.UserRenewResponse
+	(*ConsoleLoginRequest)(nil),           // 208: quorate.api.v1.ConsoleLoginRequest
+	(*ConsoleLoginResponse)(nil),          // 209: quorate.api.v1.ConsoleLoginResponse
+	(*ConsoleRedeemRequest)(nil),          // 210: quorate.api.v1.ConsoleRedeemRequest
+	(*ConsoleRedeemResponse)(nil),         // 211: quorate.api.v1.ConsoleRedeemResponse
+	(*ConsoleSignOutRequest)(nil),         // 212: quorate.api.v1.ConsoleSignOutRequest
+	(*ConsoleSignOutResponse)(nil),        // 213: quorate.api.v1.ConsoleSignOutResponse
+	(*ConfigListRequest)(nil),             // 214: quorate.api.v1.ConfigListRequest
+	(*ConfigListResponse)(nil),            // 215: quorate.api.v1.ConfigListResponse
+	(*AdministratorInfo)(nil),             // 216: quorate.api.v1.AdministratorInfo
+	(*ConfigRevokeRequest)(nil),           // 217: quorate.api.v1.ConfigRevokeRequest
+	(*ConfigRevokeResponse)(nil),          // 218: quorate.api.v1.ConfigRevokeResponse
+	(*CertifyRequest)(nil),                // 219: quorate.api.v1.CertifyRequest
+	(*CertifyResponse)(nil),               // 220: quorate.api.v1.CertifyResponse
+	(*SecretRequest)(nil),                 // 221: quorate.api.v1.SecretRequest
+	(*SecretResponse)(nil),                // 222: quorate.api.v1.SecretResponse
+	(*TrustShowRequest)(nil),              // 223: quorate.api.v1.TrustShowRequest
+	(*TrustInfo)(nil),                     // 224: quorate.api.v1.TrustInfo
+	(*AuthorityInfo)(nil),                 // 225: quorate.api.v1.AuthorityInfo
+	(*TrustNode)(nil),                     // 226: quorate.api.v1.TrustNode
+	(*TrustRotateRequest)(nil),            // 227: quorate.api.v1.TrustRotateRequest
+	(*NetworkSetRequest)(nil),             // 228: quorate.api.v1.NetworkSetRequest
+	(*NetworkSetResponse)(nil),            // 229: quorate.api.v1.NetworkSetResponse
+	(*ClusterInfo)(nil),                   // 230: quorate.api.v1.ClusterInfo
+	(*QuorumInfo)(nil),                    // 231: quorate.api.v1.QuorumInfo
+	(*Vote)(nil),                          // 232: quorate.api.v1.Vote
+	(*Witness)(nil),                       // 233: quorate.api.v1.Witness
+	(*NodeInfo)(nil),                      // 234: quorate.api.v1.NodeInfo
+	(*WatchdogInfo)(nil),                  // 235: quorate.api.v1.WatchdogInfo
+	(*DiskInfo)(nil),                      // 236: quorate.api.v1.DiskInfo
+	(*VolumeInfo)(nil),                    // 237: quorate.api.v1.VolumeInfo
+	(*VolumeOnNode)(nil),                  // 238: quorate.api.v1.VolumeOnNode
+	(*PauseCount)(nil),                    // 239: quorate.api.v1.PauseCount
+	(*GroupInfo)(nil),                     // 240: quorate.api.v1.GroupInfo
+	(*WatchInfo)(nil),                     // 241: quorate.api.v1.WatchInfo
+	(*WatchItem)(nil),                     // 242: quorate.api.v1.WatchItem
+	(*ResourceInfo)(nil),                  // 243: quorate.api.v1.ResourceInfo
+	(*GroupCreateRequest)(nil),            // 244: quorate.api.v1.GroupCreateRequest
+	(*GroupCreateResponse)(nil),           // 245: quorate.api.v1.GroupCreateResponse
+	(*GroupMoveRequest)(nil),              // 246: quorate.api.v1.GroupMoveRequest
+	(*GroupMoveResponse)(nil),             // 247: quorate.api.v1.GroupMoveResponse
+	(*ResourceSetRequest)(nil),            // 248: quorate.api.v1.ResourceSetRequest
+	(*Needs)(nil),                         // 249: quorate.api.v1.Needs
+	(*ResourceSetResponse)(nil),           // 250: quorate.api.v1.ResourceSetResponse
+	(*ResourceRemoveRequest)(nil),         // 251: quorate.api.v1.ResourceRemoveRequest
+	(*ResourceRemoveResponse)(nil),        // 252: quorate.api.v1.ResourceRemoveResponse
+	(*PolicyInfo)(nil),                    // 253: quorate.api.v1.PolicyInfo
+	(*PlacementSetRequest)(nil),           // 254: quorate.api.v1.PlacementSetRequest
+	(*PlacementShowRequest)(nil),          // 255: quorate.api.v1.PlacementShowRequest
+	(*PlacementInfo)(nil),                 // 256: quorate.api.v1.PlacementInfo
+	(*RoomInfo)(nil),                      // 257: quorate.api.v1.RoomInfo
+	(*ShortageInfo)(nil),                  // 258: quorate.api.v1.ShortageInfo
+	(*FailoverListRequest)(nil),           // 259: quorate.api.v1.FailoverListRequest
+	(*FailoverListResponse)(nil),          // 260: quorate.api.v1.FailoverListResponse
+	(*FailoverInfo)(nil),                  // 261: quorate.api.v1.FailoverInfo
+	(*FailoverProofInfo)(nil),             // 262: quorate.api.v1.FailoverProofInfo
+	(*FailoverGroupInfo)(nil),             // 263: quorate.api.v1.FailoverGroupInfo
+	(*FailoverPartInfo)(nil),              // 264: quorate.api.v1.FailoverPartInfo
+	(*RuleInfo)(nil),                      // 265: quorate.api.v1.RuleInfo
+	(*Profile)(nil),                       // 266: quorate.api.v1.Profile
+	(*QuorumSetRequest)(nil),              // 267: quorate.api.v1.QuorumSetRequest
+	(*QuorumForceRequest)(nil),            // 268: quorate.api.v1.QuorumForceRequest
+	(*QuorumForceResponse)(nil),           // 269: quorate.api.v1.QuorumForceResponse
+	(*QuorumSetResponse)(nil),             // 270: quorate.api.v1.QuorumSetResponse
+	(*DiskAddRequest)(nil),                // 271: quorate.api.v1.DiskAddRequest
+	(*DiskAddResponse)(nil),               // 272: quorate.api.v1.DiskAddResponse
+	(*CsvEnableRequest)(nil),              // 273: quorate.api.v1.CsvEnableRequest
+	(*CsvEnableResponse)(nil),             // 274: quorate.api.v1.CsvEnableResponse
+	(*CsvAddRequest)(nil),                 // 275: quorate.api.v1.CsvAddRequest
+	(*CsvAddResponse)(nil),                // 276: quorate.api.v1.CsvAddResponse
+	(*CsvCheckRequest)(nil),               // 277: quorate.api.v1.CsvCheckRequest
+	(*CsvCheckResponse)(nil),              // 278: quorate.api.v1.CsvCheckResponse
+	(*VolumeFinding)(nil),                 // 279: quorate.api.v1.VolumeFinding
+	(*CsvMaintenanceRequest)(nil),         // 280: quorate.api.v1.CsvMaintenanceRequest
+	(*CsvMaintenanceResponse)(nil),        // 281: quorate.api.v1.CsvMaintenanceResponse
+	(*CsvSetRequest)(nil),                 // 282: quorate.api.v1.CsvSetRequest
+	(*CsvSetResponse)(nil),                // 283: quorate.api.v1.CsvSetResponse
+	(*CsvRemoveRequest)(nil),              // 284: quorate.api.v1.CsvRemoveRequest
+	(*CsvRemoveResponse)(nil),             // 285: quorate.api.v1.CsvRemoveResponse
+	(*AnswerDirectoryRequest)(nil),        // 286: quorate.api.v1.AnswerDirectoryRequest
+	(*AnswerDirectoryResponse)(nil),       // 287: quorate.api.v1.AnswerDirectoryResponse
+	(*GrowVolumeRequest)(nil),             // 288: quorate.api.v1.GrowVolumeRequest
+	(*GrowVolumeResponse)(nil),            // 289: quorate.api.v1.GrowVolumeResponse
+	(*CsvTrafficRequest)(nil),             // 290: quorate.api.v1.CsvTrafficRequest
+	(*CsvTrafficResponse)(nil),            // 291: quorate.api.v1.CsvTrafficResponse
+	(*VolumeTraffic)(nil),                 // 292: quorate.api.v1.VolumeTraffic
+	(*CsvGrowRequest)(nil),                // 293: quorate.api.v1.CsvGrowRequest
+	(*CsvGrowResponse)(nil),               // 294: quorate.api.v1.CsvGrowResponse
+	(*CsvMoveRequest)(nil),                // 295: quorate.api.v1.CsvMoveRequest
+	(*CsvMoveResponse)(nil),               // 296: quorate.api.v1.CsvMoveResponse
+	(*VmCreateRequest)(nil),               // 297: quorate.api.v1.VmCreateRequest
+	(*CloudInit)(nil),                     // 298: quorate.api.v1.CloudInit
+	(*VmHardware)(nil),                    // 299: quorate.api.v1.VmHardware
+	(*VmCreateResponse)(nil),              // 300: quorate.api.v1.VmCreateResponse
+	(*VmImportRequest)(nil),               // 301: quorate.api.v1.VmImportRequest
+	(*ImportNetwork)(nil),                 // 302: quorate.api.v1.ImportNetwork
+	(*VmImportResponse)(nil),              // 303: quorate.api.v1.VmImportResponse
+	(*ImportedDisk)(nil),                  // 304: quorate.api.v1.ImportedDisk
+	(*ImportedCard)(nil),                  // 305: quorate.api.v1.ImportedCard
+	(*VmCreateProgressRequest)(nil),       // 306: quorate.api.v1.VmCreateProgressRequest
+	(*VmCreateProgressResponse)(nil),      // 307: quorate.api.v1.VmCreateProgressResponse
+	(*VmAddRequest)(nil),                  // 308: quorate.api.v1.VmAddRequest
+	(*VmAddResponse)(nil),                 // 309: quorate.api.v1.VmAddResponse
+	(*VmRemoveRequest)(nil),               // 310: quorate.api.v1.VmRemoveRequest
+	(*VmRemoveResponse)(nil),              // 311: quorate.api.v1.VmRemoveResponse
+	(*VmDeleteRequest)(nil),               // 312: quorate.api.v1.VmDeleteRequest
+	(*VmDeleteResponse)(nil),              // 313: quorate.api.v1.VmDeleteResponse
+	(*VmCloneRequest)(nil),                // 314: quorate.api.v1.VmCloneRequest
+	(*VmCloneResponse)(nil),               // 315: quorate.api.v1.VmCloneResponse
+	(*VmTemplateRequest)(nil),             // 316: quorate.api.v1.VmTemplateRequest
+	(*VmTemplateResponse)(nil),            // 317: quorate.api.v1.VmTemplateResponse
+	(*VmRenameRequest)(nil),               // 318: quorate.api.v1.VmRenameRequest
+	(*VmRenameResponse)(nil),              // 319: quorate.api.v1.VmRenameResponse
+	(*VmStartRequest)(nil),                // 320: quorate.api.v1.VmStartRequest
+	(*VmStartResponse)(nil),               // 321: quorate.api.v1.VmStartResponse
+	(*VmStopRequest)(nil),                 // 322: quorate.api.v1.VmStopRequest
+	(*VmStopResponse)(nil),                // 323: quorate.api.v1.VmStopResponse
+	(*VmSaveRequest)(nil),                 // 324: quorate.api.v1.VmSaveRequest
+	(*VmSaveResponse)(nil),                // 325: quorate.api.v1.VmSaveResponse
+	(*PeerInfo)(nil),                      // 326: quorate.api.v1.PeerInfo
+	(*PeerEnrollRequest)(nil),             // 327: quorate.api.v1.PeerEnrollRequest
+	(*PeerEnrollResponse)(nil),            // 328: quorate.api.v1.PeerEnrollResponse
+	(*PeerAddRequest)(nil),                // 329: quorate.api.v1.PeerAddRequest
+	(*PeerSetRequest)(nil),                // 330: quorate.api.v1.PeerSetRequest
+	(*PeerRequest)(nil),                   // 331: quorate.api.v1.PeerRequest
+	(*ReplicaInfo)(nil),                   // 332: quorate.api.v1.ReplicaInfo
+	(*ReplicaListRequest)(nil),            // 333: quorate.api.v1.ReplicaListRequest
+	(*ReplicaListResponse)(nil),           // 334: quorate.api.v1.ReplicaListResponse
+	(*ReplicaRequest)(nil),                // 335: quorate.api.v1.ReplicaRequest
+	(*ReplicaPointInfo)(nil),              // 336: quorate.api.v1.ReplicaPointInfo
+	(*ReplicaPointsResponse)(nil),         // 337: quorate.api.v1.ReplicaPointsResponse
+	(*ReplicaEnableRequest)(nil),          // 338: quorate.api.v1.ReplicaEnableRequest
+	(*ReplicaFailoverRequest)(nil),        // 339: quorate.api.v1.ReplicaFailoverRequest
+	(*ReplicaTestRequest)(nil),            // 340: quorate.api.v1.ReplicaTestRequest
+	(*ReplicaUpdate)(nil),                 // 341: quorate.api.v1.ReplicaUpdate
+	(*CheckpointInfo)(nil),                // 342: quorate.api.v1.CheckpointInfo
+	(*CheckpointListRequest)(nil),         // 343: quorate.api.v1.CheckpointListRequest
+	(*CheckpointListResponse)(nil),        // 344: quorate.api.v1.CheckpointListResponse
+	(*CheckpointCreateRequest)(nil),       // 345: quorate.api.v1.CheckpointCreateRequest
+	(*CheckpointRevertRequest)(nil),       // 346: quorate.api.v1.CheckpointRevertRequest
+	(*CheckpointRevertResponse)(nil),      // 347: quorate.api.v1.CheckpointRevertResponse
+	(*CheckpointDeleteRequest)(nil),       // 348: quorate.api.v1.CheckpointDeleteRequest
+	(*CheckpointDeleteResponse)(nil),      // 349: quorate.api.v1.CheckpointDeleteResponse
+	(*VmDiscardStateRequest)(nil),         // 350: quorate.api.v1.VmDiscardStateRequest
+	(*VmDiscardStateResponse)(nil),        // 351: quorate.api.v1.VmDiscardStateResponse
+	(*VmMoveRequest)(nil),                 // 352: quorate.api.v1.VmMoveRequest
+	(*VmMoveResponse)(nil),                // 353: quorate.api.v1.VmMoveResponse
+	(*VmMediumRequest)(nil),               // 354: quorate.api.v1.VmMediumRequest
+	(*VmMediumResponse)(nil),              // 355: quorate.api.v1.VmMediumResponse
+	(*VmChangeRequest)(nil),               // 356: quorate.api.v1.VmChangeRequest
+	(*VmSet)(nil),                         // 357: quorate.api.v1.VmSet
+	(*VmTags)(nil),                        // 358: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                     // 359: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                     // 360: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                    // 361: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                  // 362: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                     // 363: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                     // 364: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                  // 365: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),              // 366: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                  // 367: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                    // 368: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                    // 369: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                    // 370: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),               // 371: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                   // 372: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                     // 373: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),              // 374: quorate.api.v1.MediaAddResponse
+	(*MediaListRequest)(nil),              // 375: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),             // 376: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),            // 377: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),           // 378: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),           // 379: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),          // 380: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),             // 381: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),            // 382: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                 // 383: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),                // 384: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                         // 385: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),           // 386: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),            // 387: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),              // 388: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),         // 389: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),        // 390: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                    // 391: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),         // 392: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),        // 393: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),              // 394: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),          // 395: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),         // 396: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),        // 397: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),       // 398: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),             // 399: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),           // 400: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),          // 401: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),               // 402: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),               // 403: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),              // 404: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),             // 405: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                      // 406: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                 // 407: quorate.api.v1.EventsRequest
+	(*Event)(nil),                         // 408: quorate.api.v1.Event
+	(*CheckpointRevertCheckResponse)(nil), // 409: quorate.api.v1.CheckpointRevertCheckResponse
+	(*TrashEntry)(nil),                    // 410: quorate.api.v1.TrashEntry
+	(*TrashListRequest)(nil),              // 411: quorate.api.v1.TrashListRequest
+	(*TrashListResponse)(nil),             // 412: quorate.api.v1.TrashListResponse
+	(*TrashRestoreRequest)(nil),           // 413: quorate.api.v1.TrashRestoreRequest
+	(*TrashRestoreResponse)(nil),          // 414: quorate.api.v1.TrashRestoreResponse
+	(*TrashEmptyRequest)(nil),             // 415: quorate.api.v1.TrashEmptyRequest
+	(*TrashEmptyResponse)(nil),            // 416: quorate.api.v1.TrashEmptyResponse
+	(*TrashSetRequest)(nil),               // 417: quorate.api.v1.TrashSetRequest
+	(*TrashSetResponse)(nil),              // 418: quorate.api.v1.TrashSetResponse
+	nil,                                   // 419: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                   // 420: quorate.api.v1.ProbedInterface.DivertedEntry
+	nil,                                   // 421: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                   // 422: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                   // 423: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                   // 424: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                   // 425: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                   // 426: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                   // 427: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                   // 428: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	(*descriptorpb.MessageOptions)(nil),   // 429: google.protobuf.MessageOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	5,   // 0: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
@@ -29510,7 +30314,7 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	9,   // 2: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
 	182, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
 	8,   // 4: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	409, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	419, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
 	10,  // 6: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
 	15,  // 7: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
 	17,  // 8: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
@@ -29527,14 +30331,14 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	39,  // 19: quorate.api.v1.SurveyResponse.qemu:type_name -> quorate.api.v1.QemuBuild
 	43,  // 20: quorate.api.v1.ProbeVlansResponse.interfaces:type_name -> quorate.api.v1.ProbedInterface
 	44,  // 21: quorate.api.v1.ProbedInterface.received:type_name -> quorate.api.v1.ReceivedProbes
-	410, // 22: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
+	420, // 22: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
 	402, // 23: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
 	59,  // 24: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
 	60,  // 25: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
 	59,  // 26: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
 	64,  // 27: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
 	67,  // 28: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	411, // 29: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	421, // 29: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
 	72,  // 30: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
 	76,  // 31: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
 	66,  // 32: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
@@ -29542,9 +30346,9 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	74,  // 34: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
 	79,  // 35: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
 	87,  // 36: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	412, // 37: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	422, // 37: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
 	91,  // 38: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	413, // 39: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	423, // 39: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
 	97,  // 40: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
 	98,  // 41: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
 	106, // 42: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
@@ -29597,7 +30401,7 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	178, // 89: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
 	181, // 90: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
 	183, // 91: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	414, // 92: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	424, // 92: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
 	182, // 93: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
 	189, // 94: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
 	230, // 95: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
@@ -29618,10 +30422,10 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	243, // 110: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
 	241, // 111: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
 	242, // 112: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	415, // 113: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	425, // 113: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
 	240, // 114: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
 	240, // 115: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	416, // 116: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	426, // 116: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
 	249, // 117: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
 	240, // 118: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
 	257, // 119: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
@@ -29679,362 +30483,375 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	367, // 171: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
 	388, // 172: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
 	391, // 173: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	417, // 174: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	418, // 175: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	427, // 174: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	428, // 175: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
 	394, // 176: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
 	402, // 177: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
 	388, // 178: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
 	388, // 179: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
 	399, // 180: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	67,  // 181: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	419, // 182: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	419, // 183: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	419, // 184: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	1,   // 185: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	3,   // 186: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	6,   // 187: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	12,  // 188: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	14,  // 189: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	18,  // 190: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	22,  // 191: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	24,  // 192: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	26,  // 193: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	28,  // 194: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	30,  // 195: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	34,  // 196: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	37,  // 197: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	41,  // 198: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
-	32,  // 199: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	48,  // 200: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	65,  // 201: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	50,  // 202: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	389, // 203: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	392, // 204: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	277, // 205: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	286, // 206: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	288, // 207: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	155, // 208: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	107, // 209: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	139, // 210: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	118, // 211: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	219, // 212: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	221, // 213: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	55,  // 214: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	57,  // 215: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	61,  // 216: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	62,  // 217: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	63,  // 218: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	83,  // 219: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	85,  // 220: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	89,  // 221: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	157, // 222: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	92,  // 223: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	94,  // 224: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	95,  // 225: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	153, // 226: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	159, // 227: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	162, // 228: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	168, // 229: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	244, // 230: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	246, // 231: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	248, // 232: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	251, // 233: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	172, // 234: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	174, // 235: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	176, // 236: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	179, // 237: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	254, // 238: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	255, // 239: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	73,  // 240: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	74,  // 241: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	77,  // 242: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	80,  // 243: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	68,  // 244: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	69,  // 245: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	70,  // 246: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	259, // 247: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	164, // 248: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	267, // 249: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	268, // 250: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	271, // 251: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	273, // 252: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	275, // 253: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	277, // 254: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	295, // 255: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	280, // 256: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	284, // 257: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	282, // 258: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	290, // 259: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
-	293, // 260: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	297, // 261: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	301, // 262: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	306, // 263: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	308, // 264: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	310, // 265: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	312, // 266: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	314, // 267: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	316, // 268: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	318, // 269: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	320, // 270: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	322, // 271: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	324, // 272: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	350, // 273: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	327, // 274: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	329, // 275: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	330, // 276: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	331, // 277: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	331, // 278: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	333, // 279: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	335, // 280: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	338, // 281: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	335, // 282: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	335, // 283: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	339, // 284: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	340, // 285: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	343, // 286: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	345, // 287: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	346, // 288: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	348, // 289: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	352, // 290: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	383, // 291: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	354, // 292: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	356, // 293: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	371, // 294: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	375, // 295: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	377, // 296: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	379, // 297: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	381, // 298: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	52,  // 299: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	385, // 300: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	385, // 301: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	387, // 302: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	386, // 303: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	392, // 304: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	395, // 305: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	397, // 306: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	400, // 307: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	130, // 308: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
-	132, // 309: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
-	132, // 310: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
-	99,  // 311: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	101, // 312: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	102, // 313: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	104, // 314: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	112, // 315: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	114, // 316: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	115, // 317: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	116, // 318: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	121, // 319: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	123, // 320: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	124, // 321: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	127, // 322: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	134, // 323: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	135, // 324: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	137, // 325: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	143, // 326: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	146, // 327: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	147, // 328: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	149, // 329: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	150, // 330: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	151, // 331: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	407, // 332: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	403, // 333: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	405, // 334: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	228, // 335: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	184, // 336: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	186, // 337: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	190, // 338: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	192, // 339: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	193, // 340: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	197, // 341: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	199, // 342: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	201, // 343: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	202, // 344: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	203, // 345: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	205, // 346: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	206, // 347: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	208, // 348: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	210, // 349: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	212, // 350: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	214, // 351: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	217, // 352: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	223, // 353: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	227, // 354: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	2,   // 355: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	4,   // 356: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	7,   // 357: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	13,  // 358: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	16,  // 359: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	19,  // 360: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	23,  // 361: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	25,  // 362: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	27,  // 363: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	29,  // 364: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	31,  // 365: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	35,  // 366: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	38,  // 367: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	42,  // 368: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
-	33,  // 369: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	49,  // 370: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	66,  // 371: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	51,  // 372: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	390, // 373: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	393, // 374: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	278, // 375: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	287, // 376: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	289, // 377: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	156, // 378: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	108, // 379: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	140, // 380: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	119, // 381: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	220, // 382: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	222, // 383: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	56,  // 384: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	58,  // 385: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	54,  // 386: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	54,  // 387: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	82,  // 388: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	84,  // 389: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	86,  // 390: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	90,  // 391: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	158, // 392: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	93,  // 393: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	91,  // 394: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	96,  // 395: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	154, // 396: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	160, // 397: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	163, // 398: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	171, // 399: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	245, // 400: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	247, // 401: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	250, // 402: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	252, // 403: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	173, // 404: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	175, // 405: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	177, // 406: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	180, // 407: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	256, // 408: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	256, // 409: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	75,  // 410: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	75,  // 411: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	78,  // 412: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	81,  // 413: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	71,  // 414: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	71,  // 415: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	71,  // 416: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	260, // 417: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	165, // 418: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	270, // 419: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	269, // 420: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	272, // 421: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	274, // 422: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	276, // 423: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	278, // 424: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	296, // 425: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	281, // 426: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	285, // 427: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	283, // 428: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	291, // 429: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
-	294, // 430: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	300, // 431: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	303, // 432: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	307, // 433: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	309, // 434: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	311, // 435: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	313, // 436: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	315, // 437: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	317, // 438: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	319, // 439: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	321, // 440: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	323, // 441: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	325, // 442: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	351, // 443: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	328, // 444: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	326, // 445: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	326, // 446: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	326, // 447: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	326, // 448: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	334, // 449: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	337, // 450: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	332, // 451: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	332, // 452: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	332, // 453: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	341, // 454: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	341, // 455: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	344, // 456: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	342, // 457: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	347, // 458: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	349, // 459: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	353, // 460: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	384, // 461: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	355, // 462: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	366, // 463: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	374, // 464: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	376, // 465: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	378, // 466: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	380, // 467: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	382, // 468: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	53,  // 469: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	385, // 470: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	385, // 471: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	402, // 472: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	402, // 473: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	393, // 474: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	396, // 475: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	398, // 476: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	401, // 477: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	131, // 478: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
-	133, // 479: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
-	133, // 480: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
-	100, // 481: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	98,  // 482: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	103, // 483: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	105, // 484: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	113, // 485: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	109, // 486: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	109, // 487: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	117, // 488: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	122, // 489: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	120, // 490: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	125, // 491: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	128, // 492: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	136, // 493: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	136, // 494: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	138, // 495: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	144, // 496: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	141, // 497: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	148, // 498: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	141, // 499: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	152, // 500: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	152, // 501: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	408, // 502: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	404, // 503: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	406, // 504: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	229, // 505: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	185, // 506: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	187, // 507: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	191, // 508: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	194, // 509: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	194, // 510: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	198, // 511: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	200, // 512: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	54,  // 513: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	54,  // 514: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	204, // 515: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	204, // 516: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	207, // 517: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	209, // 518: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	211, // 519: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	213, // 520: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	215, // 521: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	218, // 522: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	224, // 523: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	54,  // 524: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	355, // [355:525] is the sub-list for method output_type
-	185, // [185:355] is the sub-list for method input_type
-	185, // [185:185] is the sub-list for extension type_name
-	182, // [182:185] is the sub-list for extension extendee
-	0,   // [0:182] is the sub-list for field type_name
+	410, // 181: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
+	410, // 182: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
+	410, // 183: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
+	67,  // 184: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	429, // 185: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	429, // 186: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	429, // 187: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	1,   // 188: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	3,   // 189: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	6,   // 190: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	12,  // 191: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	14,  // 192: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	18,  // 193: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	22,  // 194: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	24,  // 195: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	26,  // 196: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	28,  // 197: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	30,  // 198: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	34,  // 199: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	37,  // 200: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	41,  // 201: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
+	32,  // 202: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	48,  // 203: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	65,  // 204: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	50,  // 205: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	389, // 206: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	392, // 207: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	277, // 208: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	286, // 209: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	288, // 210: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	155, // 211: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	107, // 212: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	139, // 213: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	118, // 214: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	219, // 215: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	221, // 216: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	55,  // 217: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	57,  // 218: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	61,  // 219: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	62,  // 220: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	63,  // 221: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	83,  // 222: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	85,  // 223: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	89,  // 224: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	157, // 225: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	92,  // 226: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	94,  // 227: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	95,  // 228: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	153, // 229: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	159, // 230: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	162, // 231: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	168, // 232: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	244, // 233: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	246, // 234: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	248, // 235: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	251, // 236: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	172, // 237: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	174, // 238: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	176, // 239: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	179, // 240: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	254, // 241: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	255, // 242: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	73,  // 243: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	74,  // 244: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	77,  // 245: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	80,  // 246: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	68,  // 247: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	69,  // 248: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	70,  // 249: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	259, // 250: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	164, // 251: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	267, // 252: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	268, // 253: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	271, // 254: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	273, // 255: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	275, // 256: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	277, // 257: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	295, // 258: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	280, // 259: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	284, // 260: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	282, // 261: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	290, // 262: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	293, // 263: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	297, // 264: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	301, // 265: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	306, // 266: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	308, // 267: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	310, // 268: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	312, // 269: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	314, // 270: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	316, // 271: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	318, // 272: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	320, // 273: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	322, // 274: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	324, // 275: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	350, // 276: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	327, // 277: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	329, // 278: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	330, // 279: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	331, // 280: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	331, // 281: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	333, // 282: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	335, // 283: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	338, // 284: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	335, // 285: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	335, // 286: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	339, // 287: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	340, // 288: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	343, // 289: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	345, // 290: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	346, // 291: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	346, // 292: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
+	411, // 293: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
+	413, // 294: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
+	415, // 295: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
+	417, // 296: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
+	348, // 297: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	352, // 298: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	383, // 299: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	354, // 300: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	356, // 301: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	371, // 302: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	375, // 303: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	377, // 304: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	379, // 305: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	381, // 306: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	52,  // 307: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	385, // 308: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	385, // 309: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	387, // 310: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	386, // 311: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	392, // 312: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	395, // 313: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	397, // 314: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	400, // 315: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	130, // 316: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
+	132, // 317: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
+	132, // 318: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
+	99,  // 319: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	101, // 320: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	102, // 321: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	104, // 322: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	112, // 323: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	114, // 324: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	115, // 325: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	116, // 326: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	121, // 327: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	123, // 328: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	124, // 329: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	127, // 330: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	134, // 331: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	135, // 332: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	137, // 333: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	143, // 334: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	146, // 335: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	147, // 336: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	149, // 337: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	150, // 338: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	151, // 339: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	407, // 340: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	403, // 341: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	405, // 342: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	228, // 343: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	184, // 344: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	186, // 345: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	190, // 346: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	192, // 347: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	193, // 348: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	197, // 349: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	199, // 350: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	201, // 351: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	202, // 352: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	203, // 353: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	205, // 354: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	206, // 355: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	208, // 356: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	210, // 357: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	212, // 358: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	214, // 359: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	217, // 360: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	223, // 361: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	227, // 362: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	2,   // 363: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	4,   // 364: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	7,   // 365: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	13,  // 366: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	16,  // 367: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	19,  // 368: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	23,  // 369: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	25,  // 370: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	27,  // 371: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	29,  // 372: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	31,  // 373: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	35,  // 374: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	38,  // 375: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	42,  // 376: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
+	33,  // 377: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	49,  // 378: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	66,  // 379: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	51,  // 380: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	390, // 381: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	393, // 382: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	278, // 383: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	287, // 384: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	289, // 385: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	156, // 386: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	108, // 387: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	140, // 388: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	119, // 389: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	220, // 390: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	222, // 391: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	56,  // 392: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	58,  // 393: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	54,  // 394: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	54,  // 395: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	82,  // 396: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	84,  // 397: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	86,  // 398: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	90,  // 399: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	158, // 400: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	93,  // 401: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	91,  // 402: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	96,  // 403: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	154, // 404: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	160, // 405: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	163, // 406: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	171, // 407: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	245, // 408: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	247, // 409: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	250, // 410: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	252, // 411: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	173, // 412: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	175, // 413: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	177, // 414: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	180, // 415: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	256, // 416: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	256, // 417: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	75,  // 418: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	75,  // 419: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	78,  // 420: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	81,  // 421: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	71,  // 422: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	71,  // 423: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	71,  // 424: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	260, // 425: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	165, // 426: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	270, // 427: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	269, // 428: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	272, // 429: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	274, // 430: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	276, // 431: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	278, // 432: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	296, // 433: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	281, // 434: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	285, // 435: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	283, // 436: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	291, // 437: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	294, // 438: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	300, // 439: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	303, // 440: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	307, // 441: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	309, // 442: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	311, // 443: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	313, // 444: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	315, // 445: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	317, // 446: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	319, // 447: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	321, // 448: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	323, // 449: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	325, // 450: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	351, // 451: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	328, // 452: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	326, // 453: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	326, // 454: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	326, // 455: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	326, // 456: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	334, // 457: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	337, // 458: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	332, // 459: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	332, // 460: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	332, // 461: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	341, // 462: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	341, // 463: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	344, // 464: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	342, // 465: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	347, // 466: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	409, // 467: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
+	412, // 468: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
+	414, // 469: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
+	416, // 470: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
+	418, // 471: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
+	349, // 472: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	353, // 473: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	384, // 474: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	355, // 475: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	366, // 476: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	374, // 477: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	376, // 478: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	378, // 479: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	380, // 480: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	382, // 481: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	53,  // 482: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	385, // 483: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	385, // 484: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	402, // 485: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	402, // 486: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	393, // 487: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	396, // 488: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	398, // 489: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	401, // 490: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	131, // 491: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
+	133, // 492: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
+	133, // 493: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
+	100, // 494: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	98,  // 495: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	103, // 496: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	105, // 497: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	113, // 498: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	109, // 499: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	109, // 500: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	117, // 501: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	122, // 502: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	120, // 503: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	125, // 504: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	128, // 505: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	136, // 506: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	136, // 507: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	138, // 508: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	144, // 509: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	141, // 510: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	148, // 511: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	141, // 512: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	152, // 513: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	152, // 514: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	408, // 515: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	404, // 516: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	406, // 517: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	229, // 518: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	185, // 519: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	187, // 520: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	191, // 521: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	194, // 522: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	194, // 523: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	198, // 524: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	200, // 525: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	54,  // 526: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	54,  // 527: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	204, // 528: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	204, // 529: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	207, // 530: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	209, // 531: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	211, // 532: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	213, // 533: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	215, // 534: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	218, // 535: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	224, // 536: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	54,  // 537: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	363, // [363:538] is the sub-list for method output_type
+	188, // [188:363] is the sub-list for method input_type
+	188, // [188:188] is the sub-list for extension type_name
+	185, // [185:188] is the sub-list for extension extendee
+	0,   // [0:185] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -30071,13 +30888,14 @@ func file_cluster_api_apipb_api_proto_init() {
 	file_cluster_api_apipb_api_proto_msgTypes[364].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[388].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[400].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[417].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   419,
+			NumMessages:   429,
 			NumExtensions: 3,
 			NumServices:   3,
 		},

@@ -107,6 +107,14 @@ func (c GrowDisk) apply(s, _ *vm.Settings) error {
 type RemoveDisk struct {
 	Disk   string
 	Delete bool
+	// Trash gets the file that is to be deleted first. It may be nil.
+	Trash Discarder
+}
+
+// A Discarder may keep the file of a disk that a machine with these settings does not have any more.
+type Discarder interface {
+	// Discard moves the file at path elsewhere, and reports whether it did.
+	Discard(s vm.Settings, d vm.Disk, path string) (kept bool, err error)
 }
 
 func (c RemoveDisk) apply(s, running *vm.Settings) error {

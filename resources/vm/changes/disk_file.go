@@ -104,12 +104,19 @@ func createDisk(path string, size int64) (undo func() error, err error) {
 }
 
 // deleteDisk removes the file of a disk that no machine uses any more.
-func deleteDisk(folder string, d vm.Disk) error {
+func deleteDisk(folder string, s vm.Settings, d vm.Disk, trash Discarder) error {
 	root, err := os.OpenRoot(folder)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
+	if _, err := root.Lstat(d.Path); err == nil && trash != nil { // which follows no link out of the directory
+		if kept, err := trash.Discard(s, d, filepath.Join(folder, d.Path)); err != nil {
+			return fmt.Errorf("the machine does not have %s any more, but the file stays in its directory: %w", d.Path, err)
+		} else if kept {
+			return nil
+		}
+	}
 	if err := root.Remove(d.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("the machine does not have %s any more, but the file was not deleted: %w", d.Path, err)
 	}

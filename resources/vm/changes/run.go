@@ -131,7 +131,7 @@ func (r *run) all(ctx context.Context, c Change) (device, why string, err error)
 			return device, why + ", so that its file was kept", nil
 		}
 		d, _ := diskNamed(&r.was, k.Disk)
-		if err = deleteDisk(r.folder, *d); err != nil {
+		if err = deleteDisk(r.folder, r.was, *d, k.Trash); err != nil {
 			r.undo = nil // the machine does not have the disk any more
 		}
 	}

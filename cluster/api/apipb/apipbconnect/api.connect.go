@@ -297,6 +297,20 @@ const (
 	// ClusterServiceCheckpointRevertProcedure is the fully-qualified name of the ClusterService's
 	// CheckpointRevert RPC.
 	ClusterServiceCheckpointRevertProcedure = "/quorate.api.v1.ClusterService/CheckpointRevert"
+	// ClusterServiceCheckpointRevertCheckProcedure is the fully-qualified name of the ClusterService's
+	// CheckpointRevertCheck RPC.
+	ClusterServiceCheckpointRevertCheckProcedure = "/quorate.api.v1.ClusterService/CheckpointRevertCheck"
+	// ClusterServiceTrashListProcedure is the fully-qualified name of the ClusterService's TrashList
+	// RPC.
+	ClusterServiceTrashListProcedure = "/quorate.api.v1.ClusterService/TrashList"
+	// ClusterServiceTrashRestoreProcedure is the fully-qualified name of the ClusterService's
+	// TrashRestore RPC.
+	ClusterServiceTrashRestoreProcedure = "/quorate.api.v1.ClusterService/TrashRestore"
+	// ClusterServiceTrashEmptyProcedure is the fully-qualified name of the ClusterService's TrashEmpty
+	// RPC.
+	ClusterServiceTrashEmptyProcedure = "/quorate.api.v1.ClusterService/TrashEmpty"
+	// ClusterServiceTrashSetProcedure is the fully-qualified name of the ClusterService's TrashSet RPC.
+	ClusterServiceTrashSetProcedure = "/quorate.api.v1.ClusterService/TrashSet"
 	// ClusterServiceCheckpointDeleteProcedure is the fully-qualified name of the ClusterService's
 	// CheckpointDelete RPC.
 	ClusterServiceCheckpointDeleteProcedure = "/quorate.api.v1.ClusterService/CheckpointDelete"
@@ -1519,6 +1533,16 @@ type ClusterServiceClient interface {
 	CheckpointCreate(context.Context, *connect.Request[apipb.CheckpointCreateRequest]) (*connect.Response[apipb.CheckpointInfo], error)
 	// CheckpointRevert discards the present state of a machine. It answers when the machine runs again, or stays off.
 	CheckpointRevert(context.Context, *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertResponse], error)
+	// CheckpointRevertCheck changes nothing. It refuses what CheckpointRevert would refuse, and tells what would be lost.
+	CheckpointRevertCheck(context.Context, *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertCheckResponse], error)
+	// TrashList has what was discarded on the volumes and can still be restored, the oldest first.
+	TrashList(context.Context, *connect.Request[apipb.TrashListRequest]) (*connect.Response[apipb.TrashListResponse], error)
+	// TrashRestore brings an entry of the trash back. What it replaces goes to the trash.
+	TrashRestore(context.Context, *connect.Request[apipb.TrashRestoreRequest]) (*connect.Response[apipb.TrashRestoreResponse], error)
+	// TrashEmpty deletes entries of the trash for good.
+	TrashEmpty(context.Context, *connect.Request[apipb.TrashEmptyRequest]) (*connect.Response[apipb.TrashEmptyResponse], error)
+	// TrashSet sets how long the trash keeps an entry. Only root on a node can shorten that time.
+	TrashSet(context.Context, *connect.Request[apipb.TrashSetRequest]) (*connect.Response[apipb.TrashSetResponse], error)
 	// CheckpointDelete answers before the checkpoints are merged: CheckpointList shows how far that is.
 	CheckpointDelete(context.Context, *connect.Request[apipb.CheckpointDeleteRequest]) (*connect.Response[apipb.CheckpointDeleteResponse], error)
 	// VmMove gives a machine that is off, or saved, another owner: the best node where to
@@ -2107,6 +2131,36 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("CheckpointRevert")),
 			connect.WithClientOptions(opts...),
 		),
+		checkpointRevertCheck: connect.NewClient[apipb.CheckpointRevertRequest, apipb.CheckpointRevertCheckResponse](
+			httpClient,
+			baseURL+ClusterServiceCheckpointRevertCheckProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CheckpointRevertCheck")),
+			connect.WithClientOptions(opts...),
+		),
+		trashList: connect.NewClient[apipb.TrashListRequest, apipb.TrashListResponse](
+			httpClient,
+			baseURL+ClusterServiceTrashListProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("TrashList")),
+			connect.WithClientOptions(opts...),
+		),
+		trashRestore: connect.NewClient[apipb.TrashRestoreRequest, apipb.TrashRestoreResponse](
+			httpClient,
+			baseURL+ClusterServiceTrashRestoreProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("TrashRestore")),
+			connect.WithClientOptions(opts...),
+		),
+		trashEmpty: connect.NewClient[apipb.TrashEmptyRequest, apipb.TrashEmptyResponse](
+			httpClient,
+			baseURL+ClusterServiceTrashEmptyProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("TrashEmpty")),
+			connect.WithClientOptions(opts...),
+		),
+		trashSet: connect.NewClient[apipb.TrashSetRequest, apipb.TrashSetResponse](
+			httpClient,
+			baseURL+ClusterServiceTrashSetProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("TrashSet")),
+			connect.WithClientOptions(opts...),
+		),
 		checkpointDelete: connect.NewClient[apipb.CheckpointDeleteRequest, apipb.CheckpointDeleteResponse](
 			httpClient,
 			baseURL+ClusterServiceCheckpointDeleteProcedure,
@@ -2508,147 +2562,152 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 
 // clusterServiceClient implements ClusterServiceClient.
 type clusterServiceClient struct {
-	version              *connect.Client[apipb.VersionRequest, apipb.VersionResponse]
-	validate             *connect.Client[apipb.ValidateRequest, apipb.ValidateUpdate]
-	create               *connect.Client[apipb.CreateRequest, apipb.Progress]
-	nodeAdd              *connect.Client[apipb.NodeAddRequest, apipb.Progress]
-	nodeSet              *connect.Client[apipb.NodeSetRequest, apipb.NodeSetResponse]
-	nodeRemove           *connect.Client[apipb.NodeRemoveRequest, apipb.NodeRemoveResponse]
-	nodeDrain            *connect.Client[apipb.NodeDrainRequest, apipb.NodeDrainResponse]
-	nodeResume           *connect.Client[apipb.NodeResumeRequest, apipb.NodeResumeResponse]
-	quarantineClear      *connect.Client[apipb.QuarantineClearRequest, apipb.QuarantineClearResponse]
-	fenceList            *connect.Client[apipb.FenceListRequest, apipb.FenceListResponse]
-	fenceSet             *connect.Client[apipb.FenceSetRequest, apipb.FenceInfo]
-	fenceTest            *connect.Client[apipb.FenceTestRequest, apipb.FenceTestResponse]
-	fenceNow             *connect.Client[apipb.FenceNowRequest, apipb.FenceNowResponse]
-	disarm               *connect.Client[apipb.DisarmRequest, apipb.DisarmResponse]
-	arm                  *connect.Client[apipb.ArmRequest, apipb.ArmResponse]
-	groupSet             *connect.Client[apipb.GroupSetRequest, apipb.GroupSetResponse]
-	groupCreate          *connect.Client[apipb.GroupCreateRequest, apipb.GroupCreateResponse]
-	groupMove            *connect.Client[apipb.GroupMoveRequest, apipb.GroupMoveResponse]
-	resourceSet          *connect.Client[apipb.ResourceSetRequest, apipb.ResourceSetResponse]
-	resourceRemove       *connect.Client[apipb.ResourceRemoveRequest, apipb.ResourceRemoveResponse]
-	ruleSet              *connect.Client[apipb.RuleSetRequest, apipb.RuleSetResponse]
-	ruleRemove           *connect.Client[apipb.RuleRemoveRequest, apipb.RuleRemoveResponse]
-	explain              *connect.Client[apipb.ExplainRequest, apipb.ExplainResponse]
-	plan                 *connect.Client[apipb.PlanRequest, apipb.PlanResponse]
-	placementSet         *connect.Client[apipb.PlacementSetRequest, apipb.PlacementInfo]
-	placementShow        *connect.Client[apipb.PlacementShowRequest, apipb.PlacementInfo]
-	balanceShow          *connect.Client[apipb.BalanceShowRequest, apipb.BalanceInfo]
-	balanceSet           *connect.Client[apipb.BalanceSetRequest, apipb.BalanceInfo]
-	balanceRun           *connect.Client[apipb.BalanceRunRequest, apipb.BalanceRunResponse]
-	balanceTest          *connect.Client[apipb.BalanceTestRequest, apipb.BalanceTestResponse]
-	updateRun            *connect.Client[apipb.UpdateRunRequest, apipb.UpdateInfo]
-	updateShow           *connect.Client[apipb.UpdateShowRequest, apipb.UpdateInfo]
-	updateCancel         *connect.Client[apipb.UpdateCancelRequest, apipb.UpdateInfo]
-	failoverList         *connect.Client[apipb.FailoverListRequest, apipb.FailoverListResponse]
-	status               *connect.Client[apipb.StatusRequest, apipb.StatusResponse]
-	quorumSet            *connect.Client[apipb.QuorumSetRequest, apipb.QuorumSetResponse]
-	quorumForce          *connect.Client[apipb.QuorumForceRequest, apipb.QuorumForceResponse]
-	diskAdd              *connect.Client[apipb.DiskAddRequest, apipb.DiskAddResponse]
-	csvEnable            *connect.Client[apipb.CsvEnableRequest, apipb.CsvEnableResponse]
-	csvAdd               *connect.Client[apipb.CsvAddRequest, apipb.CsvAddResponse]
-	csvCheck             *connect.Client[apipb.CsvCheckRequest, apipb.CsvCheckResponse]
-	csvMove              *connect.Client[apipb.CsvMoveRequest, apipb.CsvMoveResponse]
-	csvMaintenance       *connect.Client[apipb.CsvMaintenanceRequest, apipb.CsvMaintenanceResponse]
-	csvRemove            *connect.Client[apipb.CsvRemoveRequest, apipb.CsvRemoveResponse]
-	csvSet               *connect.Client[apipb.CsvSetRequest, apipb.CsvSetResponse]
-	csvTraffic           *connect.Client[apipb.CsvTrafficRequest, apipb.CsvTrafficResponse]
-	csvGrow              *connect.Client[apipb.CsvGrowRequest, apipb.CsvGrowResponse]
-	vmCreate             *connect.Client[apipb.VmCreateRequest, apipb.VmCreateResponse]
-	vmImport             *connect.Client[apipb.VmImportRequest, apipb.VmImportResponse]
-	vmCreateProgress     *connect.Client[apipb.VmCreateProgressRequest, apipb.VmCreateProgressResponse]
-	vmAdd                *connect.Client[apipb.VmAddRequest, apipb.VmAddResponse]
-	vmRemove             *connect.Client[apipb.VmRemoveRequest, apipb.VmRemoveResponse]
-	vmDelete             *connect.Client[apipb.VmDeleteRequest, apipb.VmDeleteResponse]
-	vmClone              *connect.Client[apipb.VmCloneRequest, apipb.VmCloneResponse]
-	vmTemplate           *connect.Client[apipb.VmTemplateRequest, apipb.VmTemplateResponse]
-	vmRename             *connect.Client[apipb.VmRenameRequest, apipb.VmRenameResponse]
-	vmStart              *connect.Client[apipb.VmStartRequest, apipb.VmStartResponse]
-	vmStop               *connect.Client[apipb.VmStopRequest, apipb.VmStopResponse]
-	vmSave               *connect.Client[apipb.VmSaveRequest, apipb.VmSaveResponse]
-	vmDiscardState       *connect.Client[apipb.VmDiscardStateRequest, apipb.VmDiscardStateResponse]
-	peerEnroll           *connect.Client[apipb.PeerEnrollRequest, apipb.PeerEnrollResponse]
-	peerAdd              *connect.Client[apipb.PeerAddRequest, apipb.PeerInfo]
-	peerSet              *connect.Client[apipb.PeerSetRequest, apipb.PeerInfo]
-	peerRemove           *connect.Client[apipb.PeerRequest, apipb.PeerInfo]
-	peerConfirm          *connect.Client[apipb.PeerRequest, apipb.PeerInfo]
-	replicaList          *connect.Client[apipb.ReplicaListRequest, apipb.ReplicaListResponse]
-	replicaPoints        *connect.Client[apipb.ReplicaRequest, apipb.ReplicaPointsResponse]
-	replicaEnable        *connect.Client[apipb.ReplicaEnableRequest, apipb.ReplicaInfo]
-	replicaDisable       *connect.Client[apipb.ReplicaRequest, apipb.ReplicaInfo]
-	replicaSync          *connect.Client[apipb.ReplicaRequest, apipb.ReplicaInfo]
-	replicaFailover      *connect.Client[apipb.ReplicaFailoverRequest, apipb.ReplicaUpdate]
-	replicaTest          *connect.Client[apipb.ReplicaTestRequest, apipb.ReplicaUpdate]
-	checkpointList       *connect.Client[apipb.CheckpointListRequest, apipb.CheckpointListResponse]
-	checkpointCreate     *connect.Client[apipb.CheckpointCreateRequest, apipb.CheckpointInfo]
-	checkpointRevert     *connect.Client[apipb.CheckpointRevertRequest, apipb.CheckpointRevertResponse]
-	checkpointDelete     *connect.Client[apipb.CheckpointDeleteRequest, apipb.CheckpointDeleteResponse]
-	vmMove               *connect.Client[apipb.VmMoveRequest, apipb.VmMoveResponse]
-	vmShow               *connect.Client[apipb.VmShowRequest, apipb.VmShowResponse]
-	vmMedium             *connect.Client[apipb.VmMediumRequest, apipb.VmMediumResponse]
-	vmChange             *connect.Client[apipb.VmChangeRequest, apipb.VmChangeResponse]
-	mediaAdd             *connect.Client[apipb.MediaAddRequest, apipb.MediaAddResponse]
-	mediaList            *connect.Client[apipb.MediaListRequest, apipb.MediaListResponse]
-	mediaRemove          *connect.Client[apipb.MediaRemoveRequest, apipb.MediaRemoveResponse]
-	vmScreenshot         *connect.Client[apipb.VmScreenshotRequest, apipb.VmScreenshotResponse]
-	vmSendKeys           *connect.Client[apipb.VmSendKeysRequest, apipb.VmSendKeysResponse]
-	vmMoveStorage        *connect.Client[apipb.VmMoveStorageRequest, apipb.StorageUpdate]
-	vmConsole            *connect.Client[apipb.Chunk, apipb.Chunk]
-	vmVnc                *connect.Client[apipb.Chunk, apipb.Chunk]
-	liveMigrate          *connect.Client[apipb.LiveMigrateRequest, apipb.MigrationUpdate]
-	quickMigrate         *connect.Client[apipb.QuickMigrateRequest, apipb.MigrationUpdate]
-	migrationCheck       *connect.Client[apipb.MigrationCheckRequest, apipb.MigrationCheckResponse]
-	migrationList        *connect.Client[apipb.MigrationListRequest, apipb.MigrationListResponse]
-	migrationCancel      *connect.Client[apipb.MigrationCancelRequest, apipb.MigrationCancelResponse]
-	migrationSet         *connect.Client[apipb.MigrationSetRequest, apipb.MigrationSetResponse]
-	taskList             *connect.Client[apipb.TaskListRequest, apipb.TaskListResponse]
-	taskShow             *connect.Client[apipb.TaskRequest, apipb.TaskInfo]
-	taskCancel           *connect.Client[apipb.TaskRequest, apipb.TaskInfo]
-	notifyList           *connect.Client[apipb.NotifyListRequest, apipb.NotifyListResponse]
-	notifyAdd            *connect.Client[apipb.NotifyAddRequest, apipb.NotifyInfo]
-	notifyRemove         *connect.Client[apipb.NotifyRemoveRequest, apipb.NotifyRemoveResponse]
-	notifyTest           *connect.Client[apipb.NotifyTestRequest, apipb.NotifyTestResponse]
-	backupTargetList     *connect.Client[apipb.BackupTargetListRequest, apipb.BackupTargetListResponse]
-	backupTargetAdd      *connect.Client[apipb.BackupTargetAddRequest, apipb.BackupTargetInfo]
-	backupTargetSet      *connect.Client[apipb.BackupTargetSetRequest, apipb.BackupTargetInfo]
-	backupTargetRemove   *connect.Client[apipb.BackupTargetRemoveRequest, apipb.BackupTargetRemoveResponse]
-	backupScheduleList   *connect.Client[apipb.BackupScheduleListRequest, apipb.BackupScheduleListResponse]
-	backupScheduleSet    *connect.Client[apipb.BackupScheduleSetRequest, apipb.BackupScheduleInfo]
-	backupScheduleRemove *connect.Client[apipb.BackupScheduleRemoveRequest, apipb.BackupScheduleRemoveResponse]
-	backupStatus         *connect.Client[apipb.BackupStatusRequest, apipb.BackupStatusResponse]
-	backupRun            *connect.Client[apipb.BackupRunRequest, apipb.BackupJobsResponse]
-	backupJobs           *connect.Client[apipb.BackupJobsRequest, apipb.BackupJobsResponse]
-	backupCancel         *connect.Client[apipb.BackupCancelRequest, apipb.BackupCancelResponse]
-	backupList           *connect.Client[apipb.BackupListRequest, apipb.BackupListResponse]
-	backupShow           *connect.Client[apipb.BackupShowRequest, apipb.BackupPointInfo]
-	backupFetch          *connect.Client[apipb.BackupFetchRequest, apipb.BackupFetchResponse]
-	backupRemove         *connect.Client[apipb.BackupRemoveRequest, apipb.BackupPointInfo]
-	backupVerify         *connect.Client[apipb.BackupVerifyRequest, apipb.BackupUpdate]
-	backupRestore        *connect.Client[apipb.BackupRestoreRequest, apipb.BackupUpdate]
-	events               *connect.Client[apipb.EventsRequest, apipb.Event]
-	eventAdd             *connect.Client[apipb.EventAddRequest, apipb.EventAddResponse]
-	logCollect           *connect.Client[apipb.LogCollectRequest, apipb.LogPiece]
-	networkSet           *connect.Client[apipb.NetworkSetRequest, apipb.NetworkSetResponse]
-	virtualNetworkSet    *connect.Client[apipb.VirtualNetworkSetRequest, apipb.VirtualNetworkSetResponse]
-	virtualNetworkRemove *connect.Client[apipb.VirtualNetworkRemoveRequest, apipb.VirtualNetworkRemoveResponse]
-	clusterSet           *connect.Client[apipb.ClusterSetRequest, apipb.ClusterSetResponse]
-	clusterCpu           *connect.Client[apipb.ClusterCpuRequest, apipb.ClusterCpuResponse]
-	clusterCpuSet        *connect.Client[apipb.ClusterCpuSetRequest, apipb.ClusterCpuResponse]
-	clusterUpgrade       *connect.Client[apipb.ClusterUpgradeRequest, apipb.ClusterUpgradeResponse]
-	clusterBackup        *connect.Client[apipb.ClusterBackupRequest, apipb.ClusterBackupResponse]
-	clusterRestore       *connect.Client[apipb.ClusterRestoreRequest, apipb.Progress]
-	clusterDestroy       *connect.Client[apipb.ClusterDestroyRequest, apipb.Progress]
-	configExport         *connect.Client[apipb.ConfigExportRequest, apipb.ConfigExportResponse]
-	userAdd              *connect.Client[apipb.UserAddRequest, apipb.ConfigExportResponse]
-	userRenew            *connect.Client[apipb.UserRenewRequest, apipb.UserRenewResponse]
-	consoleLogin         *connect.Client[apipb.ConsoleLoginRequest, apipb.ConsoleLoginResponse]
-	consoleRedeem        *connect.Client[apipb.ConsoleRedeemRequest, apipb.ConsoleRedeemResponse]
-	consoleSignOut       *connect.Client[apipb.ConsoleSignOutRequest, apipb.ConsoleSignOutResponse]
-	configList           *connect.Client[apipb.ConfigListRequest, apipb.ConfigListResponse]
-	configRevoke         *connect.Client[apipb.ConfigRevokeRequest, apipb.ConfigRevokeResponse]
-	trustShow            *connect.Client[apipb.TrustShowRequest, apipb.TrustInfo]
-	trustRotate          *connect.Client[apipb.TrustRotateRequest, apipb.Progress]
+	version               *connect.Client[apipb.VersionRequest, apipb.VersionResponse]
+	validate              *connect.Client[apipb.ValidateRequest, apipb.ValidateUpdate]
+	create                *connect.Client[apipb.CreateRequest, apipb.Progress]
+	nodeAdd               *connect.Client[apipb.NodeAddRequest, apipb.Progress]
+	nodeSet               *connect.Client[apipb.NodeSetRequest, apipb.NodeSetResponse]
+	nodeRemove            *connect.Client[apipb.NodeRemoveRequest, apipb.NodeRemoveResponse]
+	nodeDrain             *connect.Client[apipb.NodeDrainRequest, apipb.NodeDrainResponse]
+	nodeResume            *connect.Client[apipb.NodeResumeRequest, apipb.NodeResumeResponse]
+	quarantineClear       *connect.Client[apipb.QuarantineClearRequest, apipb.QuarantineClearResponse]
+	fenceList             *connect.Client[apipb.FenceListRequest, apipb.FenceListResponse]
+	fenceSet              *connect.Client[apipb.FenceSetRequest, apipb.FenceInfo]
+	fenceTest             *connect.Client[apipb.FenceTestRequest, apipb.FenceTestResponse]
+	fenceNow              *connect.Client[apipb.FenceNowRequest, apipb.FenceNowResponse]
+	disarm                *connect.Client[apipb.DisarmRequest, apipb.DisarmResponse]
+	arm                   *connect.Client[apipb.ArmRequest, apipb.ArmResponse]
+	groupSet              *connect.Client[apipb.GroupSetRequest, apipb.GroupSetResponse]
+	groupCreate           *connect.Client[apipb.GroupCreateRequest, apipb.GroupCreateResponse]
+	groupMove             *connect.Client[apipb.GroupMoveRequest, apipb.GroupMoveResponse]
+	resourceSet           *connect.Client[apipb.ResourceSetRequest, apipb.ResourceSetResponse]
+	resourceRemove        *connect.Client[apipb.ResourceRemoveRequest, apipb.ResourceRemoveResponse]
+	ruleSet               *connect.Client[apipb.RuleSetRequest, apipb.RuleSetResponse]
+	ruleRemove            *connect.Client[apipb.RuleRemoveRequest, apipb.RuleRemoveResponse]
+	explain               *connect.Client[apipb.ExplainRequest, apipb.ExplainResponse]
+	plan                  *connect.Client[apipb.PlanRequest, apipb.PlanResponse]
+	placementSet          *connect.Client[apipb.PlacementSetRequest, apipb.PlacementInfo]
+	placementShow         *connect.Client[apipb.PlacementShowRequest, apipb.PlacementInfo]
+	balanceShow           *connect.Client[apipb.BalanceShowRequest, apipb.BalanceInfo]
+	balanceSet            *connect.Client[apipb.BalanceSetRequest, apipb.BalanceInfo]
+	balanceRun            *connect.Client[apipb.BalanceRunRequest, apipb.BalanceRunResponse]
+	balanceTest           *connect.Client[apipb.BalanceTestRequest, apipb.BalanceTestResponse]
+	updateRun             *connect.Client[apipb.UpdateRunRequest, apipb.UpdateInfo]
+	updateShow            *connect.Client[apipb.UpdateShowRequest, apipb.UpdateInfo]
+	updateCancel          *connect.Client[apipb.UpdateCancelRequest, apipb.UpdateInfo]
+	failoverList          *connect.Client[apipb.FailoverListRequest, apipb.FailoverListResponse]
+	status                *connect.Client[apipb.StatusRequest, apipb.StatusResponse]
+	quorumSet             *connect.Client[apipb.QuorumSetRequest, apipb.QuorumSetResponse]
+	quorumForce           *connect.Client[apipb.QuorumForceRequest, apipb.QuorumForceResponse]
+	diskAdd               *connect.Client[apipb.DiskAddRequest, apipb.DiskAddResponse]
+	csvEnable             *connect.Client[apipb.CsvEnableRequest, apipb.CsvEnableResponse]
+	csvAdd                *connect.Client[apipb.CsvAddRequest, apipb.CsvAddResponse]
+	csvCheck              *connect.Client[apipb.CsvCheckRequest, apipb.CsvCheckResponse]
+	csvMove               *connect.Client[apipb.CsvMoveRequest, apipb.CsvMoveResponse]
+	csvMaintenance        *connect.Client[apipb.CsvMaintenanceRequest, apipb.CsvMaintenanceResponse]
+	csvRemove             *connect.Client[apipb.CsvRemoveRequest, apipb.CsvRemoveResponse]
+	csvSet                *connect.Client[apipb.CsvSetRequest, apipb.CsvSetResponse]
+	csvTraffic            *connect.Client[apipb.CsvTrafficRequest, apipb.CsvTrafficResponse]
+	csvGrow               *connect.Client[apipb.CsvGrowRequest, apipb.CsvGrowResponse]
+	vmCreate              *connect.Client[apipb.VmCreateRequest, apipb.VmCreateResponse]
+	vmImport              *connect.Client[apipb.VmImportRequest, apipb.VmImportResponse]
+	vmCreateProgress      *connect.Client[apipb.VmCreateProgressRequest, apipb.VmCreateProgressResponse]
+	vmAdd                 *connect.Client[apipb.VmAddRequest, apipb.VmAddResponse]
+	vmRemove              *connect.Client[apipb.VmRemoveRequest, apipb.VmRemoveResponse]
+	vmDelete              *connect.Client[apipb.VmDeleteRequest, apipb.VmDeleteResponse]
+	vmClone               *connect.Client[apipb.VmCloneRequest, apipb.VmCloneResponse]
+	vmTemplate            *connect.Client[apipb.VmTemplateRequest, apipb.VmTemplateResponse]
+	vmRename              *connect.Client[apipb.VmRenameRequest, apipb.VmRenameResponse]
+	vmStart               *connect.Client[apipb.VmStartRequest, apipb.VmStartResponse]
+	vmStop                *connect.Client[apipb.VmStopRequest, apipb.VmStopResponse]
+	vmSave                *connect.Client[apipb.VmSaveRequest, apipb.VmSaveResponse]
+	vmDiscardState        *connect.Client[apipb.VmDiscardStateRequest, apipb.VmDiscardStateResponse]
+	peerEnroll            *connect.Client[apipb.PeerEnrollRequest, apipb.PeerEnrollResponse]
+	peerAdd               *connect.Client[apipb.PeerAddRequest, apipb.PeerInfo]
+	peerSet               *connect.Client[apipb.PeerSetRequest, apipb.PeerInfo]
+	peerRemove            *connect.Client[apipb.PeerRequest, apipb.PeerInfo]
+	peerConfirm           *connect.Client[apipb.PeerRequest, apipb.PeerInfo]
+	replicaList           *connect.Client[apipb.ReplicaListRequest, apipb.ReplicaListResponse]
+	replicaPoints         *connect.Client[apipb.ReplicaRequest, apipb.ReplicaPointsResponse]
+	replicaEnable         *connect.Client[apipb.ReplicaEnableRequest, apipb.ReplicaInfo]
+	replicaDisable        *connect.Client[apipb.ReplicaRequest, apipb.ReplicaInfo]
+	replicaSync           *connect.Client[apipb.ReplicaRequest, apipb.ReplicaInfo]
+	replicaFailover       *connect.Client[apipb.ReplicaFailoverRequest, apipb.ReplicaUpdate]
+	replicaTest           *connect.Client[apipb.ReplicaTestRequest, apipb.ReplicaUpdate]
+	checkpointList        *connect.Client[apipb.CheckpointListRequest, apipb.CheckpointListResponse]
+	checkpointCreate      *connect.Client[apipb.CheckpointCreateRequest, apipb.CheckpointInfo]
+	checkpointRevert      *connect.Client[apipb.CheckpointRevertRequest, apipb.CheckpointRevertResponse]
+	checkpointRevertCheck *connect.Client[apipb.CheckpointRevertRequest, apipb.CheckpointRevertCheckResponse]
+	trashList             *connect.Client[apipb.TrashListRequest, apipb.TrashListResponse]
+	trashRestore          *connect.Client[apipb.TrashRestoreRequest, apipb.TrashRestoreResponse]
+	trashEmpty            *connect.Client[apipb.TrashEmptyRequest, apipb.TrashEmptyResponse]
+	trashSet              *connect.Client[apipb.TrashSetRequest, apipb.TrashSetResponse]
+	checkpointDelete      *connect.Client[apipb.CheckpointDeleteRequest, apipb.CheckpointDeleteResponse]
+	vmMove                *connect.Client[apipb.VmMoveRequest, apipb.VmMoveResponse]
+	vmShow                *connect.Client[apipb.VmShowRequest, apipb.VmShowResponse]
+	vmMedium              *connect.Client[apipb.VmMediumRequest, apipb.VmMediumResponse]
+	vmChange              *connect.Client[apipb.VmChangeRequest, apipb.VmChangeResponse]
+	mediaAdd              *connect.Client[apipb.MediaAddRequest, apipb.MediaAddResponse]
+	mediaList             *connect.Client[apipb.MediaListRequest, apipb.MediaListResponse]
+	mediaRemove           *connect.Client[apipb.MediaRemoveRequest, apipb.MediaRemoveResponse]
+	vmScreenshot          *connect.Client[apipb.VmScreenshotRequest, apipb.VmScreenshotResponse]
+	vmSendKeys            *connect.Client[apipb.VmSendKeysRequest, apipb.VmSendKeysResponse]
+	vmMoveStorage         *connect.Client[apipb.VmMoveStorageRequest, apipb.StorageUpdate]
+	vmConsole             *connect.Client[apipb.Chunk, apipb.Chunk]
+	vmVnc                 *connect.Client[apipb.Chunk, apipb.Chunk]
+	liveMigrate           *connect.Client[apipb.LiveMigrateRequest, apipb.MigrationUpdate]
+	quickMigrate          *connect.Client[apipb.QuickMigrateRequest, apipb.MigrationUpdate]
+	migrationCheck        *connect.Client[apipb.MigrationCheckRequest, apipb.MigrationCheckResponse]
+	migrationList         *connect.Client[apipb.MigrationListRequest, apipb.MigrationListResponse]
+	migrationCancel       *connect.Client[apipb.MigrationCancelRequest, apipb.MigrationCancelResponse]
+	migrationSet          *connect.Client[apipb.MigrationSetRequest, apipb.MigrationSetResponse]
+	taskList              *connect.Client[apipb.TaskListRequest, apipb.TaskListResponse]
+	taskShow              *connect.Client[apipb.TaskRequest, apipb.TaskInfo]
+	taskCancel            *connect.Client[apipb.TaskRequest, apipb.TaskInfo]
+	notifyList            *connect.Client[apipb.NotifyListRequest, apipb.NotifyListResponse]
+	notifyAdd             *connect.Client[apipb.NotifyAddRequest, apipb.NotifyInfo]
+	notifyRemove          *connect.Client[apipb.NotifyRemoveRequest, apipb.NotifyRemoveResponse]
+	notifyTest            *connect.Client[apipb.NotifyTestRequest, apipb.NotifyTestResponse]
+	backupTargetList      *connect.Client[apipb.BackupTargetListRequest, apipb.BackupTargetListResponse]
+	backupTargetAdd       *connect.Client[apipb.BackupTargetAddRequest, apipb.BackupTargetInfo]
+	backupTargetSet       *connect.Client[apipb.BackupTargetSetRequest, apipb.BackupTargetInfo]
+	backupTargetRemove    *connect.Client[apipb.BackupTargetRemoveRequest, apipb.BackupTargetRemoveResponse]
+	backupScheduleList    *connect.Client[apipb.BackupScheduleListRequest, apipb.BackupScheduleListResponse]
+	backupScheduleSet     *connect.Client[apipb.BackupScheduleSetRequest, apipb.BackupScheduleInfo]
+	backupScheduleRemove  *connect.Client[apipb.BackupScheduleRemoveRequest, apipb.BackupScheduleRemoveResponse]
+	backupStatus          *connect.Client[apipb.BackupStatusRequest, apipb.BackupStatusResponse]
+	backupRun             *connect.Client[apipb.BackupRunRequest, apipb.BackupJobsResponse]
+	backupJobs            *connect.Client[apipb.BackupJobsRequest, apipb.BackupJobsResponse]
+	backupCancel          *connect.Client[apipb.BackupCancelRequest, apipb.BackupCancelResponse]
+	backupList            *connect.Client[apipb.BackupListRequest, apipb.BackupListResponse]
+	backupShow            *connect.Client[apipb.BackupShowRequest, apipb.BackupPointInfo]
+	backupFetch           *connect.Client[apipb.BackupFetchRequest, apipb.BackupFetchResponse]
+	backupRemove          *connect.Client[apipb.BackupRemoveRequest, apipb.BackupPointInfo]
+	backupVerify          *connect.Client[apipb.BackupVerifyRequest, apipb.BackupUpdate]
+	backupRestore         *connect.Client[apipb.BackupRestoreRequest, apipb.BackupUpdate]
+	events                *connect.Client[apipb.EventsRequest, apipb.Event]
+	eventAdd              *connect.Client[apipb.EventAddRequest, apipb.EventAddResponse]
+	logCollect            *connect.Client[apipb.LogCollectRequest, apipb.LogPiece]
+	networkSet            *connect.Client[apipb.NetworkSetRequest, apipb.NetworkSetResponse]
+	virtualNetworkSet     *connect.Client[apipb.VirtualNetworkSetRequest, apipb.VirtualNetworkSetResponse]
+	virtualNetworkRemove  *connect.Client[apipb.VirtualNetworkRemoveRequest, apipb.VirtualNetworkRemoveResponse]
+	clusterSet            *connect.Client[apipb.ClusterSetRequest, apipb.ClusterSetResponse]
+	clusterCpu            *connect.Client[apipb.ClusterCpuRequest, apipb.ClusterCpuResponse]
+	clusterCpuSet         *connect.Client[apipb.ClusterCpuSetRequest, apipb.ClusterCpuResponse]
+	clusterUpgrade        *connect.Client[apipb.ClusterUpgradeRequest, apipb.ClusterUpgradeResponse]
+	clusterBackup         *connect.Client[apipb.ClusterBackupRequest, apipb.ClusterBackupResponse]
+	clusterRestore        *connect.Client[apipb.ClusterRestoreRequest, apipb.Progress]
+	clusterDestroy        *connect.Client[apipb.ClusterDestroyRequest, apipb.Progress]
+	configExport          *connect.Client[apipb.ConfigExportRequest, apipb.ConfigExportResponse]
+	userAdd               *connect.Client[apipb.UserAddRequest, apipb.ConfigExportResponse]
+	userRenew             *connect.Client[apipb.UserRenewRequest, apipb.UserRenewResponse]
+	consoleLogin          *connect.Client[apipb.ConsoleLoginRequest, apipb.ConsoleLoginResponse]
+	consoleRedeem         *connect.Client[apipb.ConsoleRedeemRequest, apipb.ConsoleRedeemResponse]
+	consoleSignOut        *connect.Client[apipb.ConsoleSignOutRequest, apipb.ConsoleSignOutResponse]
+	configList            *connect.Client[apipb.ConfigListRequest, apipb.ConfigListResponse]
+	configRevoke          *connect.Client[apipb.ConfigRevokeRequest, apipb.ConfigRevokeResponse]
+	trustShow             *connect.Client[apipb.TrustShowRequest, apipb.TrustInfo]
+	trustRotate           *connect.Client[apipb.TrustRotateRequest, apipb.Progress]
 }
 
 // Version calls quorate.api.v1.ClusterService.Version.
@@ -3024,6 +3083,31 @@ func (c *clusterServiceClient) CheckpointCreate(ctx context.Context, req *connec
 // CheckpointRevert calls quorate.api.v1.ClusterService.CheckpointRevert.
 func (c *clusterServiceClient) CheckpointRevert(ctx context.Context, req *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertResponse], error) {
 	return c.checkpointRevert.CallUnary(ctx, req)
+}
+
+// CheckpointRevertCheck calls quorate.api.v1.ClusterService.CheckpointRevertCheck.
+func (c *clusterServiceClient) CheckpointRevertCheck(ctx context.Context, req *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertCheckResponse], error) {
+	return c.checkpointRevertCheck.CallUnary(ctx, req)
+}
+
+// TrashList calls quorate.api.v1.ClusterService.TrashList.
+func (c *clusterServiceClient) TrashList(ctx context.Context, req *connect.Request[apipb.TrashListRequest]) (*connect.Response[apipb.TrashListResponse], error) {
+	return c.trashList.CallUnary(ctx, req)
+}
+
+// TrashRestore calls quorate.api.v1.ClusterService.TrashRestore.
+func (c *clusterServiceClient) TrashRestore(ctx context.Context, req *connect.Request[apipb.TrashRestoreRequest]) (*connect.Response[apipb.TrashRestoreResponse], error) {
+	return c.trashRestore.CallUnary(ctx, req)
+}
+
+// TrashEmpty calls quorate.api.v1.ClusterService.TrashEmpty.
+func (c *clusterServiceClient) TrashEmpty(ctx context.Context, req *connect.Request[apipb.TrashEmptyRequest]) (*connect.Response[apipb.TrashEmptyResponse], error) {
+	return c.trashEmpty.CallUnary(ctx, req)
+}
+
+// TrashSet calls quorate.api.v1.ClusterService.TrashSet.
+func (c *clusterServiceClient) TrashSet(ctx context.Context, req *connect.Request[apipb.TrashSetRequest]) (*connect.Response[apipb.TrashSetResponse], error) {
+	return c.trashSet.CallUnary(ctx, req)
 }
 
 // CheckpointDelete calls quorate.api.v1.ClusterService.CheckpointDelete.
@@ -3489,6 +3573,16 @@ type ClusterServiceHandler interface {
 	CheckpointCreate(context.Context, *connect.Request[apipb.CheckpointCreateRequest]) (*connect.Response[apipb.CheckpointInfo], error)
 	// CheckpointRevert discards the present state of a machine. It answers when the machine runs again, or stays off.
 	CheckpointRevert(context.Context, *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertResponse], error)
+	// CheckpointRevertCheck changes nothing. It refuses what CheckpointRevert would refuse, and tells what would be lost.
+	CheckpointRevertCheck(context.Context, *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertCheckResponse], error)
+	// TrashList has what was discarded on the volumes and can still be restored, the oldest first.
+	TrashList(context.Context, *connect.Request[apipb.TrashListRequest]) (*connect.Response[apipb.TrashListResponse], error)
+	// TrashRestore brings an entry of the trash back. What it replaces goes to the trash.
+	TrashRestore(context.Context, *connect.Request[apipb.TrashRestoreRequest]) (*connect.Response[apipb.TrashRestoreResponse], error)
+	// TrashEmpty deletes entries of the trash for good.
+	TrashEmpty(context.Context, *connect.Request[apipb.TrashEmptyRequest]) (*connect.Response[apipb.TrashEmptyResponse], error)
+	// TrashSet sets how long the trash keeps an entry. Only root on a node can shorten that time.
+	TrashSet(context.Context, *connect.Request[apipb.TrashSetRequest]) (*connect.Response[apipb.TrashSetResponse], error)
 	// CheckpointDelete answers before the checkpoints are merged: CheckpointList shows how far that is.
 	CheckpointDelete(context.Context, *connect.Request[apipb.CheckpointDeleteRequest]) (*connect.Response[apipb.CheckpointDeleteResponse], error)
 	// VmMove gives a machine that is off, or saved, another owner: the best node where to
@@ -4073,6 +4167,36 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("CheckpointRevert")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceCheckpointRevertCheckHandler := connect.NewUnaryHandler(
+		ClusterServiceCheckpointRevertCheckProcedure,
+		svc.CheckpointRevertCheck,
+		connect.WithSchema(clusterServiceMethods.ByName("CheckpointRevertCheck")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceTrashListHandler := connect.NewUnaryHandler(
+		ClusterServiceTrashListProcedure,
+		svc.TrashList,
+		connect.WithSchema(clusterServiceMethods.ByName("TrashList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceTrashRestoreHandler := connect.NewUnaryHandler(
+		ClusterServiceTrashRestoreProcedure,
+		svc.TrashRestore,
+		connect.WithSchema(clusterServiceMethods.ByName("TrashRestore")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceTrashEmptyHandler := connect.NewUnaryHandler(
+		ClusterServiceTrashEmptyProcedure,
+		svc.TrashEmpty,
+		connect.WithSchema(clusterServiceMethods.ByName("TrashEmpty")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceTrashSetHandler := connect.NewUnaryHandler(
+		ClusterServiceTrashSetProcedure,
+		svc.TrashSet,
+		connect.WithSchema(clusterServiceMethods.ByName("TrashSet")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceCheckpointDeleteHandler := connect.NewUnaryHandler(
 		ClusterServiceCheckpointDeleteProcedure,
 		svc.CheckpointDelete,
@@ -4621,6 +4745,16 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceCheckpointCreateHandler.ServeHTTP(w, r)
 		case ClusterServiceCheckpointRevertProcedure:
 			clusterServiceCheckpointRevertHandler.ServeHTTP(w, r)
+		case ClusterServiceCheckpointRevertCheckProcedure:
+			clusterServiceCheckpointRevertCheckHandler.ServeHTTP(w, r)
+		case ClusterServiceTrashListProcedure:
+			clusterServiceTrashListHandler.ServeHTTP(w, r)
+		case ClusterServiceTrashRestoreProcedure:
+			clusterServiceTrashRestoreHandler.ServeHTTP(w, r)
+		case ClusterServiceTrashEmptyProcedure:
+			clusterServiceTrashEmptyHandler.ServeHTTP(w, r)
+		case ClusterServiceTrashSetProcedure:
+			clusterServiceTrashSetHandler.ServeHTTP(w, r)
 		case ClusterServiceCheckpointDeleteProcedure:
 			clusterServiceCheckpointDeleteHandler.ServeHTTP(w, r)
 		case ClusterServiceVmMoveProcedure:
@@ -5060,6 +5194,26 @@ func (UnimplementedClusterServiceHandler) CheckpointCreate(context.Context, *con
 
 func (UnimplementedClusterServiceHandler) CheckpointRevert(context.Context, *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CheckpointRevert is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) CheckpointRevertCheck(context.Context, *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertCheckResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CheckpointRevertCheck is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) TrashList(context.Context, *connect.Request[apipb.TrashListRequest]) (*connect.Response[apipb.TrashListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.TrashList is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) TrashRestore(context.Context, *connect.Request[apipb.TrashRestoreRequest]) (*connect.Response[apipb.TrashRestoreResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.TrashRestore is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) TrashEmpty(context.Context, *connect.Request[apipb.TrashEmptyRequest]) (*connect.Response[apipb.TrashEmptyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.TrashEmpty is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) TrashSet(context.Context, *connect.Request[apipb.TrashSetRequest]) (*connect.Response[apipb.TrashSetResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.TrashSet is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) CheckpointDelete(context.Context, *connect.Request[apipb.CheckpointDeleteRequest]) (*connect.Response[apipb.CheckpointDeleteResponse], error) {

@@ -1,0 +1,207 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/replica"
+	"quorate/resources/vm"
+)
+
+// auditEvery is how often the machines that run here are compared with their files and their claimed identities.
+const auditEvery = 3 * time.Second
+
+func identityOf(s vm.Settings) *pb.MachineIdentity {
+	id := &pb.MachineIdentity{Uuid: strings.ToLower(s.UUID)}
+	for _, card := range s.Networks {
+		if mac, err := net.ParseMAC(card.MAC); err == nil {
+			id.Macs = append(id.Macs, mac.String())
+		}
+	}
+	slices.Sort(id.Macs)
+	return id
+}
+
+// ClaimIdentity makes the UUID and the MAC addresses in some settings those of a machine of this node. It
+// fails while another machine runs with one of them. A start calls it after it was committed.
+func (a *Agent) ClaimIdentity(ctx context.Context, name string, s vm.Settings) error {
+	claim := &pb.GroupIdentify{Name: name, Identity: identityOf(s)}
+	a.DB.View(func(s *pb.State) {
+		if g := s.Groups[name]; g != nil && cluster.FormatOf(s) >= cluster.TrashFormat && !proto.Equal(g.Identity, claim.Identity) {
+			claim.Epoch = g.Epoch
+		}
+	})
+	if claim.Epoch == 0 {
+		return nil
+	}
+	_, err := a.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupIdentify{GroupIdentify: claim}})
+	if replica.IsRefused(err) {
+		return errors.New(err.Error()) // it is a failure of the start, unlike other refusals
+	}
+	return err
+}
+
+// RunsWithIdentityOf returns a machine other than name that runs with the UUID or a MAC address in some
+// settings, and which of these.
+func (a *Agent) RunsWithIdentityOf(name string, settings vm.Settings) (other, shared string) {
+	a.DB.View(func(s *pb.State) { other, shared = cluster.IdentityUser(s, name, identityOf(settings)) })
+	return other, shared
+}
+
+// audit is what is remembered of a machine between two polls.
+type audit struct {
+	// busy is held by the one goroutine that examines the machine, which may hang with its volume. It guards the rest.
+	busy sync.Mutex
+	pid  int
+	// open are the disks that the process was seen to have open, by their paths.
+	open map[string]os.FileInfo
+	// suspected are the files that were lost at the last poll. A merge or a storage move may replace a file
+	// during one poll, so only what two polls have seen is reported.
+	suspected []string
+}
+
+// auditMachines reports deleted files of the machines that run here, and keeps their identities current,
+// until the agent ends.
+func (a *Agent) auditMachines() {
+	audits := map[string]*audit{}
+	for a.sleep(a.Ctx, auditEvery) == nil {
+		var mine []*pb.Group
+		a.DB.View(func(s *pb.State) {
+			for _, g := range s.Groups {
+				if g.Type == cluster.TypeVM && g.Owner == a.ID.NodeID && cluster.FormatOf(s) >= cluster.TrashFormat {
+					mine = append(mine, &pb.Group{Name: g.Name, Epoch: g.Epoch, Volume: g.Volume, Folder: g.Folder, LostFiles: slices.Clone(g.LostFiles)})
+				}
+			}
+		})
+		next := map[string]*audit{}
+		for _, g := range mine {
+			au := audits[g.Name]
+			if au == nil {
+				au = &audit{}
+			}
+			if next[g.Name] = au; au.busy.TryLock() {
+				go func() {
+					defer au.busy.Unlock()
+					a.complain("audit/"+g.Name, a.auditMachine(g, au))
+				}()
+			}
+		}
+		audits = next
+	}
+}
+
+func (a *Agent) auditMachine(g *pb.Group, au *audit) error {
+	var lost []string
+	if mc := a.Machine(g.Name); mc != nil && !mc.Gone() {
+		if !a.runsUndisturbed(g.Name) {
+			au.suspected = nil
+			return nil
+		}
+		if err := a.refreshIdentity(g.Name, mc.Settings()); err != nil {
+			return err
+		}
+		folder := a.Folder(g.Volume, g.Folder)
+		now := au.lostFiles(mc.PID(), mc.Settings(), folder)
+		if len(now) > 0 { // the record may have a disk that QEMU has released, or has not got yet
+			ctx, cancel := a.within(a.Ctx, qmpTimeout)
+			defer cancel()
+			if s, err := mc.Now(ctx); err == nil {
+				now = au.lostFiles(mc.PID(), s, folder)
+			}
+		}
+		confirmed := slices.Equal(now, au.suspected)
+		if au.suspected, lost = now, now; !confirmed {
+			return nil
+		}
+	}
+	if slices.Equal(lost, g.LostFiles) {
+		return nil
+	}
+	_, err := a.Propose(a.Ctx, &pb.Command{Kind: &pb.Command_GroupFiles{GroupFiles: &pb.GroupFiles{Name: g.Name, Epoch: g.Epoch, Lost: lost}}})
+	return err
+}
+
+// runsUndisturbed reports whether a machine runs on a volume that answers, and nothing changes its files.
+func (a *Agent) runsUndisturbed(name string) (is bool) {
+	if a.Busy.Has(cluster.StartMachine{Group: name}.Lane()) || a.Busy.Has(cluster.TendCheckpoints{Group: name}.Lane()) {
+		return false
+	}
+	a.DB.View(func(s *pb.State) {
+		g := s.Groups[name]
+		state, access := g.GetStatus().GetState(), s.Volumes[g.GetVolume()].GetStatus()[a.ID.NodeID].GetState()
+		is = (state == pb.GroupState_GROUP_STATE_ONLINE || state == pb.GroupState_GROUP_STATE_PAUSED) && (access == "direct" || access == "redirected")
+	})
+	return is
+}
+
+// refreshIdentity claims the identity of a process that an older version has started, or whose NICs have changed.
+func (a *Agent) refreshIdentity(name string, running vm.Settings) error {
+	id, due := identityOf(running), false
+	a.DB.View(func(s *pb.State) {
+		if !proto.Equal(s.Groups[name].GetIdentity(), id) {
+			other, _ := cluster.IdentityUser(s, name, id)
+			due = other == "" // otherwise each poll would add a refused command to the log
+		}
+	})
+	if !due {
+		return nil
+	}
+	return a.ClaimIdentity(a.Ctx, name, running)
+}
+
+// lostFiles returns the paths that do not lead to the files of a running machine any more: only that of
+// its directory if all of it is gone.
+func (au *audit) lostFiles(pid int, s vm.Settings, folder string) (lost []string) {
+	if au.pid != pid {
+		au.pid, au.open = pid, map[string]os.FileInfo{}
+	}
+	absent := func(path string) bool { _, err := os.Stat(path); return errors.Is(err, fs.ErrNotExist) }
+	if _, err := os.Stat(filepath.Dir(folder)); err != nil {
+		return nil // the volume is not mounted
+	} else if absent(folder) {
+		return []string{folder}
+	}
+	if absent(vm.SettingsPath(folder)) {
+		lost = append(lost, vm.SettingsPath(folder))
+	}
+	for _, d := range s.Disks {
+		for _, path := range append([]string{d.Path}, s.Overlays[d.Path]...) {
+			if !filepath.IsAbs(path) {
+				path = filepath.Join(folder, path)
+			}
+			if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && !au.hasOpen(path, info) {
+				lost = append(lost, path)
+			}
+		}
+	}
+	return lost
+}
+
+// hasOpen reports whether the process has the file that a path leads to now, or whether that is unknown.
+func (au *audit) hasOpen(path string, file os.FileInfo) bool {
+	if os.SameFile(au.open[path], file) {
+		return true
+	}
+	dir := "/proc/" + strconv.Itoa(au.pid) + "/fd"
+	descriptors, err := os.ReadDir(dir)
+	for _, fd := range descriptors {
+		if info, err := os.Stat(filepath.Join(dir, fd.Name())); err == nil && os.SameFile(info, file) {
+			au.open[path] = file
+			return true
+		}
+	}
+	return err != nil || len(descriptors) == 0
+}

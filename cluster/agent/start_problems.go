@@ -1,0 +1,34 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/migration"
+	"quorate/resources/vm"
+)
+
+// StartProblems lists what a node lacks to start a machine with certain settings: from a state that was saved
+// as by says, or from its disks if by is nil. Free memory is not checked, because the machine may still run.
+func (a *Agent) StartProblems(ctx context.Context, p vm.Place, by *pb.SavedBy, node uint64) (problems []string, err error) {
+	needs := migration.Needs{Name: p.Name, CPUModel: p.CPUModel, MachineType: p.MachineType, Networks: NetworksOf(p.Settings)}
+	if needs.CPUModel == vm.ClusterCPU {
+		needs.CPUModel = ""
+	}
+	there, err := a.FactsAt(ctx, node, &apipb.MigrationFactsRequest{Networks: needs.Networks, CpuModel: needs.CPUModel, Files: p.Files()})
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range p.Files() {
+		if there.Files[path] < 0 {
+			problems = append(problems, fmt.Sprintf("it needs %s, which does not exist on %s", path, there.Name))
+		}
+	}
+	from := factsOf(there)
+	if by != nil {
+		from = factsOfSave(by)
+	}
+	return append(problems, faults(migration.Check(needs, from, factsOf(there)))...), nil
+}

@@ -1,0 +1,287 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/trash"
+)
+
+const (
+	// trashPoll is how often the free space of a volume is read.
+	trashPoll = 200 * time.Millisecond
+	// trashRescan is how often a trash is read although its directory seems unchanged: a client of NFS
+	// caches the attributes of a directory for up to a minute (nfs(5), acdirmax).
+	trashRescan = time.Minute
+	// trashSettle is for how long a trash is read again after its directory has changed: an entry gets its
+	// content after its name.
+	trashSettle = 3 * time.Second
+	// trashStandIn is for how long a volume must be full before a node deletes entries although another node
+	// looks after its trash. The clusterd of that node may not run.
+	trashStandIn = 3 * time.Second
+)
+
+// Bin returns the trash of a volume.
+func (a *Agent) Bin(volume string) trash.Bin {
+	return trash.Bin{Volume: filepath.Join(a.Server.Opt.StorageDir, volume)}
+}
+
+// TrashKeep returns how long the trash keeps an entry; 0: it is off.
+func (a *Agent) TrashKeep() (keep time.Duration) {
+	a.DB.View(func(s *pb.State) { keep = cluster.TrashKeep(s) })
+	return keep
+}
+
+func isFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
+
+// PrepareTrash refuses a command whose data the trash of a volume could not take. A full volume is no
+// reason: deleting must always be a way to get space.
+func (a *Agent) PrepareTrash(volume string) error {
+	if a.TrashKeep() == 0 {
+		return nil
+	}
+	if err := a.Bin(volume).Prepare(); err != nil && !isFull(err) {
+		return fmt.Errorf("the trash of %s cannot be used, so nothing was changed: %w", volume, err)
+	}
+	return nil
+}
+
+// Discard puts something into the trash of a volume, as trash.Bin.Put does. Without an ID and an error, the
+// trash is off or the volume has no space even for the description: then the caller deletes it.
+func (a *Agent) Discard(volume string, e trash.Entry, fill func(content string) error) (id string, err error) {
+	if a.TrashKeep() == 0 {
+		return "", nil
+	}
+	e.Time = time.UnixMilli(a.wallMS()).UTC()
+	if id, err = a.Bin(volume).Put(e, fill); id == "" && isFull(err) {
+		a.TendTrash(volume)
+		id, err = a.Bin(volume).Put(e, fill)
+	}
+	if id == "" && isFull(err) {
+		a.noteTrash(cluster.Warning, "trash-evicted", volume, "%s is full, so %s is deleted for good instead of going to the trash", volume, e)
+		return "", nil
+	}
+	return id, err
+}
+
+// KeptInTrash frees space at once if a volume is short of it, for a caller who has just discarded the entry id
+// and may write next. It returns id if the trash still has that entry.
+func (a *Agent) KeptInTrash(volume, id string) string {
+	if id == "" {
+		return ""
+	}
+	if a.TendTrash(volume); !a.Bin(volume).Has(id) {
+		return ""
+	}
+	return id
+}
+
+// noteTrash records an event without waiting: space must also be freed while there is no quorum.
+func (a *Agent) noteTrash(level, kind, volume, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	a.Log.Info(text)
+	a.beside(func() { a.Moves.TellEvent(level, kind, volume, text) })
+}
+
+// TendTrash deletes the entries of a volume's trash that have expired or must give way. It returns the
+// entries that stay.
+func (a *Agent) TendTrash(volume string) []trash.Entry {
+	t := a.Server.trash.of(volume)
+	t.tending.Lock()
+	defer t.tending.Unlock()
+	bin := a.Bin(volume)
+	fault := bin.Sweep()
+	entries, err := bin.List()
+	if fault = errors.Join(fault, err); len(entries) > 0 {
+		entries, err = a.deleteDue(volume, entries)
+		fault = errors.Join(fault, err)
+	}
+	// Only a volume that answers has a broken trash. The loss of a volume has events of its own.
+	if _, _, away := bin.Space(); fault != nil && away == nil && !t.failing {
+		a.noteTrash(cluster.Warning, "trash-failed", volume, "the trash of %s cannot be cleaned up: %v", volume, fault)
+	}
+	t.failing = fault != nil
+	return entries
+}
+
+func (a *Agent) deleteDue(volume string, entries []trash.Entry) (stay []trash.Entry, fault error) {
+	bin := a.Bin(volume)
+	size, free, err := bin.Space()
+	if err != nil {
+		return entries, err
+	}
+	var expired, evicted int
+	a.DB.View(func(s *pb.State) {
+		if v := s.Volumes[volume]; v != nil && cluster.FormatOf(s) >= cluster.TrashFormat {
+			expired, evicted = cluster.TrashDue(forPolicy(entries), cluster.TrashKeep(s), a.wallMS(), cluster.TrashReserve(v, size)-free)
+		}
+	})
+	for i, e := range entries[:expired+evicted] {
+		switch err := bin.Delete(e.ID); {
+		case errors.Is(err, trash.ErrNoEntry):
+		case err != nil:
+			fault = errors.Join(fault, err)
+		case i < expired:
+			a.noteTrash(cluster.Info, "trash-expired", volume, "%s has expired in the trash of %s, and is deleted for good (%s)", e, volume, e.ID)
+		default:
+			a.noteTrash(cluster.Warning, "trash-evicted", volume,
+				"%s is short of space, so %s is deleted from its trash for good (%s, %d MiB)", volume, e, e.ID, e.Bytes>>20)
+		}
+	}
+	return entries[expired+evicted:], fault
+}
+
+func forPolicy(entries []trash.Entry) (out []cluster.TrashEntry) {
+	for _, e := range entries {
+		out = append(out, cluster.TrashEntry{AtMS: e.Time.UnixMilli(), Bytes: e.Bytes})
+	}
+	return out
+}
+
+// trashes is what this node knows of the trash of each volume.
+type trashes struct {
+	mu  sync.Mutex
+	all map[string]*volumeTrash // guarded by mu
+}
+
+type volumeTrash struct {
+	// polling is held by the one goroutine that polls the volume, which may hang with it.
+	polling sync.Mutex
+	// Guarded by polling.
+	entries       []trash.Entry
+	modified      time.Time // of the directory
+	changed, read time.Time
+	fullSince     time.Time
+	lastAvailable int64
+
+	tending sync.Mutex
+	failing bool // guarded by tending
+
+	// available is the free space with that of the trash, in bytes; 0: the trash takes none. Guarded by trashes.mu.
+	available int64
+}
+
+func (t *trashes) of(volume string) *volumeTrash {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.all[volume] == nil {
+		if t.all == nil {
+			t.all = map[string]*volumeTrash{}
+		}
+		t.all[volume] = &volumeTrash{}
+	}
+	return t.all[volume]
+}
+
+// countAsFree makes the space of each trash count as free in what the node reports: the trash causes no warnings.
+func (t *trashes) countAsFree(volumes map[string]cluster.LocalVolume) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name, v := range volumes {
+		if known := t.all[name]; known != nil && v.Size > 0 && known.available > v.Free {
+			gain := min(known.available-v.Free, v.Used)
+			v.Used, v.Free = v.Used-gain, v.Free+gain
+			volumes[name] = v
+		}
+	}
+}
+
+// watchTrash looks after the trash of the volumes until the agent ends.
+func (a *Agent) watchTrash() {
+	a.catchUp()
+	for round := 0; a.sleep(a.Ctx, trashPoll) == nil; round++ {
+		tends := map[string]bool{} // by the volumes that answer here
+		a.DB.View(func(s *pb.State) {
+			for name, v := range s.Volumes {
+				if state := v.Status[a.ID.NodeID].GetState(); cluster.FormatOf(s) >= cluster.TrashFormat && (state == "direct" || state == "redirected") {
+					tends[name] = cluster.TendsTrash(s, v, a.ID.NodeID)
+				}
+			}
+		})
+		a.Server.trash.mu.Lock()
+		for name, t := range a.Server.trash.all {
+			if !tends[name] {
+				t.available = 0
+			}
+		}
+		a.Server.trash.mu.Unlock()
+		for name, mine := range tends {
+			const othersEvery = 5 // rounds
+			if t := a.Server.trash.of(name); (mine || round%othersEvery == 0) && t.polling.TryLock() {
+				go func() {
+					defer t.polling.Unlock()
+					a.pollTrash(name, t, mine)
+				}()
+			}
+		}
+	}
+}
+
+// pollTrash tends a trash if that is due. Otherwise it opens no file: one on a volume that hangs would
+// keep this process from starting programs.
+func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
+	bin, now := a.Bin(volume), a.now()
+	info, err := os.Lstat(bin.Path())
+	if errors.Is(err, fs.ErrNotExist) {
+		t.entries = nil
+		a.recordAvailable(t, 0)
+	}
+	if err != nil {
+		return
+	}
+	size, free, err := bin.Space()
+	if err != nil {
+		return
+	}
+	if free >= cluster.RoomToResume {
+		t.fullSince = time.Time{}
+	} else if t.fullSince.IsZero() {
+		t.fullSince = now
+	}
+	if !mine {
+		if t.read = (time.Time{}); !t.fullSince.IsZero() && now.Sub(t.fullSince) >= trashStandIn {
+			a.TendTrash(volume)
+		}
+		return
+	}
+	if !info.ModTime().Equal(t.modified) {
+		t.modified, t.changed = info.ModTime(), now
+	}
+	due := now.Sub(t.changed) < trashSettle || now.Sub(t.read) >= trashRescan
+	a.DB.View(func(s *pb.State) {
+		missing := cluster.TrashReserve(s.Volumes[volume], size) - free
+		expired, evicted := cluster.TrashDue(forPolicy(t.entries), cluster.TrashKeep(s), a.wallMS(), missing)
+		due = due || expired+evicted > 0 || missing > 0 && now.Sub(t.read) >= time.Second
+	})
+	if due {
+		t.entries, t.read = a.TendTrash(volume), now
+		if _, free, err = bin.Space(); err != nil {
+			return
+		}
+	}
+	a.recordAvailable(t, free)
+}
+
+// recordAvailable records the larger of the last two measurements. An entry that another node deletes is
+// in neither the trash nor the free space for a moment, which must not cause a warning.
+func (a *Agent) recordAvailable(t *volumeTrash, free int64) {
+	var available int64
+	if len(t.entries) > 0 {
+		available = free
+	}
+	for _, e := range t.entries {
+		available += e.Bytes
+	}
+	a.Server.trash.mu.Lock()
+	defer a.Server.trash.mu.Unlock()
+	t.available, t.lastAvailable = max(available, t.lastAvailable), available
+}

@@ -1,0 +1,271 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/cluster/names"
+	"quorate/cluster/protect"
+	"quorate/internal/durable"
+	"quorate/internal/shell"
+	"quorate/internal/trash"
+	"quorate/resources/vm"
+)
+
+// trashRestore is a request to restore an entry of the trash.
+type trashRestore struct {
+	h     *API
+	m     *member.Member
+	req   *apipb.TrashRestoreRequest
+	entry member.Trashed
+	out   *apipb.TrashRestoreResponse
+}
+
+func notRestored(format string, args ...any) error {
+	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, args...))
+}
+
+// TrashRestore implements the service.
+func (h *API) TrashRestore(ctx context.Context, r *connect.Request[apipb.TrashRestoreRequest]) (*connect.Response[apipb.TrashRestoreResponse], error) {
+	return byMember(h, func(m *member.Member) (*apipb.TrashRestoreResponse, error) {
+		if err := m.Barrier(ctx); err != nil {
+			return nil, err
+		}
+		entry, err := m.FindTrashed(ctx, r.Msg.Entry, r.Msg.Volume)
+		if err != nil {
+			return nil, err
+		}
+		t := trashRestore{h, m, r.Msg, entry, &apipb.TrashRestoreResponse{Entry: entry.Info(m.TrashKeep())}}
+		switch {
+		case entry.Kind == trash.Deleted, entry.Kind == trash.Replaced:
+			err = t.machine(ctx)
+		case entry.Kind != trash.Disk && entry.Kind != trash.Reverted:
+			err = notRestored("the description of the entry %s cannot be read: take what you need from %s", entry.ID, t.content())
+		case r.Msg.NewName != "":
+			err = connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s is %s, not a whole machine: leave out --as", entry.ID, entry.Entry))
+		case entry.Kind == trash.Disk:
+			err = t.disk(ctx)
+		default:
+			err = t.reverted(ctx)
+		}
+		if errors.Is(err, fs.ErrNotExist) && !m.Bin(entry.Volume).Has(entry.ID) {
+			err = member.NoTrashEntry(entry.ID, nil)
+		}
+		if err == nil && !r.Msg.Check {
+			m.NoteTrash(ctx, "trash-restored", t.out.Name, "%s has got back %s from the trash of %s (%s)", t.out.Name, entry.Entry, entry.Volume, entry.ID)
+		}
+		return t.out, err
+	})
+}
+
+func (t trashRestore) content() string { return t.m.Bin(t.entry.Volume).Content(t.entry.ID) }
+
+// owner finds the machine to which an entry belongs, under its present name. A new machine with its old name is not it.
+func (t trashRestore) owner() (place vm.Place, found bool) {
+	same := func(p vm.Place) bool {
+		return t.entry.UUID != "" && strings.EqualFold(p.UUID, t.entry.UUID) || t.entry.UUID == "" && p.Name == t.entry.Machine
+	}
+	// A copy that is not highly available may have the same UUID.
+	for _, p := range slices.Concat(slices.Collect(maps.Values(t.m.Machines())), t.m.PlacesOnVolumes()) {
+		if same(p) && (!found || !t.m.Known(place.Name) && p.Name == t.entry.Machine) {
+			place, found = p, true
+		}
+	}
+	return place, found
+}
+
+func (t trashRestore) errNoOwner() error {
+	return notRestored("%s belongs to a machine that does not exist any more (UUID %s): restore the machine first, see `clusterctl trash list`",
+		t.entry.Entry, t.entry.UUID)
+}
+
+func (t trashRestore) reverted(ctx context.Context) (err error) {
+	place, found := t.owner()
+	if !found {
+		return t.errNoOwner()
+	}
+	t.out.Name, t.out.Replaces = place.Name, true
+	t.out.Trash, t.out.NotKept, err = t.m.RestoreReverted(ctx, t.entry, place.Name, t.req.Check)
+	return err
+}
+
+// disk moves a disk's file back and adds it to its machine. A crash in between leaves it in the machine's directory.
+func (t trashRestore) disk(ctx context.Context) error {
+	place, found := t.owner()
+	if !found {
+		return t.errNoOwner()
+	}
+	if t.out.Name = place.Name; t.req.Check {
+		return nil
+	}
+	file := freeDiskName(place, t.entry.Disk.Path)
+	to, bin := filepath.Join(place.Folder, file), t.m.Bin(t.entry.Volume)
+	putBack := func() error { return durable.Rename(to, t.content()) }
+	err := trash.Move(t.content())(to)
+	if errors.Is(err, unix.EXDEV) { // the machine has moved to another volume
+		putBack, err = func() error { return os.Remove(to) }, vm.CopyDisk(ctx, t.content(), to)
+	}
+	if err != nil {
+		return err
+	}
+	add := &apipb.VmDiskAdd{Path: file, Format: t.entry.Disk.Format, Bus: t.entry.Disk.Bus}
+	ctx = context.WithoutCancel(ctx)
+	res, err := t.h.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: place.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: add}}))
+	switch code := connect.CodeOf(codes(err)); {
+	case err == nil:
+	case code == connect.CodeFailedPrecondition, code == connect.CodeInvalidArgument, code == connect.CodeAborted:
+		return errors.Join(fmt.Errorf("the disk stays in the trash: %w", err), putBack())
+	default: // the machine may have got it
+		return fmt.Errorf("the file is back as %s. If `clusterctl vm show %s` does not list it, add it with `clusterctl vm disk add`: %w",
+			to, shell.Quote(place.Name), err)
+	}
+	if len(res.Msg.Waits) > 0 {
+		t.out.Warnings = append(t.out.Warnings, "the machine gets the disk when it is stopped and started")
+	}
+	if err := bin.Delete(t.entry.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) {
+		return err
+	}
+	return bin.Forget(t.entry.ID)
+}
+
+// freeDiskName returns a name in a machine's directory for a restored disk: its old one, unless that is in use.
+func freeDiskName(place vm.Place, old string) string {
+	base, ext := filepath.Base(old), filepath.Ext(old)
+	for n, name := 1, base; ; n++ {
+		_, err := os.Lstat(filepath.Join(place.Folder, name))
+		if err != nil && !slices.ContainsFunc(place.Disks, func(d vm.Disk) bool { return filepath.Clean(d.Path) == name }) {
+			return name
+		}
+		name = fmt.Sprintf("%s-restored%d%s", strings.TrimSuffix(base, ext), n, ext)
+	}
+}
+
+// machine moves a machine's directory back, and makes the machine highly available if it was.
+func (t trashRestore) machine(ctx context.Context) error {
+	name := cmp.Or(names.Clean(t.req.NewName), t.entry.Machine)
+	present, exists := t.owner()
+	if exists && t.req.NewName == "" && (t.entry.Kind == trash.Replaced || t.req.Replace) {
+		name = present.Name // it may have been renamed since
+	}
+	if err := cmp.Or(vm.CheckName(name), vm.CheckName(t.entry.Machine)); err != nil {
+		return connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	t.out.Name = t.m.MachineNamed(ctx, names.Among(slices.Collect(maps.Keys(t.m.DB.Clone().Groups)), 0, name))
+	revival, err := t.planRevival(exists && present.Name == t.out.Name)
+	if err != nil || t.req.Check {
+		return err
+	}
+	switch err := revival.Do(); {
+	case errors.Is(err, vm.ErrExists), errors.Is(err, vm.ErrLocked):
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	case err != nil:
+		return err
+	}
+	if err := t.m.Bin(t.entry.Volume).Forget(t.entry.ID); err != nil {
+		t.warn("its description stays in the trash for an hour", err)
+	}
+	if settings, err := vm.Load(revival.Folder); err == nil {
+		place := vm.Place{Settings: settings, Folder: revival.Folder}
+		for _, path := range append(place.Files(), place.Bases()...) {
+			if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+				t.out.Warnings = append(t.out.Warnings, "it uses "+path+", which does not exist any more")
+			}
+		}
+	}
+	if t.entry.Group != nil && !t.m.Known(t.out.Name) {
+		t.rejoin(context.WithoutCancel(ctx))
+	}
+	return nil
+}
+
+// planRevival refuses a machine that has no place. same: the machine that has its name is a later state of it.
+func (t trashRestore) planRevival(same bool) (vm.Revival, error) {
+	name, volume := t.out.Name, t.entry.Volume
+	r := vm.Revival{From: t.content(), Name: t.entry.Machine, Folder: t.m.Folder(volume, name)}
+	g := t.m.DB.Clone().Groups[name]
+	elsewhere, _ := t.m.Find(name, "")
+	elsewhere = cmp.Or(g.GetVolume(), elsewhere, volume)
+	_, absent := os.Lstat(r.Folder)
+	overlays, _ := vm.OverlaysIn(r.From)
+	switch t.out.Replaces = absent == nil; {
+	case elsewhere != volume, g != nil && len(overlays) > 0: // the database would not take over the checkpoints
+		return r, notRestored("there is already a machine %s: restore beside it with --as NAME, or move it to the trash first with `clusterctl vm delete %s`",
+			name, shell.Quote(name))
+	case t.out.Replaces && !t.req.Replace && (!same || t.entry.Kind != trash.Replaced || t.req.NewName != ""):
+		return r, notRestored("there is already a machine %s: restore beside it with --as NAME, or move it to the trash with --replace", name)
+	case g != nil:
+		if err := protect.Replaceable(g, volume); err != nil {
+			return r, err
+		}
+	}
+	if t.out.Replaces {
+		if path, user := t.m.UsedByOthers(name, r.Folder); path != "" {
+			return r, notRestored("%s uses %s, which would go to the trash with %s: give it a file of its own first", user, path, name)
+		}
+		r.Discard = func(folder string) (string, error) {
+			movedTo, err := t.m.ReplaceVia(volume, name, &t.out.Trash)(folder)
+			if movedTo == "" && err == nil {
+				err = notRestored("the trash of %s cannot take the present %s: delete that with `clusterctl vm delete` first", volume, name)
+			}
+			return movedTo, err
+		}
+	}
+	settings, _, err := r.Settings()
+	if err != nil && name == r.Name {
+		return r, nil // it comes back as it was deleted, with settings that cannot be started
+	} else if err != nil {
+		return r, notRestored("%s cannot get another name: %w", t.entry.Entry, err)
+	}
+	other, shared := t.m.SharedWithOthers(vm.Place{Settings: settings, Folder: r.Folder}, name)
+	if other != "" && (t.req.NewName == "" || name == r.Name) {
+		return r, notRestored("%s has %s, which %s has now: with --as NAME it gets a UUID and addresses of its own", t.entry.Entry, shared, other)
+	}
+	r.Renew, t.out.NewIdentity = other != "", other != ""
+	return r, nil
+}
+
+func (t trashRestore) warn(what string, err error) {
+	text := err.Error()
+	if said := new(connect.Error); errors.As(err, &said) {
+		text = said.Message()
+	}
+	t.out.Warnings = append(t.out.Warnings, what+": "+text)
+}
+
+// rejoin adds a restored machine to the cluster, with the policy and the rules that it had.
+func (t trashRestore) rejoin(ctx context.Context) {
+	name := t.out.Name
+	if _, err := t.h.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: t.entry.Volume})); err != nil {
+		t.warn("it is not highly available until `clusterctl vm add "+shell.Quote(name)+"` succeeds", err)
+		return
+	}
+	had := &pb.State{}
+	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(t.entry.Group, had); err != nil {
+		t.warn("its policy and its rules were not restored", err)
+		return
+	}
+	if t.out.NewIdentity { // it is a copy beside the machine that has these rules
+		had = &pb.State{Groups: map[string]*pb.Group{t.entry.Machine: had.Groups[t.entry.Machine]}}
+	}
+	for _, cmd := range cluster.Rejoin(t.m.DB.Clone(), had, t.entry.Machine, name) {
+		if _, err := t.m.Propose(ctx, cmd); err != nil {
+			t.warn("a part of its policy or of its rules was not restored", err)
+		}
+	}
+}

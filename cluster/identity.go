@@ -1,0 +1,151 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+)
+
+// A machine's settings are a file that anybody with the volume can copy or edit, and its saved memory has
+// settings of its own. So the owner claims the UUID and the MAC addresses in the database before it starts
+// a process with them. At most one group holds each, and a group that runs never loses them to another.
+
+func init() { subjects = append(subjects, (*Database).applyIdentity) }
+
+func (d *Database) applyIdentity(c *pb.Command) *pb.Result {
+	switch k := c.Kind.(type) {
+	case *pb.Command_GroupIdentify:
+		return d.groupIdentify(k.GroupIdentify)
+	case *pb.Command_GroupFiles:
+		return d.groupFiles(c, k.GroupFiles)
+	}
+	return nil
+}
+
+// sharedIdentity names what two identities have in common, or is empty.
+func sharedIdentity(a, b *pb.MachineIdentity) string {
+	if a.GetUuid() != "" && a.GetUuid() == b.GetUuid() {
+		return "the UUID " + a.Uuid
+	}
+	for _, mac := range a.GetMacs() {
+		if slices.Contains(b.GetMacs(), mac) {
+			return "the MAC address " + mac
+		}
+	}
+	return ""
+}
+
+// mayHaveProcess reports whether a machine has a process, or its owner is making one.
+func mayHaveProcess(g *pb.Group) bool {
+	state := g.Status.GetState()
+	return g.Migration != nil || state != pb.GroupState_GROUP_STATE_OFFLINE && state != pb.GroupState_GROUP_STATE_FAILED
+}
+
+// IdentityUser returns a machine other than name that runs with a part of an identity, and that part.
+func IdentityUser(s *pb.State, name string, id *pb.MachineIdentity) (other, shared string) {
+	for _, g := range s.Groups {
+		if part := sharedIdentity(id, g.Identity); part != "" && g.Name != name && mayHaveProcess(g) && (other == "" || g.Name < other) {
+			other, shared = g.Name, part
+		}
+	}
+	return other, shared
+}
+
+// ownedMachine returns the machine that a report of its owner names.
+func (d *Database) ownedMachine(name string, epoch uint64) (*pb.Group, *pb.Result) {
+	switch g := d.s.Groups[name]; {
+	case g == nil || g.Type != TypeVM:
+		return nil, notFound("machine", name)
+	case g.Epoch != epoch:
+		return nil, stale("group "+name, g.Epoch, epoch)
+	default:
+		return g, nil
+	}
+}
+
+func (d *Database) groupIdentify(k *pb.GroupIdentify) *pb.Result {
+	g, res := d.ownedMachine(k.Name, k.Epoch)
+	if res != nil {
+		return res
+	}
+	if other, shared := IdentityUser(d.s, g.Name, k.Identity); other != "" {
+		return refuse(pb.Code_CODE_REFUSED, "%s has %s, with which %s runs: stop one of them. If it is a copy, `clusterctl vm remove %[4]s` and "+
+			"`clusterctl vm add %[4]s --new-identity` give it a UUID and addresses of its own", g.Name, shared, other, shell.Quote(g.Name))
+	}
+	for other := range maps.Values(d.s.Groups) {
+		if sharedIdentity(k.Identity, other.Identity) != "" {
+			other.Identity = nil
+		}
+	}
+	g.Identity = k.Identity
+	return ok()
+}
+
+// LostFiles returns the files that were deleted under a machine that still runs with them.
+func LostFiles(g *pb.Group) []string {
+	if !mayHaveProcess(g) {
+		return nil
+	}
+	return g.LostFiles
+}
+
+func (d *Database) groupFiles(c *pb.Command, k *pb.GroupFiles) *pb.Result {
+	g, res := d.ownedMachine(k.Name, k.Epoch)
+	switch {
+	case res != nil:
+		return res
+	case slices.Equal(g.LostFiles, k.Lost):
+	case len(k.Lost) > 0:
+		d.event(c, Error, "machine-files-lost", g.Name, "%s runs with files that were deleted, moved or replaced: %s. Do not stop it: "+
+			"a deleted disk exists only until then. Copy the data out of the guest, or see \"Deleted files\" in recovery.md",
+			g.Name, strings.Join(k.Lost, ", "))
+	case mayHaveProcess(g):
+		d.event(c, Info, "machine-files-found", g.Name, "all files with which %s runs exist again", g.Name)
+	}
+	g.LostFiles = k.Lost
+	return ok()
+}
+
+// forgetName removes a group that leaves the cluster from all lists of names: a later group of that name
+// must not be started or moved in its place.
+func (d *Database) forgetName(name string) {
+	if FormatOf(d.s) < TrashFormat {
+		return
+	}
+	without := func(names []string) []string {
+		return slices.DeleteFunc(names, func(n string) bool { return n == name })
+	}
+	for _, v := range d.s.Volumes {
+		v.Held = without(v.Held)
+	}
+	for _, n := range d.s.Nodes {
+		if dr := n.Drain; dr != nil {
+			dr.Held, dr.Away = without(dr.Held), without(dr.Away)
+			delete(dr.Setbacks, name)
+		}
+		if r := n.Returning; r != nil {
+			r.Groups = without(r.Groups)
+			delete(r.Setbacks, name)
+		}
+	}
+}
+
+// renameInLists renames a machine in the lists that formats before TrashFormat left as they were.
+func (d *Database) renameInLists(old, name string) {
+	if FormatOf(d.s) < TrashFormat {
+		return
+	}
+	for _, v := range d.s.Volumes {
+		replace(v.Held, old, name)
+	}
+	for _, n := range d.s.Nodes {
+		replace(n.GetDrain().GetAway(), old, name)
+		if back, is := n.GetDrain().GetSetbacks()[old]; is {
+			delete(n.Drain.Setbacks, old)
+			n.Drain.Setbacks[name] = back
+		}
+	}
+}

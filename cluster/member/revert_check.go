@@ -1,0 +1,158 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/agent"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/checkpoint"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+	"quorate/resources/vm"
+	"quorate/resources/vm/overlay"
+)
+
+// revertSpace is the free space that a revert needs for each new overlay, and for the index, in bytes. An
+// empty overlay has 192 KiB and 16 KiB for each TiB of its disk, and a volume allocates in units of up to 1 MiB.
+const revertSpace = 2 << 20
+
+func refusal(format string, args ...any) error {
+	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, args...))
+}
+
+// CheckRevert refuses what RevertCheckpoint would refuse, and tells what would be lost.
+func (m *Member) CheckRevert(ctx context.Context, r *apipb.CheckpointRevertRequest) (*apipb.CheckpointRevertCheckResponse, error) {
+	g, err := m.withCheckpoints(ctx, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	to, err := checkpointNamed(g, r.Checkpoint)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.checkRevert(ctx, g, to, &pb.CheckpointRevert{StayOff: r.StayOff, WithoutMemory: r.WithoutMemory}); err != nil {
+		return nil, err
+	}
+	out := &apipb.CheckpointRevertCheckResponse{Checkpoint: to.Name, LosesMemory: g.Saved != nil || g.Desire == pb.Desire_DESIRE_STARTED}
+	m.DB.View(func(s *pb.State) {
+		if out.NotKept = cluster.RevertNotKept(s, g.Checkpoints); out.NotKept == "" {
+			out.TrashKeepMs = cluster.TrashKeep(s).Milliseconds()
+		}
+	})
+	return out, nil
+}
+
+// checkRevert refuses a revert that would cut a machine's power and discard its state, and then fail.
+func (m *Member) checkRevert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, k *pb.CheckpointRevert) error {
+	folder := m.Folder(g.Volume, g.Folder)
+	var problems []string
+	remedy := "Nothing was changed"
+	err := inFolder(ctx, func(context.Context) error { return m.checkRevertFiles(g, to, folder) })
+	switch {
+	case err != nil:
+		return err
+	case to.Memory != nil && !k.WithoutMemory:
+		problems, err = m.resumeProblems(ctx, g, to, folder)
+		remedy += fmt.Sprintf(". Solve that, or boot from the checkpoint's disks with `clusterctl checkpoint revert %s %s --without-memory`",
+			shell.Quote(g.Name), shell.Quote(to.Name))
+	case g.Desire == pb.Desire_DESIRE_STARTED && !k.StayOff:
+		problems = m.bootProblems(ctx, g, folder)
+		remedy += ". Solve that, or stop the machine first"
+	}
+	if len(problems) > 0 {
+		return refusal("%s could not run after a return to the checkpoint %s: %s. %s", g.Name, to.Name, strings.Join(problems, "; "), remedy)
+	}
+	return err
+}
+
+// checkRevertFiles refuses a revert whose layers are incomplete, or for whose new files there is no space.
+func (m *Member) checkRevertFiles(g *pb.Group, to *pb.Checkpoint, folder string) error {
+	disks := checkpoint.DisksOf(folder, g.Checkpoints)
+	for _, path := range disks.Paths(cluster.LayersOf(g.Checkpoints, to.Id)) {
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			// A merge may just have removed it.
+			if now, _ := m.machineNamed(g.Name); now.GetCheckpoints().GetRevision() == g.Checkpoints.Revision {
+				return refusal("the checkpoint %s of %s needs %s, which does not exist. Nothing was changed: put the file back, "+
+					"or restore the machine from a backup", to.Name, g.Name, path)
+			}
+		}
+	}
+	need := int64(len(disks.All)+1) * revertSpace
+	if free, err := m.Bin(g.Volume).Available(); err == nil && free < need {
+		return refusal("%s is full: a revert of %s needs %d MiB for new overlays before it can discard the old ones, and %d KiB are free. "+
+			"Nothing was changed: free that much, or make the LUN larger and run `clusterctl csv grow %s`",
+			g.Volume, g.Name, need>>20, free>>10, shell.Quote(g.Volume))
+	}
+	if err := m.PrepareTrash(g.Volume); err != nil {
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return nil
+}
+
+// resumeProblems lists why the owner of a machine cannot continue from the memory of a checkpoint.
+func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpoint, folder string) ([]string, error) {
+	path := overlay.StatePath(folder, to.Id)
+	then, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.StateSettings(path) })
+	if ctx.Err() != nil {
+		return nil, err
+	} else if err != nil {
+		return []string{"its memory, " + path + ", is missing or damaged"}, nil //nolint:nilerr // the problem says it
+	}
+	then.Name = g.Name
+	place := vm.Place{Settings: then, Folder: folder}
+	problems, err := m.StartProblems(ctx, place, to.Memory.By, g.Owner)
+	if err != nil {
+		return nil, fmt.Errorf("nothing was changed, because it is unknown whether the node of %s can continue from the checkpoint: %w", g.Name, err)
+	}
+	if other, shared := m.SharedWithOthers(place, g.Name); other != "" {
+		problems = append(problems, fmt.Sprintf("the checkpoint's memory has %s, which %s has now", shared, other))
+	}
+	if len(problems) > 0 {
+		return problems, nil
+	}
+	info := vm.StateInfo{Size: to.Memory.Size, CRC32C: to.Memory.Crc32C}
+	intact, err := agent.Awaited(ctx, func() (bool, error) { return info.Matches(path), nil })
+	if err == nil && !intact {
+		problems = append(problems, "its memory, "+path+", is damaged")
+	}
+	return problems, err
+}
+
+// bootProblems lists why the owner of a machine cannot start it with its present settings, as far as that is known.
+func (m *Member) bootProblems(ctx context.Context, g *pb.Group, folder string) (problems []string) {
+	s, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.Load(folder) })
+	if err != nil {
+		return []string{"its settings cannot be read: " + strings.TrimPrefix(err.Error(), "vm: ")}
+	}
+	for _, had := range g.Checkpoints.Disks {
+		if !slices.ContainsFunc(s.Disks, func(d vm.Disk) bool { return d.Path == had.Path }) {
+			problems = append(problems, "its settings do not name the disk "+had.Path+" any more")
+		}
+	}
+	s.ISO = "" // a machine with checkpoints starts without a missing one
+	place := vm.Place{Settings: s, Folder: folder}
+	more, _ := m.StartProblems(ctx, place, nil, g.Owner) // without a response, the revert itself says what is wrong with the node
+	return append(problems, more...)
+}
+
+// SharedWithOthers returns a highly available machine that has the UUID, a MAC address or a disk of place,
+// and which of these. The machine named self is left out.
+func (m *Member) SharedWithOthers(place vm.Place, self string) (other, shared string) {
+	all := m.Machines()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if shared := place.Shares(all[name]); shared != "" && name != self {
+			return name, shared
+		}
+	}
+	return m.RunsWithIdentityOf(self, place.Settings) // its process may have other settings than its file
+}

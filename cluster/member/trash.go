@@ -1,0 +1,245 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"quorate/cluster"
+	"quorate/cluster/agent"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/checkpoint"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/trash"
+	"quorate/resources"
+	"quorate/resources/vm"
+	"quorate/resources/vm/changes"
+)
+
+// trashTimeout is how long the trash of one volume may take to be listed.
+const trashTimeout = 10 * time.Second
+
+// Trashed is an entry of the trash of a volume.
+type Trashed struct {
+	trash.Entry
+	Volume string
+}
+
+// Info describes an entry for the API. keep is how long the trash keeps entries.
+func (t Trashed) Info(keep time.Duration) *apipb.TrashEntry {
+	return &apipb.TrashEntry{
+		Id: t.ID, Volume: t.Volume, Kind: t.Kind, Machine: t.Machine, Uuid: t.UUID, Disk: t.Disk.Path, Checkpoint: t.Checkpoint.Name,
+		AtMs: t.Time.UnixMilli(), ExpiresMs: t.Time.Add(keep).UnixMilli(), Bytes: t.Bytes,
+	}
+}
+
+// ListTrash returns the entries on one volume, or on all for an empty name, the oldest first. unreadable has
+// a sentence for each volume that is left out.
+func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unreadable []string, err error) {
+	states := map[string]string{}
+	m.DB.View(func(s *pb.State) {
+		if only != "" {
+			_, err = VolumeFor(s, only)
+		}
+		for name, v := range s.Volumes {
+			if only == "" || name == only {
+				states[name] = v.Status[m.ID.NodeID].GetState()
+			}
+		}
+	})
+	for _, volume := range slices.Sorted(maps.Keys(states)) {
+		if state := states[volume]; state != "direct" && state != "redirected" {
+			unreadable = append(unreadable, fmt.Sprintf("%s is not available on %s", volume, m.ID.NodeName))
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, trashTimeout)
+		entries, err := agent.Awaited(ctx, m.Bin(volume).List)
+		if cancel(); err != nil {
+			unreadable = append(unreadable, fmt.Sprintf("%s: %v", volume, err))
+		}
+		for _, e := range entries {
+			all = append(all, Trashed{e, volume})
+		}
+	}
+	slices.SortStableFunc(all, func(x, y Trashed) int { return x.Time.Compare(y.Time) })
+	return all, unreadable, err
+}
+
+// FindTrashed returns the entry with an ID, or the only entry of a machine.
+func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed, error) {
+	all, unreadable, err := m.ListTrash(ctx, volume)
+	if err != nil {
+		return Trashed{}, err
+	}
+	named = strings.TrimSpace(named)
+	found := slices.DeleteFunc(slices.Clone(all), func(t Trashed) bool { return !strings.EqualFold(t.ID, named) })
+	if len(found) == 0 && named != "" {
+		found = slices.DeleteFunc(all, func(t Trashed) bool { return !resources.SameLabel(t.Machine, named) })
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return Trashed{}, NoTrashEntry(named, unreadable)
+	}
+	var choices []string
+	for _, t := range found {
+		choices = append(choices, fmt.Sprintf("%s (%s, on %s)", t.ID, t.Entry, t.Volume))
+	}
+	return Trashed{}, connect.NewError(connect.CodeInvalidArgument,
+		fmt.Errorf("the trash has several entries for %q: name one by its ID. They are, the oldest first: %s", named, strings.Join(choices, ", ")))
+}
+
+// NoTrashEntry is the error for an entry that ListTrash did not find.
+func NoTrashEntry(named string, unreadable []string) error {
+	text := fmt.Sprintf("the trash has no entry %q: see `clusterctl trash list`, and `clusterctl events` for what has expired", named)
+	return connect.NewError(connect.CodeNotFound, errors.New(strings.Join(append([]string{text}, unreadable...), "; ")))
+}
+
+// NoteTrash records an event about the trash of a volume, in the name of the caller.
+func (m *Member) NoteTrash(ctx context.Context, kind, subject, format string, args ...any) {
+	note := &pb.Note{Level: cluster.Info, Kind: kind, Subject: subject, Text: fmt.Sprintf(format, args...)}
+	if _, err := m.Propose(context.WithoutCancel(ctx), &pb.Command{Kind: &pb.Command_Note{Note: note}}); err != nil {
+		m.Log.Warn("cannot record an event", zap.String("event", note.Text), zap.Error(err))
+	}
+}
+
+// MachineEntry describes a machine that is about to go to the trash, with its policy and its rules.
+func (m *Member) MachineEntry(kind, name, folder string) trash.Entry {
+	settings, _ := vm.Load(folder) // a machine with damaged settings goes there too
+	e := trash.Entry{Kind: kind, Machine: name, UUID: settings.UUID}
+	m.DB.View(func(s *pb.State) {
+		if s.Groups[name] == nil {
+			return
+		}
+		kept := &pb.State{Groups: map[string]*pb.Group{}, Affinities: map[string]*pb.Affinity{}}
+		for _, g := range s.Groups {
+			if g.Name == name || slices.Contains(g.Policy.GetAfter(), name) {
+				kept.Groups[g.Name] = &pb.Group{Name: g.Name, Policy: g.Policy}
+			}
+		}
+		for _, a := range s.Affinities {
+			if slices.Contains(a.Groups, name) {
+				kept.Affinities[a.Name] = a
+			}
+		}
+		e.Group, _ = protojson.Marshal(kept) // it fails only for invalid UTF-8, which no command can contain
+	})
+	return e
+}
+
+// DeleteMachine moves the directory of a machine that has left the cluster to the trash, or deletes it. It
+// returns the entry that has the machine, if there is one.
+func (m *Member) DeleteMachine(volume, folder string, e trash.Entry) (id string, err error) {
+	if info, err := os.Lstat(folder); err != nil || !info.IsDir() {
+		return "", vm.Delete(folder) // which says what is wrong
+	}
+	if id, err = m.Discard(volume, e, trash.Move(folder)); id == "" && err == nil {
+		return "", vm.Delete(folder)
+	}
+	return m.KeptInTrash(volume, id), err
+}
+
+// ReplaceVia returns a function for vm.FromPoint.Discard, which sets id to the entry that it makes.
+func (m *Member) ReplaceVia(volume, name string, id *string) func(folder string) (string, error) {
+	return func(folder string) (movedTo string, err error) {
+		if *id, err = m.Discard(volume, m.MachineEntry(trash.Replaced, name, folder), trash.Move(folder)); *id == "" {
+			return "", err
+		}
+		return m.Bin(volume).Content(*id), err
+	}
+}
+
+// TrashDisk makes a change that deletes a disk move its file to the trash of a volume instead. Afterwards,
+// entry returns the entry that has the disk, if there is one.
+func (m *Member) TrashDisk(volume string, c changes.Change) (_ changes.Change, entry func() string, err error) {
+	d := &diskDiscarder{m: m, volume: volume}
+	if k, is := c.(changes.RemoveDisk); is && k.Delete {
+		if err := m.PrepareTrash(volume); err != nil {
+			return nil, nil, refusal("%w", err)
+		}
+		k.Trash = d
+		c = k
+	}
+	return c, func() string { return m.KeptInTrash(volume, d.id) }, nil
+}
+
+// diskDiscarder implements changes.Discarder.
+type diskDiscarder struct {
+	m      *Member
+	volume string
+	id     string // of the entry that was made
+}
+
+// Discard implements changes.Discarder.
+func (d *diskDiscarder) Discard(s vm.Settings, disk vm.Disk, path string) (kept bool, err error) {
+	e := trash.Entry{Kind: trash.Disk, Machine: s.Name, UUID: s.UUID, Disk: trash.DiskInfo{Path: disk.Path, Format: disk.Format, Bus: disk.Bus}}
+	d.id, err = d.m.Discard(d.volume, e, trash.Move(path))
+	return d.id != "", err
+}
+
+// CheckpointsNow returns the checkpoints of a machine, or nil.
+func (m *Member) CheckpointsNow(ctx context.Context, name string) *pb.Checkpoints {
+	g, _ := m.withCheckpoints(ctx, name)
+	return g.GetCheckpoints()
+}
+
+// DropReverted deletes the entries that are based on checkpoints of a machine which were just deleted: their
+// merge changes the layers below these entries. had are the checkpoints as they were before.
+func (m *Member) DropReverted(ctx context.Context, name string, had *pb.Checkpoints) (ids []string) {
+	g, err := m.machineNamed(name)
+	if err != nil {
+		return nil
+	}
+	all, _, _ := m.ListTrash(ctx, "") // an entry that is missed here is refused by TrashRestore, and expires
+	all = slices.DeleteFunc(all, func(t Trashed) bool {
+		return t.Kind != trash.Reverted || checkpoint.BaseOf(had, t.Entry) == nil || checkpoint.BaseOf(g.Checkpoints, t.Entry) != nil
+	})
+	if len(all) == 0 {
+		return nil
+	}
+	settings, _ := vm.Load(m.Folder(g.Volume, g.Folder))
+	for _, t := range all {
+		// A copy of the machine's directory has the same checkpoints.
+		if strings.EqualFold(t.UUID, settings.UUID) && m.Bin(t.Volume).Delete(t.ID) == nil {
+			ids = append(ids, t.ID)
+			m.NoteTrash(ctx, "trash-emptied", t.Volume, "%s is deleted from the trash of %s with the checkpoint %s, on which it is based (%s)",
+				t.Entry, t.Volume, t.Checkpoint.Name, t.ID)
+		}
+	}
+	return ids
+}
+
+// RestoreReverted gives a machine the state that a revert has discarded, by another revert. With check it
+// changes nothing. It returns the entry that has the state which is discarded now, or why there would be none.
+func (m *Member) RestoreReverted(ctx context.Context, t Trashed, name string, check bool) (id, notKept string, err error) {
+	g, err := m.withCheckpoints(ctx, name)
+	if err != nil {
+		return "", "", err
+	}
+	base := checkpoint.BaseOf(g.Checkpoints, t.Entry)
+	if base == nil {
+		return "", "", refusal("%s is based on the checkpoint %s, which %s does not have any more", t.Entry, t.Checkpoint.Name, name)
+	}
+	m.DB.View(func(s *pb.State) { notKept = cluster.RevertNotKept(s, g.Checkpoints) })
+	revert := &pb.CheckpointRevert{Group: name, Id: base.Id, WithoutMemory: true, Trash: t.Volume + "/" + t.ID}
+	if check {
+		return "", notKept, m.checkRevert(ctx, g, base, revert)
+	}
+	if id, err = m.revert(ctx, g, base, revert); err != nil {
+		return id, notKept, err
+	}
+	if err := m.Bin(t.Volume).Delete(t.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) { // it is still there if it was copied
+		m.Log.Warn("a restored entry stays in the trash", zap.String("entry", t.ID), zap.Error(err))
+	}
+	return id, notKept, nil
+}

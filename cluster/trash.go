@@ -1,0 +1,148 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "quorate/cluster/clusterpb"
+)
+
+// TrashFormat is the first format of the database in which all nodes look after the trash of volumes,
+// claim the identities of machines, and report deleted files.
+const TrashFormat = 16
+
+const (
+	// DefaultTrashKeep is how long the trash keeps an entry unless that was set.
+	DefaultTrashKeep = 7 * 24 * time.Hour
+	maxTrashKeep     = 3650 * 24 * time.Hour
+)
+
+func init() { subjects = append(subjects, (*Database).applyTrash) }
+
+func (d *Database) applyTrash(c *pb.Command) *pb.Result {
+	k := c.GetTrashSet()
+	switch {
+	case k == nil:
+		return nil
+	case k.KeepMs < 0 || k.KeepMs > maxTrashKeep.Milliseconds():
+		return refuse(pb.Code_CODE_INVALID, "the trash cannot keep entries for %d ms: choose a time of up to %s", k.KeepMs, TrashKeepText(maxTrashKeep))
+	case k.KeepMs == TrashKeep(d.s).Milliseconds():
+		return ok()
+	}
+	d.s.Cluster.TrashKeepMs = new(k.KeepMs)
+	if k.KeepMs == 0 {
+		d.event(c, Info, "trash-set", d.s.Cluster.Name, "the trash is off: what commands discard is deleted at once")
+	} else {
+		d.event(c, Info, "trash-set", d.s.Cluster.Name, "the trash now keeps its entries for %s", TrashKeepText(TrashKeep(d.s)))
+	}
+	return ok()
+}
+
+// TrashKeep returns how long the trash of a volume keeps an entry; 0: nothing goes to the trash. That is
+// so until the database is upgraded, because a node of an older version would never free the space.
+func TrashKeep(s *pb.State) time.Duration {
+	switch {
+	case FormatOf(s) < TrashFormat:
+		return 0
+	case s.Cluster.TrashKeepMs == nil:
+		return DefaultTrashKeep
+	}
+	return time.Duration(*s.Cluster.TrashKeepMs) * time.Millisecond
+}
+
+// TrashKeepText writes a time in days, if it is several whole days.
+func TrashKeepText(keep time.Duration) string {
+	const day = 24 * time.Hour
+	if keep > day && keep%day == 0 {
+		return fmt.Sprintf("%d days", keep/day)
+	}
+	return keep.String()
+}
+
+// TendsTrash reports whether a node looks after the trash of a volume: the node that reports its free space does.
+func TendsTrash(s *pb.State, v *pb.Volume, node uint64) bool {
+	return reportsSpace(s, v, Local{Node: node}, LocalVolume{Coordinating: true, State: v.Status[node].GetState()})
+}
+
+// TrashReserve returns how much of a volume the trash leaves free, in bytes. A write to a full LUN waits
+// for the trash. One to a directory fails, so its reserve must last until the next poll.
+func TrashReserve(v *pb.Volume, size int64) int64 {
+	if v.GetDirectory() != "" {
+		return min(max(size/20, 4*RoomToResume), 4<<30)
+	}
+	return min(max(size/50, 2*RoomToResume), 1<<30)
+}
+
+// TrashEntry is what the policy needs to know of an entry of the trash.
+type TrashEntry struct {
+	// AtMS is when it was discarded, by the wall clock.
+	AtMS  int64
+	Bytes int64
+}
+
+// TrashDue returns how many entries of a trash are to be deleted. entries begin with the oldest. The first
+// ones have expired, and the next ones are evicted until missing bytes are gained.
+func TrashDue(entries []TrashEntry, keep time.Duration, wallMS, missing int64) (expired, evicted int) {
+	for _, e := range entries {
+		switch {
+		case evicted == 0 && (keep == 0 || wallMS-e.AtMS >= keep.Milliseconds()):
+			expired++
+		case missing > 0:
+			evicted++
+		default:
+			return expired, evicted
+		}
+		missing -= e.Bytes
+	}
+	return expired, evicted
+}
+
+// RevertNotKept returns why the trash cannot keep the present state of a machine's disks at a revert, or
+// an empty string. It keeps the top layer, which is of no use once the layer below it has changed.
+func RevertNotKept(s *pb.State, cp *pb.Checkpoints) string {
+	switch base := CheckpointOf(cp, cp.GetCurrent()); {
+	case FormatOf(s) < TrashFormat:
+		return "the cluster has no trash before `clusterctl cluster upgrade`"
+	case TrashKeep(s) == 0:
+		return "the trash is off"
+	case base == nil || base.Deleted || !base.Complete:
+		return "it is based on a deleted checkpoint"
+	}
+	return ""
+}
+
+// Rejoin returns the commands that give a machine from the trash its policy and its rules back, as far as
+// their nodes and groups still exist. had has these as they were, with the machine under its old name.
+func Rejoin(s, had *pb.State, old, name string) (out []*pb.Command) {
+	setPolicy := func(group string, p *pb.GroupPolicy, fields ...string) {
+		out = append(out, &pb.Command{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: group, Policy: p, Fields: fields}}})
+	}
+	lostNode := func(id uint64) bool { return s.Nodes[id] == nil }
+	lostGroup := func(group string) bool { return s.Groups[group] == nil || group == old || group == name }
+	for _, group := range slices.Sorted(maps.Keys(had.Groups)) {
+		p := proto.CloneOf(had.Groups[group].GetPolicy())
+		switch {
+		case p == nil:
+		case group == old:
+			p.Preferred, p.Possible = slices.DeleteFunc(p.Preferred, lostNode), slices.DeleteFunc(p.Possible, lostNode)
+			p.After = slices.DeleteFunc(p.After, lostGroup)
+			setPolicy(name, p, PolicyFields...)
+		case !lostGroup(group): // it started after the machine
+			now := s.Groups[group].Policy
+			after := slices.Sorted(slices.Values(append(slices.Clone(now.GetAfter()), name)))
+			setPolicy(group, &pb.GroupPolicy{After: after, AfterDelayMs: cmp.Or(now.GetAfterDelayMs(), p.AfterDelayMs)}, "after")
+		}
+	}
+	for _, rule := range slices.Sorted(maps.Keys(had.Affinities)) {
+		a := proto.CloneOf(cmp.Or(s.Affinities[rule], had.Affinities[rule]))
+		if a.Groups = append(slices.DeleteFunc(a.Groups, lostGroup), name); len(a.Groups) > 1 {
+			out = append(out, &pb.Command{Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: a}}})
+		}
+	}
+	return out
+}

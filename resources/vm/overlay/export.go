@@ -1,0 +1,98 @@
+package overlay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"quorate/internal/durable"
+	"quorate/resources/vm"
+)
+
+// An exported layer is a directory with D.qcow2 for disk number D, and with the state of the TPM in tpm/.
+
+const exportedTPM = "tpm"
+
+func exportedOverlay(dir string, disk int) string {
+	return filepath.Join(dir, strconv.Itoa(disk)+".qcow2")
+}
+
+// ExportLayer makes the directory dir on the same volume, with a layer that nothing writes to any more and
+// the present state of the machine's TPM. The directory appears whole or not at all. No data is copied.
+func (d Disks) ExportLayer(layer uint64, dir string) error {
+	tpm, err := vm.TPMFolder(d.Folder)
+	if err != nil {
+		return err
+	}
+	tmp := dir + ".new"
+	if err := os.Mkdir(tmp, 0o700); err != nil {
+		return err
+	}
+	for i := range d.All {
+		if err := os.Link(filepath.Join(d.Folder, d.path(i, layer)), exportedOverlay(tmp, i)); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(copyTPM(tpm, filepath.Join(tmp, exportedTPM)), durable.SyncDir(tmp)); err != nil {
+		return err
+	}
+	return durable.Rename(tmp, dir)
+}
+
+// ImportLayer is NewLayer with the contents of an exported layer, which stays. The state of its TPM is
+// stored under the number of the new layer. It can be repeated.
+func (d Disks) ImportLayer(ctx context.Context, dir string, layer, below uint64) error {
+	for i := range d.All {
+		from, to := exportedOverlay(dir, i), filepath.Join(d.Folder, d.path(i, layer))
+		if err := os.Remove(to); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		info, err := os.Lstat(from)
+		if err != nil {
+			return err
+		}
+		// The machine will write to the file, which must not change what another name leads to.
+		if info.Sys().(*syscall.Stat_t).Nlink != 1 || os.Link(from, to) != nil {
+			if err := vm.CopyDisk(ctx, from, to); err != nil {
+				return fmt.Errorf("copy the overlay of %s: %w", d.All[i].Path, err)
+			}
+		}
+	}
+	tpm := tpmPath(d.Folder, layer)
+	if err := errors.Join(os.MkdirAll(tpm, 0o700), copyTPM(filepath.Join(dir, exportedTPM), tpm), d.Rebase(ctx, layer, below)); err != nil {
+		return err
+	}
+	return durable.SyncDir(filepath.Join(d.Folder, vm.CheckpointFolder))
+}
+
+// SharesLayer reports whether a layer and an exported one are the same files.
+func (d Disks) SharesLayer(layer uint64, dir string) bool {
+	for i := range d.All {
+		own, _ := os.Lstat(filepath.Join(d.Folder, d.path(i, layer)))
+		if exported, err := os.Lstat(exportedOverlay(dir, i)); err == nil && os.SameFile(own, exported) {
+			return true
+		}
+	}
+	return false
+}
+
+// HasTPM reports whether the machine in folder has the state of a TPM under a number, even an empty one.
+func HasTPM(folder string, number uint64) bool {
+	_, err := os.Lstat(tpmPath(folder, number))
+	return err == nil
+}
+
+// Paths returns the files of some layers.
+func (d Disks) Paths(layers []uint64) (paths []string) {
+	for i := range d.All {
+		for _, layer := range layers {
+			paths = append(paths, filepath.Join(d.Folder, d.path(i, layer)))
+		}
+	}
+	return paths
+}
