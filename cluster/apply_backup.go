@@ -91,9 +91,11 @@ func (d *Database) backupRun(c *pb.Command, k *pb.BackupRun) *pb.Result {
 			return notFound("group", name)
 		} else if g.Type != TypeVM {
 			return refuse(pb.Code_CODE_REFUSED, "%s is not a machine: only machines are backed up", name)
+		} else if d.getsNoBackups(g) {
+			return refuse(pb.Code_CODE_REFUSED, "%s is not backed up here: %s", name, StaleCopy(d.s, g))
 		}
 	}
-	machines := d.groupsThat(func(g *pb.Group) bool { return Covers(&pb.BackupSchedule{Machines: k.Machines}, g) })
+	machines := d.groupsThat(func(g *pb.Group) bool { return Covers(&pb.BackupSchedule{Machines: k.Machines}, g) && !d.getsNoBackups(g) })
 	if len(machines) == 0 {
 		return refuse(pb.Code_CODE_REFUSED, "the cluster has no machines: make one highly available with `clusterctl vm add`")
 	}
@@ -130,7 +132,7 @@ func (d *Database) backupSlot(c *pb.Command, k *pb.BackupSlot) *pb.Result {
 	}
 	d.missBackups(c, b)
 	b.SlotMs, b.UntilMs = k.SlotMs, k.UntilMs
-	machines := d.groupsThat(func(g *pb.Group) bool { return Covers(b, g) })
+	machines := d.groupsThat(func(g *pb.Group) bool { return Covers(b, g) && !d.getsNoBackups(g) })
 	switch {
 	case k.SlotMs == k.AfterMs || len(machines) == 0:
 	case k.UntilMs == 0:
@@ -151,6 +153,9 @@ func (d *Database) missBackups(c *pb.Command, b *pb.BackupSchedule) {
 	for _, g := range d.withBackups() {
 		if j := findJob(g, func(j *pb.BackupJob) bool { return j.Schedule == b.Name && j.Attempts == 0 }); j != nil {
 			why := cmp.Or(BackupWaits(d.s, g), "it waited for other backups, or for its node")
+			if FormatOf(d.s) >= IdentityFormat {
+				why = cmp.Or(BackupWaitsForPeer(d.s, g, j), why)
+			}
 			d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_MISSED, "it did not begin in time: "+why)
 			missed, first = append(missed, g), cmp.Or(first, g.Name+": "+why)
 		}
@@ -219,6 +224,8 @@ func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
 		return refuse(pb.Code_CODE_STALE, "backup %d of %s has gone on", j.Id, g.Name)
 	case BackupWaits(d.s, g) != "":
 		return refuse(pb.Code_CODE_REFUSED, "the backup of %s waits: %s", g.Name, BackupWaits(d.s, g))
+	case d.outageUnknown(g, j):
+		return refuse(pb.Code_CODE_STALE, "%s is replicated, and the new leader has not yet recorded whether the cluster was down", g.Name)
 	case attemptsOn(g.Owner, d.holdings.of(g.Owner).groups)[j.Target] >= BackupsAtOnce(d.s.BackupTargets[j.Target]):
 		return refuse(pb.Code_CODE_REFUSED, "the backup of %s waits for others from %s", g.Name, d.nodeName(g.Owner))
 	}

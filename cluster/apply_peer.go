@@ -183,7 +183,7 @@ func afterHearing(r *pb.Replica, theirs *pb.ReplicaStanding) *pb.Replica {
 	r.Conflict = Sends(r) && theyOwn && theirs.Role != ended && theirs.Generation == r.Generation
 	r.Abandoned = r.Role == standby && (theirs == nil || theirs.Role == ended)
 	if r.Role != ended {
-		r.Generation = max(r.Generation, theirs.GetGeneration())
+		r.Generation, r.PeerScheduled = max(r.Generation, theirs.GetGeneration()), theirs.GetScheduled()
 	}
 	return r
 }
@@ -233,6 +233,7 @@ func (d *Database) hear(c *pb.Command, r *pb.Replica, theirs *pb.ReplicaStanding
 	if next.Role == standby && r.Role != standby {
 		next.SinceMs, next.Late = c.AtMs, false
 		d.event(c, Error, "replica-taken", r.Machine, "%s was failed over to the cluster %s, so it stays off here. Its disks here keep what was not replicated, until it returns", r.Machine, r.Peer)
+		d.backupsFollowFailover(c, r.Machine)
 		d.standDown(c, r)
 	}
 }

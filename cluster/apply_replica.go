@@ -208,6 +208,7 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 		return refuse(pb.Code_CODE_REFUSED, "%s was failed over to %s", r.Machine, here)
 	}
 	r.Generation, r.EveryMs, r.KeepMs, r.Abandoned = theirs.Generation, theirs.EveryMs, theirs.KeepMs, false
+	r.PeerScheduled = theirs.Scheduled
 	if k.Point != nil {
 		d.arrived(c, r, k.Point, k.Off)
 		r.LocalNewest = false
@@ -237,6 +238,7 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 		r.Role, r.LocalNewest, r.SinceMs, r.Final = standby, true, c.AtMs, false
 		d.dropReplicaJobs(g)
 		d.event(c, Info, "replica-handed-over", r.Machine, "%s is off, and belongs to the cluster %s now", r.Machine, r.Peer)
+		d.backupsFollowFailover(c, r.Machine)
 	case r.Role == leaving:
 	case g.Saved != nil || g.Saving != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s is saved, and its memory is not replicated: start it first", r.Machine)
@@ -260,12 +262,14 @@ func (d *Database) replicaTake(c *pb.Command, r *pb.Replica, k *pb.ReplicaTake) 
 	d.aliveNow(c)
 	d.s.Replicas[r.Machine] = &pb.Replica{
 		Machine: r.Machine, Peer: r.Peer, Role: primary, Generation: r.Generation + 1, EveryMs: r.EveryMs, KeepMs: r.KeepMs, SinceMs: c.AtMs, Decided: d.s.Peers[r.Peer].GetUnconfirmed(),
+		PeerScheduled: r.PeerScheduled,
 	}
 	level, how := Info, "without loss"
 	if k.Forced {
 		level, how = Warning, "by force, with "+k.From
 	}
 	d.event(c, level, "replica-failed-over", r.Machine, "%s was failed over from %s to this cluster %s", r.Machine, r.Peer, how)
+	d.backupsFollowFailover(c, r.Machine)
 	return ok()
 }
 

@@ -110,7 +110,7 @@ func backups(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 			out = append(out, CleanBackup{Group: g.Name, Attempt: a.Id, Epoch: g.Epoch, Off: a.Off})
 		case l.Lease && Usable(l, g.Volume) && BackupWaits(s, g) == "" && here != isStopped(g) && here == m.Running:
 			for _, j := range g.Backups.Jobs {
-				if firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) {
+				if firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) && BackupWaitsForPeer(s, g, j) == "" {
 					line = append(line, ready{g, j})
 				}
 			}

@@ -75,7 +75,7 @@ func Overdue(s *pb.State, now time.Time, zones Zones) map[string]string {
 		}
 		for _, g := range s.Groups {
 			newest := max(g.Backups.GetLatest()[b.Target].GetAtMs(), g.Backups.GetAddedMs())
-			if out[g.Name] == "" && Covers(b, g) && newest < from.UnixMilli() {
+			if out[g.Name] == "" && Covers(b, g) && !IsStandbyCopy(s, g.Name) && newest < from.UnixMilli() {
 				out[g.Name] = name
 			}
 		}

@@ -78,6 +78,7 @@ func StandingOf(s *pb.State, r *pb.Replica) *pb.ReplicaStanding {
 	g := s.Groups[r.Machine]
 	return &pb.ReplicaStanding{
 		Machine: r.Machine, Role: r.Role, Generation: r.Generation, EveryMs: r.EveryMs, KeepMs: r.KeepMs, Running: g != nil && !isStopped(g),
+		Scheduled: FormatOf(s) >= IdentityFormat && isScheduled(s, r.Machine),
 	}
 }
 

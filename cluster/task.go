@@ -223,7 +223,7 @@ func TaskWaits(s *pb.State, t *pb.Task) string {
 	case t.Operation == opStart:
 		why = StartHeld(s, g)
 	case t.Operation == opBackup, t.Operation == opReplication:
-		why = cmp.Or(BackupWaits(s, g), BackupJobOf(g, t.Ref).GetReason())
+		why = cmp.Or(BackupWaits(s, g), BackupWaitsForPeer(s, g, BackupJobOf(g, t.Ref)), BackupJobOf(g, t.Ref).GetReason())
 	case t.Operation == opMerge && g.Checkpoints.PostponedMs != 0:
 		why = fmt.Sprintf("it was cancelled, and begins again after %v", mergePostponed)
 	case t.Operation == opMerge:

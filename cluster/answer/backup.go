@@ -45,7 +45,7 @@ func BackupStandings(s *pb.State, now time.Time) (out []*apipb.BackupStanding) {
 		if g.Type != cluster.TypeVM {
 			continue
 		}
-		one := &apipb.BackupStanding{Machine: name, Overdue: overdue[name]}
+		one := &apipb.BackupStanding{Machine: name, Overdue: overdue[name], Unscheduled: cluster.Unscheduled(s, name)}
 		for _, b := range schedules {
 			if cluster.Covers(s.BackupSchedules[b], g) {
 				one.Schedules = append(one.Schedules, b)
@@ -57,17 +57,21 @@ func BackupStandings(s *pb.State, now time.Time) (out []*apipb.BackupStanding) {
 			}
 			one.Failed = cmp.Or(one.Failed, g.Backups.GetFailed()[target])
 		}
+		if cluster.IsStandbyCopy(s, name) {
+			one.RunsAt, one.Failed = s.Replicas[name].Peer, ""
+		}
 		out = append(out, one)
 	}
 	return out
 }
 
-// Unprotected are the machines without a recent point, and those whose last backup made none.
+// Unprotected are the machines without a recent point, those whose last backup made none, and those that a site
+// failover has left without a schedule.
 func Unprotected(s *pb.State, now time.Time) []*apipb.BackupStanding {
-	if len(s.BackupTargets) == 0 {
+	if len(s.BackupTargets)+len(s.Replicas) == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(BackupStandings(s, now), func(b *apipb.BackupStanding) bool { return b.Overdue == "" && b.Failed == "" })
+	return slices.DeleteFunc(BackupStandings(s, now), func(b *apipb.BackupStanding) bool { return b.Overdue+b.Failed+b.Unscheduled == "" })
 }
 
 // backupProblems names few machines: a target that is away hits all of them.
@@ -75,9 +79,13 @@ func backupProblems(all []*apipb.BackupStanding, add teller) {
 	const named = 5
 	var late, failed []*apipb.BackupStanding
 	for _, b := range all {
-		if b.Overdue != "" {
+		switch {
+		case b.Unscheduled != "":
+			add(Weak, "backup", b.Machine, cluster.UnscheduledText(b.Machine, b.Unscheduled), "What it writes there cannot be restored from a backup.",
+				"Add a schedule in "+b.Unscheduled+", or leave the machine out of the other cluster's: clusterctl backup schedule")
+		case b.Overdue != "":
 			late = append(late, b)
-		} else {
+		default:
 			failed = append(failed, b)
 		}
 	}
@@ -139,5 +147,5 @@ func backupWaits(s *pb.State, g *pb.Group, j *pb.BackupJob) string {
 	if g.Backups.Attempt.GetJob() == j.Id {
 		return cluster.BackupWaits(s, g)
 	}
-	return cmp.Or(cluster.WaitsFor(s, g.Name, pb.Operation_OPERATION_BACKUP, 0), cluster.BackupWaits(s, g))
+	return cmp.Or(cluster.WaitsFor(s, g.Name, pb.Operation_OPERATION_BACKUP, 0), cluster.BackupWaits(s, g), cluster.BackupWaitsForPeer(s, g, j))
 }

@@ -207,9 +207,14 @@ func AddedAt(g *pb.Group) time.Time {
 }
 
 // interrupted returns why an attempt must end, by this replica.
-func (r *Runner) interrupted(machine string, number uint64) (err error) {
+func (r *Runner) interrupted(job Job, number uint64) (err error) {
 	r.DB.View(func(s *pb.State) {
-		if why := cluster.BackupInterrupted(s.Groups[machine], number); why != "" {
+		g := s.Groups[job.Machine]
+		why := cluster.BackupInterrupted(g, number)
+		if job.Peer == nil {
+			why = cmp.Or(why, cluster.StaleCopy(s, g))
+		}
+		if why != "" {
 			err = errors.New(why)
 		}
 	})
@@ -220,12 +225,12 @@ func (r *Runner) interrupted(machine string, number uint64) (err error) {
 func (r *Runner) write(ctx context.Context, job *Job, id, number uint64) (_ *pb.BackupPoint, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	a := &attempt{job: id}
+	a, attempted := &attempt{job: id}, *job
 	defer r.register(job.Machine, a)()
 	r.Clock.Go(func() {
 		for ctx.Err() == nil {
 			next := r.DB.Next()
-			if err := r.interrupted(job.Machine, number); err != nil {
+			if err := r.interrupted(attempted, number); err != nil {
 				cancel(err)
 			}
 			_ = r.Clock.Wait(ctx, forever, next, nil)
@@ -237,7 +242,7 @@ func (r *Runner) write(ctx context.Context, job *Job, id, number uint64) (_ *pb.
 				return err
 			}
 		}
-		return r.interrupted(job.Machine, number)
+		return r.interrupted(attempted, number)
 	}
 	job.Progress = func(p protection.Progress) {
 		r.mu.Lock()

@@ -10,6 +10,7 @@ var Meanings = map[string]Meaning{
 	"backup-missed":       {"These machines have no point of that time.", "Back them up now, and give the schedule a longer window if this happens again: clusterctl backup status"},
 	"backup-not-archived": {"The points are only in the target. They are copied after the next backup.", "Check the bucket and its key, and that the node has rclone. Then run: clusterctl backup run NAME"},
 	"backup-not-pruned":   {"The target fills up. It is tried again after the next backup.", "Check the target: clusterctl backup target list"},
+	"backup-unscheduled":  {"The machine has no backup of what it writes there. Its earlier points stay.", "In the cluster that runs it: clusterctl backup schedule"},
 	"backup-not-thawed":   {"Programs in the machine may wait whenever they write.", "Look at the machine. If it hangs, stop and start it."},
 	"checkpoint-failed":   {"The machine has lost nothing.", "Solve what the text says. Check the free space of its volume: clusterctl csv list"},
 	"checkpoint-old":      {"All that the machine writes takes space beside what the checkpoint keeps.", "Delete it if you do not need it: clusterctl checkpoint list NAME"},

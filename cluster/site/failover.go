@@ -207,6 +207,10 @@ func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake, done *api
 	if _, err := f.m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaTake{ReplicaTake: take}}); err != nil {
 		return err
 	}
+	var unscheduled string
+	if f.m.DB.View(func(s *pb.State) { unscheduled = cluster.Unscheduled(s, f.name) }); unscheduled != "" {
+		f.say("Warning: no schedule backs %s up in this cluster. Add one with `clusterctl backup schedule`", f.name)
+	}
 	for said := false; take.Forced; said = true {
 		asked := time.Now()
 		all, err := exchange(ctx, f.m, f.peer.Name)

@@ -25,7 +25,8 @@ import (
 
 // receive stores the point that a peer offers. after removes those that have expired by it.
 func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn, p *pb.Peer, offer *sitepb.Offer) (point *pb.BackupPoint, after func(), err error) {
-	theirs := known(offer.Machine)
+	var theirs *pb.ReplicaStanding
+	m.DB.View(func(s *pb.State) { theirs = known(s, offer.Machine) })
 	report := func(k *pb.ReplicaReceive) error {
 		k.Peer, k.Machine = p.Name, theirs
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaReceive{ReplicaReceive: k}})

@@ -87,7 +87,7 @@ func record(ctx context.Context, m *member.Member, heard *pb.PeerHeard) error {
 		seen := map[string]bool{}
 		for _, st := range theirs {
 			if s.Replicas[st.Machine].GetPeer() == heard.Peer && !seen[st.Machine] {
-				heard.Machines, seen[st.Machine] = append(heard.Machines, known(st)), true
+				heard.Machines, seen[st.Machine] = append(heard.Machines, known(s, st)), true
 			}
 		}
 		news = cluster.PeerNews(s, heard)
@@ -99,9 +99,10 @@ func record(ctx context.Context, m *member.Member, heard *pb.PeerHeard) error {
 	return err
 }
 
-// known is a standing without what this version does not know. An unknown role counts as one that owns the machine.
-func known(st *pb.ReplicaStanding) *pb.ReplicaStanding {
+// known is a standing without what this version or database does not know. An unknown role counts as one that owns the machine.
+func known(s *pb.State, st *pb.ReplicaStanding) *pb.ReplicaStanding {
 	out := &pb.ReplicaStanding{Machine: st.GetMachine(), Role: st.GetRole(), Generation: st.GetGeneration(), EveryMs: st.GetEveryMs(), KeepMs: st.GetKeepMs(), Running: st.GetRunning()}
+	out.Scheduled = st.GetScheduled() && cluster.FormatOf(s) >= cluster.IdentityFormat
 	if pb.ReplicaRole_name[int32(out.Role)] == "" {
 		out.Role = pb.ReplicaRole_REPLICA_ROLE_PRIMARY
 	}

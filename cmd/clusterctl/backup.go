@@ -78,6 +78,10 @@ func (c *cmdBackupStatus) command() *cobra.Command {
 
 func standingText(b *apipb.BackupStanding) string {
 	switch {
+	case b.RunsAt != "" && b.Unscheduled != "":
+		return "not backed up: it is in the cluster " + clean(b.RunsAt) + ", which has no schedule for it"
+	case b.RunsAt != "":
+		return "not backed up here: it is in the cluster " + clean(b.RunsAt)
 	case b.Overdue != "":
 		return because("overdue", b.Failed, "")
 	case b.Failed != "":

@@ -1,0 +1,86 @@
+package cluster
+
+import (
+	"fmt"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/mutant"
+)
+
+// After a site failover the first site keeps a copy of the VM that no longer changes. A backup of it would pass for the
+// current state, and would make the real restore points expire.
+
+// IsStandbyCopy reports whether a VM of this cluster is the copy of one that a peer has taken over.
+func IsStandbyCopy(s *pb.State, name string) bool {
+	return s.Replicas[name].GetRole() == standby && !mutant.On("standby copy is backed up")
+}
+
+// StaleCopy returns why the disks of a VM must not be backed up as current, or an empty string.
+func StaleCopy(s *pb.State, g *pb.Group) string {
+	r := s.Replicas[g.GetName()]
+	switch {
+	case IsStandbyCopy(s, g.GetName()):
+		return fmt.Sprintf("it belongs to the cluster %s now, and the copy here is stale: back it up there", r.Peer)
+	case r.GetRole() == primary && g != nil && isStopped(g):
+		return replicaHolds(s, g.Name)
+	}
+	return ""
+}
+
+// BackupWaitsForPeer returns why a job waits until the peer has said whether it took the VM over, or an empty string.
+func BackupWaitsForPeer(s *pb.State, g *pb.Group, j *pb.BackupJob) string {
+	if IsReplicaTarget(j.GetTarget()) || IsStandbyCopy(s, g.Name) { // before IdentityFormat a standby copy gets jobs, which fail
+		return ""
+	}
+	return StaleCopy(s, g)
+}
+
+// getsNoBackups reports whether Apply queues no backups of a VM.
+func (d *Database) getsNoBackups(g *pb.Group) bool {
+	return FormatOf(d.s) >= IdentityFormat && IsStandbyCopy(d.s, g.Name)
+}
+
+// outageUnknown reports whether a new leader has yet to record if the cluster was down, so that a VM which is off may be stale.
+func (d *Database) outageUnknown(g *pb.Group, j *pb.BackupJob) bool {
+	return FormatOf(d.s) >= IdentityFormat && !IsReplicaTarget(j.Target) && isStopped(g) && Sends(d.s.Replicas[g.Name]) && d.s.Alive.GetTerm() != d.term
+}
+
+// isScheduled reports whether a schedule covers the VM of a name, or would if the cluster had it.
+func isScheduled(s *pb.State, name string) bool {
+	for _, b := range s.BackupSchedules {
+		if Covers(b, &pb.Group{Name: name, Type: TypeVM}) {
+			return true
+		}
+	}
+	return false
+}
+
+// Unscheduled returns the cluster that has a VM after a site failover and no backup schedule for it, although the other
+// cluster has one. Otherwise it returns an empty string.
+func Unscheduled(s *pb.State, name string) string {
+	switch r := s.Replicas[name]; {
+	case Sends(r) && r.Generation > 1 && r.PeerScheduled && !isScheduled(s, name):
+		return s.Cluster.Name
+	case r.GetRole() == standby && s.Groups[name] != nil && !r.PeerScheduled && isScheduled(s, name):
+		return r.Peer
+	}
+	return ""
+}
+
+// UnscheduledText describes the result of Unscheduled.
+func UnscheduledText(name, cluster string) string {
+	return fmt.Sprintf("%s was failed over to the cluster %s, where no schedule backs it up", name, cluster)
+}
+
+// backupsFollowFailover is called when a VM has come to this cluster or has left it.
+func (d *Database) backupsFollowFailover(c *pb.Command, name string) {
+	if FormatOf(d.s) < IdentityFormat {
+		return
+	}
+	if g := d.s.Groups[name]; g.GetBackups() != nil && IsStandbyCopy(d.s, name) {
+		d.cancelBackups(c, g, StaleCopy(d.s, g), func(j *pb.BackupJob) bool { return !IsReplicaTarget(j.Target) })
+	}
+	if there := Unscheduled(d.s, name); there != "" {
+		d.event(c, Warning, "backup-unscheduled", name, "%s: add one there with `clusterctl backup schedule`", UnscheduledText(name, there))
+	}
+}
