@@ -82,7 +82,7 @@ var operations = map[pb.Operation]operation{
 	opStorageCleanup:  {"storage-cleanup", "cleanup after the storage move", "cleaned up", "bbbb Rw RRw ww Rbb RR RRR ww", byOwner},
 	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wbRR Rb RRw ww RRb RR RRR ww", byOwner},
 	opRevert:          {"revert", "revert", "reverted", "RbRR Rb RRR ww RRb RR RRR ww", byOwner},
-	opMerge:           {"merge", "merge of deleted checkpoints", "merged", "iiii ib iiw ww Rii RR RRR bi", byOwner},
+	opMerge:           {"merge", "merge of deleted checkpoints", "merged", "iiii ib iiw ww Rii RR RRR bw", byOwner},
 	opBackup:          {"backup", "backup", "backed up", "iiii iw iii ww Rbb RR iii bi", byOwner},
 	opReplication:     {"replication", "replication", "replicated", "iiii iw iii iw Rbb RR iii bi", byOwner},
 	opRestore:         {"restore", "restore", "restored", "RbRR Rb RRw ww RRR RR RRR RR", byHandlerWhileOff},
