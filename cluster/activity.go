@@ -183,10 +183,10 @@ func refuseFor(name string, op pb.Operation, a activity) *pb.Result {
 	return refuse(pb.Code_CODE_REFUSED, "%s cannot be %s now: %s", name, operations[op].participle, a.describe())
 }
 
-// CheckOperation returns an error that names the operation in the way, unless op may begin on a VM at once. It is for a database
-// whose format has no claims, and for a request that only asks what would happen.
-func CheckOperation(s *pb.State, name string, op pb.Operation, mayInterrupt bool) error {
-	a, is := inTheWay(s, name, op, 0, func(o Overlap) bool { return o != Beside && (o != Interrupts || !mayInterrupt) })
+// CheckOperation returns an error that names the operation in the way, if the table refuses op on a VM now. In a database without
+// claims an operation cannot wait, so that is a refusal too.
+func CheckOperation(s *pb.State, name string, op pb.Operation) error {
+	a, is := inTheWay(s, name, op, 0, func(o Overlap) bool { return o == Refused || o == Waits && FormatOf(s) < TaskFormat })
 	if is {
 		return errors.New(refuseFor(name, op, a).Message)
 	}

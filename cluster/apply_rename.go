@@ -69,7 +69,7 @@ func KeepsName(s *pb.State, name string) error {
 		return errors.New(res.Message)
 	}
 	if g := s.Groups[name]; g != nil && checkpointsBusy(g) {
-		return CheckOperation(s, name, opRename, true)
+		return CheckOperation(s, name, opRename)
 	}
 	return nil
 }

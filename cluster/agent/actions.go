@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/replica"
 	"quorate/csv"
 	"quorate/disk"
+	"quorate/internal/hold"
 	"quorate/internal/mutant"
 	"quorate/resources/vm"
 )
@@ -66,6 +67,8 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 			_, err := a.Keeper.DropAddress(ctx, connect.NewRequest(&keeperpb.DropAddressRequest{Address: act.Address}))
 			return err
 		})
+	case cluster.ReleaseClaim:
+		return a.Claims.Release(ctx, act)
 	case cluster.RemoveLeftover:
 		return a.Storage.removeLeftover(ctx, act)
 	case cluster.RunUpdate:
@@ -369,6 +372,7 @@ func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) erro
 	if err != nil {
 		return err
 	}
+	hold.At(ctx, "start", act.Group)
 	folder := a.HomeOf(act.Group) // after the commit: it does not move elsewhere before it runs
 	began := a.now()
 	err = a.startProcess(ctx, folder, act, res.Number)

@@ -30,6 +30,7 @@ import (
 	"quorate/cluster/backupjob"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/claim"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 	"quorate/cluster/peer"
@@ -118,6 +119,8 @@ type Agent struct {
 	Backups *backupjob.Runner
 	// Checkpoints works on those of the machines here.
 	Checkpoints *checkpoint.Worker
+	// Claims are those that requests on this node hold.
+	Claims claim.Holder
 	// Roles are the groups of resources.
 	Roles *roles
 	// starting are the machines and resources that are being started.
@@ -165,6 +168,7 @@ func New(ctx context.Context, conf Config) (*Agent, error) {
 	if conf.World.Clock == nil {
 		a.bootID, err = bootID(), a.onServer()
 	}
+	a.Claims = claim.Holder{Cluster: conf.Cluster, DB: conf.DB, Clock: a.clock(), Node: conf.ID.NodeID}
 	a.Backups = a.newBackups()
 	a.Checkpoints = a.newCheckpoints()
 	return a, err
@@ -184,6 +188,7 @@ func (a *Agent) Start() {
 	a.wg.Go(a.luns.run)
 	a.wg.Go(a.measureLoad)
 	a.wg.Go(a.watchKVM)
+	a.wg.Go(a.reportTaskProgress)
 	a.wg.Go(a.announceAfterReturns)
 	a.wg.Go(func() { _, _ = a.Types.list(a.Ctx, a.Host.Program()) }) // so that no move waits for it; it is asked again where it failed
 }
@@ -319,7 +324,7 @@ func (a *Agent) pollNoded(ctx context.Context, l *cluster.Local) {
 // look gathers what the node sees of itself.
 func (a *Agent) look(ctx context.Context) cluster.Local {
 	l := cluster.Local{Node: a.ID.NodeID, Ticked: a.Ticked(), WallMS: a.wallMS(), Volumes: map[string]cluster.LocalVolume{}, Machines: map[string]cluster.LocalMachine{}}
-	l.BootID = a.bootID
+	l.BootID, l.Claims = a.bootID, a.Claims.Tokens()
 	a.pollNoded(ctx, &l)
 	// Before the processes: what is under way with a machine that has none may be making
 	// it. Nothing begins meanwhile.

@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/hold"
 	"quorate/migration"
 	migrator "quorate/migration/agent"
 	"quorate/migration/migrationpb"
@@ -235,6 +236,7 @@ func (v *moves) turn(ctx context.Context, act cluster.MoveMachine) error {
 		case !there:
 			return errors.New("the cluster cancelled it while it was queued")
 		case begun:
+			hold.At(ctx, "migration", act.Group)
 			v.sending(func() {
 				if s := v.sources[act.Group]; s != nil {
 					s.copies = true

@@ -10,6 +10,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/hold"
 	"quorate/resources/vm"
 )
 
@@ -60,6 +61,7 @@ func (a *Agent) stop(ctx context.Context, act cluster.StopMachine) error {
 	if mc == nil {
 		return nil
 	}
+	hold.At(ctx, "stop", act.Group)
 	ending, detail := pb.Ending_ENDING_ASKED, "it was powered off"
 	var err error
 	if act.Hard {

@@ -13,6 +13,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/hold"
 	"quorate/resources/vm"
 )
 
@@ -156,6 +157,10 @@ func (v *storageMoves) carry(ctx, wanted context.Context, act cluster.MoveStorag
 	if err != nil {
 		return err
 	}
+	if h, can := home.(interface{ DataSize() (int64, error) }); can && mc == nil {
+		size, _ := h.DataSize() // Make reports the error
+		v.copiedIs(act.Group, func(c *copied) { c.total = size })
+	}
 	if err := home.Make(wanted, mc != nil); err != nil {
 		return because(wanted, err)
 	}
@@ -182,6 +187,7 @@ func (v *storageMoves) carry(ctx, wanted context.Context, act cluster.MoveStorag
 // finish completes the new folder. It waits for a change of the VM's settings that is in progress, keeps further ones away until
 // the switch, and copies the settings as they are then.
 func (v *storageMoves) finish(ctx context.Context, act cluster.MoveStorage, home Home) error {
+	hold.At(ctx, "storage-move", act.Group)
 	for v.a.hasTasks() {
 		next := v.a.DB.Next()
 		_, err := v.a.Propose(ctx, cluster.StorageFinishing(act.Group, act.Move))
@@ -347,6 +353,7 @@ func (v *storageMoves) clean(ctx context.Context, act cluster.CleanStorage) erro
 	if err != nil || mv.GetId() != act.Move {
 		return err
 	}
+	hold.At(ctx, "storage-cleanup", act.Group)
 	err = fmt.Errorf("files of %s remain on %s, and are removed when this node can reach it", act.Group, act.Volume)
 	if act.Reached {
 		err = v.remove(ctx, v.home(act.Volume, act.Folder), act.Move)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"connectrpc.com/connect"
@@ -9,7 +10,9 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
 	"quorate/internal/shell"
+	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
 )
 
@@ -19,18 +22,16 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 	if err != nil {
 		return nil, err
 	}
-	name, saved := r.Msg.Name, false
-	m.DB.View(func(s *pb.State) {
-		g := s.Groups[name]
-		saved = g.GetSaved() != nil || g.GetSaving() != nil
-		if g != nil && g.Type != cluster.TypeVM {
-			err = fmt.Errorf("%s is not a machine: see `clusterctl group set --help`", name)
-		} else if saved && r.Msg.GetSet() == nil {
-			err = fmt.Errorf("%s is saved, and continues with the devices that it has: start it first, or give its saved state up with `clusterctl vm discard-state %s`", name, shell.Quote(name))
-		}
-	})
-	if err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	name, op := r.Msg.Name, pb.Operation_OPERATION_SETTINGS_CHANGE
+	switch r.Msg.Change.(type) {
+	case *apipb.VmChangeRequest_AddDisk, *apipb.VmChangeRequest_SetDisk, *apipb.VmChangeRequest_GrowDisk, *apipb.VmChangeRequest_RemoveDisk:
+		op = pb.Operation_OPERATION_DISK_CHANGE
+	}
+	if err := m.Claims.Refusal(ctx, op, name); err != nil {
+		return nil, err
+	}
+	if _, err := savedForChange(m, r.Msg); err != nil {
+		return nil, err
 	}
 	at, err := locate(ctx, m, name)
 	if err != nil {
@@ -44,11 +45,79 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 	if err != nil {
 		return nil, err
 	}
-	out, err := m.ChangeMachine(ctx, name, at.folder, saved, c)
-	if err != nil {
-		return nil, err
+	if op == pb.Operation_OPERATION_DISK_CHANGE {
+		if err := checkDiskChange(ctx, m, name, at.folder, c); err != nil {
+			return nil, err
+		}
 	}
-	return connect.NewResponse(&apipb.VmChangeResponse{Running: out.Running, Saved: saved, Waits: differences(out.Waits), Why: out.Why, Device: out.Device}), nil
+	res := &apipb.VmChangeResponse{}
+	err = changeHere(ctx, m, &pb.TaskBegin{Operation: op, Machine: name}, func(ctx context.Context, folder string) (err error) {
+		if res.Saved, err = savedForChange(m, r.Msg); err != nil {
+			return err
+		}
+		out, err := m.ChangeMachine(ctx, name, folder, res.Saved, c)
+		res.Running, res.Waits, res.Why, res.Device = out.Running, differences(out.Waits), out.Why, out.Device
+		return err
+	})
+	return connect.NewResponse(res), err
+}
+
+// checkDiskChange refuses a change that cannot be made, before its claim interrupts a backup. Other operations have no such cost.
+func checkDiskChange(ctx context.Context, m *member.Member, name, folder string, c changes.Change) error {
+	backedUp := false
+	if m.DB.View(func(s *pb.State) { backedUp = cluster.CaptureOpen(s.Groups[name]) }); !backedUp {
+		return nil
+	}
+	var running *vm.Settings
+	if mc := m.Machine(name); mc != nil {
+		if now, err := mc.Now(ctx); err == nil {
+			running = &now
+		}
+	}
+	if err := changes.Check(folder, c, running); errors.Is(err, changes.ErrRefused) {
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return nil
+}
+
+// savedForChange reports whether a machine is saved, and refuses a change that its saved state does not allow.
+func savedForChange(m *member.Member, r *apipb.VmChangeRequest) (saved bool, err error) {
+	m.DB.View(func(s *pb.State) {
+		g := s.Groups[r.Name]
+		saved = g.GetSaved() != nil || g.GetSaving() != nil
+		switch {
+		case g != nil && g.Type != cluster.TypeVM:
+			err = fmt.Errorf("%s is not a machine: see `clusterctl group set --help`", r.Name)
+		case !saved || r.GetSet() != nil:
+		case g.Saving != nil:
+			err = fmt.Errorf("%s cannot be changed now: %s", r.Name, cluster.WaitsFor(s, r.Name, pb.Operation_OPERATION_DISK_CHANGE, 0))
+		default:
+			err = fmt.Errorf("%s is saved, and continues with the devices that it has: start it first, or discard its saved state with "+
+				"`clusterctl vm discard-state %s`", r.Name, shell.Quote(r.Name))
+		}
+	})
+	if err != nil {
+		return false, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return saved, nil
+}
+
+// changeHere claims a machine of this node, and calls change with its folder. The machine may have moved while the claim waited.
+func changeHere(ctx context.Context, m *member.Member, task *pb.TaskBegin, change func(ctx context.Context, folder string) error) error {
+	return m.Claims.Run(ctx, task, func(ctx context.Context) error {
+		at, err := locate(ctx, m, task.Machine)
+		if err == nil && at.there != nil {
+			at.done()
+			err = errJustMoved(task.Machine)
+		}
+		if err == nil {
+			ctx, err = m.Claims.Commit(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		return change(ctx, at.folder)
+	})
 }
 
 func differences(all []changes.Difference) (out []*apipb.VmDifference) {

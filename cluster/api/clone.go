@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/cluster/replica"
 	"quorate/cluster/seed"
 	"quorate/resources/vm"
 )
@@ -24,10 +25,18 @@ func (h *API) VmClone(ctx context.Context, r *connect.Request[apipb.VmCloneReque
 	if err != nil {
 		return nil, err
 	}
-	name, next := r.Msg.Name, r.Msg.NewName
-	if err := vm.CheckName(next); err != nil {
+	if err := vm.CheckName(r.Msg.NewName); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_CLONE, Machine: r.Msg.Name, NewName: r.Msg.NewName, Detail: "as " + r.Msg.NewName}
+	if r.Msg.Checkpoint != "" {
+		task.Operation = pb.Operation_OPERATION_CHECKPOINT_CLONE
+	}
+	return claimed(ctx, m, r, task, h.cloneVM)
+}
+
+func (h *API) cloneVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmCloneRequest]) (*apipb.VmCloneResponse, error) {
+	name, next := r.Msg.Name, r.Msg.NewName
 	from, settings, err := h.offMachine(ctx, m, name, r.Msg.Checkpoint != "")
 	if err != nil {
 		return nil, err
@@ -53,7 +62,7 @@ func (h *API) VmClone(ctx context.Context, r *connect.Request[apipb.VmCloneReque
 		return nil, err
 	}
 	var over func()
-	c.Copied, over = h.copies.begin(next)
+	c.Copied, over = h.copies.beginTask(ctx, next)
 	defer over()
 	_, err = c.Make(ctx)
 	switch {
@@ -63,7 +72,7 @@ func (h *API) VmClone(ctx context.Context, r *connect.Request[apipb.VmCloneReque
 		return nil, err
 	}
 	m.Log.Info("machine cloned", zap.String("machine", name), zap.String("clone", next))
-	return connect.NewResponse(&apipb.VmCloneResponse{Folder: c.To, Volume: on}), nil
+	return &apipb.VmCloneResponse{Folder: c.To, Volume: on}, nil
 }
 
 // offMachine returns the volume and the settings of a machine that is off and not saved, unless it mayRun.
@@ -96,24 +105,51 @@ func (h *API) VmTemplate(ctx context.Context, r *connect.Request[apipb.VmTemplat
 	if err != nil {
 		return nil, err
 	}
-	volume, _, err := h.offMachine(ctx, m, r.Msg.Name, false)
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_TEMPLATE, Machine: r.Msg.Name, Detail: "to a template"}
+	if r.Msg.Undo {
+		task.Detail = "from a template"
+	}
+	if err := m.Claims.Refusal(ctx, task.Operation, task.Machine); err != nil {
+		return nil, err
+	}
+	if _, err := h.templateFolder(ctx, m, r.Msg.Name); err != nil { // before the claim interrupts a backup
+		return nil, err
+	}
+	return claimed(ctx, m, r, task, h.setTemplate)
+}
+
+// templateFolder returns the folder of a machine that can become a template, or of a template.
+func (h *API) templateFolder(ctx context.Context, m *member.Member, name string) (string, error) {
+	volume, _, err := h.offMachine(ctx, m, name, false)
+	if err != nil {
+		return "", err
+	}
+	m.DB.View(func(s *pb.State) { err = cmp.Or(cluster.Has(s, cluster.MachineFormat), cluster.KeepsName(s, name)) })
+	if err != nil {
+		return "", connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return m.Folder(volume, name), nil
+}
+
+func (h *API) setTemplate(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmTemplateRequest]) (*apipb.VmTemplateResponse, error) {
+	folder, err := h.templateFolder(ctx, m, r.Msg.Name)
+	if err == nil {
+		ctx, err = m.Claims.Commit(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
-	m.DB.View(func(s *pb.State) {
-		err = cmp.Or(cluster.Has(s, cluster.MachineFormat), cluster.KeepsName(s, r.Msg.Name))
-	})
-	folder := m.Folder(volume, r.Msg.Name)
-	if err == nil {
-		err = vm.SetTemplate(folder, !r.Msg.Undo) // first: it does not start any more
-	}
-	if err != nil {
+	if err := vm.SetTemplate(folder, !r.Msg.Undo); err != nil { // first: it does not start any more
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	if m.Known(r.Msg.Name) {
-		if _, err := h.VmRemove(ctx, connect.NewRequest(&apipb.VmRemoveRequest{Name: r.Msg.Name})); err != nil {
+		_, err := h.VmRemove(ctx, connect.NewRequest(&apipb.VmRemoveRequest{Name: r.Msg.Name}))
+		if replica.IsRefused(err) && !r.Msg.Undo {
+			err = errors.Join(err, vm.SetTemplate(folder, false))
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
-	return connect.NewResponse(&apipb.VmTemplateResponse{Folder: folder}), nil
+	return &apipb.VmTemplateResponse{Folder: folder}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/internal/claim"
 )
 
 // imageCopies are the images that are being copied for new machines, by the machines' names.
@@ -38,6 +39,15 @@ func (c *imageCopies) begin(name string) (copied func(done, total int64), over f
 				delete(c.all, name)
 			}
 		}
+}
+
+// beginTask is begin for a copy that also reports to the task of ctx.
+func (c *imageCopies) beginTask(ctx context.Context, name string) (copied func(done, total int64), over func()) {
+	record, over := c.begin(name)
+	return func(done, total int64) {
+		record(done, total)
+		claim.Progress(ctx, done, total)
+	}, over
 }
 
 // VmCreateProgress implements the service.

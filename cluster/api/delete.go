@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -10,6 +11,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
 	"quorate/internal/shell"
 	"quorate/resources/vm"
 )
@@ -21,6 +23,20 @@ func (h *API) VmDelete(ctx context.Context, r *connect.Request[apipb.VmDeleteReq
 	if err != nil {
 		return nil, err
 	}
+	// The checks come before the claim too, since that interrupts a backup.
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_DELETE, Machine: r.Msg.Name}
+	if err := m.Claims.Refusal(ctx, task.Operation, task.Machine); err != nil {
+		return nil, err
+	}
+	res, err := toDelete(ctx, m, r)
+	if err != nil || r.Msg.Check {
+		return connect.NewResponse(res), err
+	}
+	return claimed(ctx, m, r, task, h.deleteVM)
+}
+
+// toDelete returns what is deleted with a machine, or why it cannot be deleted.
+func toDelete(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmDeleteRequest]) (res *apipb.VmDeleteResponse, err error) {
 	if err := m.Barrier(ctx); err != nil { // another node may just have started it
 		return nil, err
 	}
@@ -28,7 +44,7 @@ func (h *API) VmDelete(ctx context.Context, r *connect.Request[apipb.VmDeleteReq
 	var known, saved bool
 	m.DB.View(func(s *pb.State) {
 		known, saved = s.Groups[name] != nil, s.Groups[name].GetSaved() != nil
-		err = isOff(s.Groups[name])
+		err = cmp.Or(isOff(s.Groups[name]), cluster.CheckRemovable(s, name))
 	})
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
@@ -42,16 +58,23 @@ func (h *API) VmDelete(ctx context.Context, r *connect.Request[apipb.VmDeleteReq
 	} else if mc != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s still has a process on %s: try again when that has ended", name, m.Server.Opt.Name))
 	}
-	folder := m.Folder(volume, name)
-	res, err := m.ToDelete(name, folder)
-	if err != nil {
+	if res, err = m.ToDelete(name, m.Folder(volume, name)); err != nil {
 		return nil, err
 	}
 	res.HighlyAvailable, res.Saved = known, saved
-	if r.Msg.Check {
-		return connect.NewResponse(res), nil
+	return res, nil
+}
+
+func (h *API) deleteVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmDeleteRequest]) (*apipb.VmDeleteResponse, error) {
+	res, err := toDelete(ctx, m, r)
+	if err == nil {
+		ctx, err = m.Claims.Commit(ctx)
 	}
-	if known {
+	if err != nil {
+		return nil, err
+	}
+	name, folder := r.Msg.Name, res.Folder
+	if res.HighlyAvailable {
 		if _, err := h.VmRemove(ctx, connect.NewRequest(&apipb.VmRemoveRequest{Name: name, DiscardState: true})); err != nil {
 			return nil, err
 		}
@@ -60,7 +83,7 @@ func (h *API) VmDelete(ctx context.Context, r *connect.Request[apipb.VmDeleteReq
 		return nil, err
 	}
 	m.Log.Info("machine deleted", zap.String("machine", name), zap.String("folder", folder))
-	return connect.NewResponse(res), nil
+	return res, nil
 }
 
 // isOff refuses a machine that is not off, and what is no machine. A machine that is not highly available

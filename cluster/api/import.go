@@ -88,12 +88,20 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 	if r.Msg.Check {
 		return connect.NewResponse(res), nil
 	}
-	copied, over := h.copies.begin(s.Name)
-	defer over()
-	if _, err = vm.Import(ctx, filepath.Join(h.Opt.StorageDir, on), s, images, copied); err != nil {
-		return nil, creationFailed(m, s.Name, on, err)
-	}
-	return connect.NewResponse(res), nil
+	return connect.NewResponse(res), h.importDisks(ctx, m, on, s, images)
+}
+
+// importDisks makes the folder of an imported machine on a volume.
+func (h *API) importDisks(ctx context.Context, m *member.Member, on string, s vm.Settings, images []vm.Image) error {
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_IMPORT, Machine: s.Name, Detail: "to " + on}
+	return m.Claims.Run(ctx, task, func(ctx context.Context) error {
+		copied, over := h.copies.beginTask(ctx, s.Name)
+		defer over()
+		if _, err := vm.Import(ctx, filepath.Join(h.Opt.StorageDir, on), s, images, copied); err != nil {
+			return creationFailed(m, s.Name, on, err)
+		}
+		return nil
+	})
 }
 
 // creationFailed is the error for whoever wanted a machine that could not be created.

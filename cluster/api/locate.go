@@ -30,9 +30,13 @@ func locate(ctx context.Context, m *member.Member, name string) (at location, er
 			at.folder = m.Folder(at.volume, name)
 		}
 	case askedByNode(ctx):
-		err = connect.NewError(connect.CodeAborted, fmt.Errorf("%s has just moved to another node: run the command again", name))
+		err = errJustMoved(name)
 	default:
 		at.there, at.done, err = m.ClusterOf(owner)
 	}
 	return at, err
+}
+
+func errJustMoved(name string) error {
+	return connect.NewError(connect.CodeAborted, fmt.Errorf("%s has just moved to another node: run the command again", name))
 }

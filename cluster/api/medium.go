@@ -43,8 +43,19 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 			return nil, err
 		}
 	}
-	running, err := m.ChangeMedium(ctx, name, at.folder, iso, r.Msg.Force)
-	return connect.NewResponse(&apipb.VmMediumResponse{Running: running, Iso: iso}), err
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: name, Detail: "for its CD drive"}
+	if iso != "" && agent.IsBelow(at.folder, iso) { // a storage move would remove the file
+		task.Operation = pb.Operation_OPERATION_DISK_CHANGE
+	}
+	res := &apipb.VmMediumResponse{Iso: iso}
+	err = changeHere(ctx, m, task, func(ctx context.Context, folder string) (err error) {
+		if m.DB.View(func(s *pb.State) { err = mediumMayChange(s, name) }); err != nil {
+			return connect.NewError(connect.CodeFailedPrecondition, err)
+		}
+		res.Running, err = m.ChangeMedium(ctx, name, folder, iso, r.Msg.Force)
+		return err
+	})
+	return connect.NewResponse(res), err
 }
 
 // mediumMayChange refuses what has no drive of its own, or whose drive is in a saved state.

@@ -14,11 +14,12 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/protect"
+	"quorate/cluster/replica"
 	"quorate/resources/vm"
 )
 
-// VmRename implements the service. The folder is renamed first. If a crash or an error follows, the same
-// request completes the rest.
+// VmRename implements the service. The folder is renamed first, and gets its name back if the cluster refuses the new one. After
+// a crash, the same request completes the rest.
 func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameRequest]) (*connect.Response[apipb.VmRenameResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -31,18 +32,32 @@ func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameReq
 	if name == next {
 		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the machine is already named %s", name))
 	}
+	// The checks come before the claim too, since that interrupts a backup.
+	if err := m.Claims.Refusal(ctx, pb.Operation_OPERATION_RENAME, name); err != nil {
+		return nil, err
+	}
+	_, done, err := h.renamed(ctx, m, name, next)
+	if err != nil {
+		return nil, err
+	}
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RENAME, Machine: name, NewName: next, Detail: "to " + next}
+	if done && !m.Known(name) { // only the settings file is left to do, and the machine may already run
+		task = &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: next, Detail: "for its new name"}
+	}
+	return claimed(ctx, m, r, task, h.renameVM)
+}
+
+func (h *API) renameVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmRenameRequest]) (*apipb.VmRenameResponse, error) {
+	name, next := r.Msg.Name, r.Msg.NewName
 	volume, done, err := h.renamed(ctx, m, name, next)
+	if err == nil {
+		ctx, err = m.Claims.Commit(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
 	folder, to := m.Folder(volume, name), m.Folder(volume, next)
 	if !done {
-		if m.DB.View(func(s *pb.State) { err = cmp.Or(cluster.KeepsName(s, name), cluster.KeepsName(s, next)) }); err != nil {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
-		}
-		if path, user := m.UsedByOthers(name, folder); path != "" {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s uses %s, which would get another path: give it a file of its own first", user, path))
-		}
 		err := vm.Rename(folder, to)
 		switch {
 		case errors.Is(err, vm.ErrExists), errors.Is(err, vm.ErrSpec), errors.Is(err, vm.ErrLocked):
@@ -52,7 +67,10 @@ func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameReq
 		}
 	}
 	if m.Known(name) {
-		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupRename{GroupRename: &pb.GroupRename{Name: name, NewName: next}}}); err != nil {
+		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupRename{GroupRename: &pb.GroupRename{Name: name, NewName: next}}})
+		if replica.IsRefused(err) && vm.Rename(to, folder) == nil {
+			return nil, errors.Join(err, vm.EndRename(folder, next))
+		} else if err != nil {
 			return nil, fmt.Errorf("the folder is now %s, but the cluster still has the name %s: repeat the command: %w", to, name, err)
 		}
 	}
@@ -61,7 +79,7 @@ func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameReq
 	}
 	protect.RecordName(ctx, m, to, name, next)
 	m.Log.Info("machine renamed", zap.String("machine", name), zap.String("name", next))
-	return connect.NewResponse(&apipb.VmRenameResponse{Folder: to}), nil
+	return &apipb.VmRenameResponse{Folder: to}, nil
 }
 
 // renamed returns the volume of a machine that can be renamed. done: its folder already has the new
@@ -81,6 +99,15 @@ func (h *API) renamed(ctx context.Context, m *member.Member, name, next string) 
 	if err != nil {
 		return "", false, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	volume, _, err = h.offMachine(ctx, m, name, false)
-	return volume, false, err
+	if volume, _, err = h.offMachine(ctx, m, name, false); err != nil {
+		return "", false, err
+	}
+	m.DB.View(func(s *pb.State) { err = cmp.Or(cluster.KeepsName(s, name), cluster.KeepsName(s, next)) })
+	if path, user := m.UsedByOthers(name, m.Folder(volume, name)); err == nil && path != "" {
+		err = fmt.Errorf("%s uses %s, which would get another path: give it a file of its own first", user, path)
+	}
+	if err != nil {
+		return "", false, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return volume, false, nil
 }

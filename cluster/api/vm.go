@@ -42,7 +42,12 @@ func (h *API) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateReq
 	if err := vm.CheckName(r.Msg.Name); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
+	return claimed(ctx, m, r, &pb.TaskBegin{Operation: pb.Operation_OPERATION_CREATE, Machine: r.Msg.Name}, h.createVM)
+}
+
+func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmCreateRequest]) (*apipb.VmCreateResponse, error) {
 	var on string
+	var err error
 	model := cmp.Or(agent.ModelNamed(r.Msg.CpuModel), vm.ClusterCPU)
 	if model == migration.AutoModel { // a cluster chooses, and no machine by itself
 		model = vm.ClusterCPU
@@ -87,12 +92,12 @@ func (h *API) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateReq
 	}
 	defer end()
 	var over func()
-	spec.Copied, over = h.copies.begin(r.Msg.Name)
+	spec.Copied, over = h.copies.beginTask(ctx, r.Msg.Name)
 	defer over()
 	if _, err = vm.Create(ctx, filepath.Join(h.Opt.StorageDir, on), spec); err != nil {
 		return nil, creationFailed(m, r.Msg.Name, on, err)
 	}
-	return connect.NewResponse(&apipb.VmCreateResponse{Folder: m.Folder(on, r.Msg.Name), Volume: on, CloudInit: spec.Seed != nil}), nil
+	return &apipb.VmCreateResponse{Folder: m.Folder(on, r.Msg.Name), Volume: on, CloudInit: spec.Seed != nil}, nil
 }
 
 // VmAdd implements the service.
@@ -101,6 +106,15 @@ func (h *API) VmAdd(ctx context.Context, r *connect.Request[apipb.VmAddRequest])
 	if err != nil {
 		return nil, err
 	}
+	if m.Known(r.Msg.Name) { // it is refused, and must not wait for the machine's operations
+		res, err := addVM(ctx, m, r)
+		return connect.NewResponse(res), err
+	}
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: r.Msg.Name, Detail: "to make it highly available"}
+	return claimed(ctx, m, r, task, addVM)
+}
+
+func addVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmAddRequest]) (*apipb.VmAddResponse, error) {
 	volume, err := m.Find(r.Msg.Name, r.Msg.Volume)
 	if err != nil {
 		return nil, err
@@ -126,7 +140,7 @@ func (h *API) VmAdd(ctx context.Context, r *connect.Request[apipb.VmAddRequest])
 		return nil, err
 	}
 	g, err := m.GroupInfo(r.Msg.Name)
-	return connect.NewResponse(&apipb.VmAddResponse{Group: g}), err
+	return &apipb.VmAddResponse{Group: g}, err
 }
 
 // VmRemove implements the service.

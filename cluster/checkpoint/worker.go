@@ -13,6 +13,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/hold"
 	"quorate/internal/mutant"
 )
 
@@ -236,6 +237,7 @@ func (k *work) request(ctx context.Context, r *pb.CheckpointRequest) error {
 	if err != nil {
 		return err
 	}
+	hold.At(ctx, "checkpoint", k.g.Name)
 	if mutant.On("top is used before it is committed") && k.process != nil {
 		early := proto.CloneOf(k.g.Checkpoints)
 		early.List = append(early.List, &pb.Checkpoint{Id: r.Id, Parent: early.Current, Layer: early.Top})
@@ -291,6 +293,7 @@ func (k *work) merge(ctx context.Context, m cluster.Merge) error {
 	defer end()
 	defer k.setMerging(k.g.Name, 0, 0)
 	progress := func(done, total int64) { k.setMerging(k.g.Name, done, total) }
+	hold.At(wanted, "merge", k.g.Name)
 	err := wanted.Err()
 	if err == nil && running && m.Present {
 		err = k.process.Merge(wanted, cp, m, progress)

@@ -12,6 +12,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/claim"
 	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/vm"
@@ -21,16 +22,21 @@ import (
 // changeTimeout is how long a change may take. A guest may need some seconds to release a device.
 const changeTimeout = 2 * time.Minute
 
+// How long a change waits for the lane of its machine, and how often it polls.
+const (
+	laneTimeout = 10 * time.Second
+	lanePoll    = 10 * time.Millisecond
+)
+
 // ChangeMachine changes a machine of this node. Nothing else is done with the machine meanwhile.
 // saved: it has a saved state, from which it continues with its former settings.
 func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved bool, c changes.Change) (changes.Result, error) {
 	var out changes.Result
-	for _, lane := range []string{cluster.StartMachine{Group: name}.Lane(), cluster.MoveStorage{Group: name}.Lane()} {
-		if !m.Busy.Begin(lane) {
-			return out, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is being started, stopped, moved or backed up: run the command again when that has finished", name))
-		}
-		defer m.Busy.End(lane)
+	release, err := m.takeLanes(ctx, name)
+	if err != nil {
+		return out, err
 	}
+	defer release()
 	// A caller who gives up does not leave half a change.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
 	defer cancel()
@@ -53,6 +59,28 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 		m.Log.Info("machine changed", zap.String("machine", name), zap.String("change", fmt.Sprintf("%T", c)), zap.Int("at its next start", len(out.Waits)))
 	}
 	return out, err
+}
+
+// takeLanes keeps this node's agent from working on a machine until release. Under a claim, only an action that has just ended can
+// still have the machine's lane, so takeLanes waits for it; the operations on the disks are kept away by the claim, if they conflict.
+func (m *Member) takeLanes(ctx context.Context, name string) (release func(), err error) {
+	machine, storage := cluster.StartMachine{Group: name}.Lane(), cluster.MoveStorage{Group: name}.Lane()
+	busy := connect.NewError(connect.CodeFailedPrecondition,
+		fmt.Errorf("%s is being started, stopped, moved or backed up: run the command again when that has finished", name))
+	claimed := claim.ID(ctx) != 0
+	for deadline := time.Now().Add(laneTimeout); !m.Busy.Begin(machine); time.Sleep(lanePoll) {
+		if !claimed || time.Now().After(deadline) {
+			return nil, busy
+		}
+	}
+	if claimed {
+		return func() { m.Busy.End(machine) }, nil
+	}
+	if !m.Busy.Begin(storage) {
+		m.Busy.End(machine)
+		return nil, busy
+	}
+	return func() { m.Busy.End(storage); m.Busy.End(machine) }, nil
 }
 
 // mayChange refuses new settings that nodes of an older version could not read, and cards with the

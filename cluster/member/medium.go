@@ -7,7 +7,6 @@ import (
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
-	"quorate/cluster"
 	"quorate/resources/vm"
 )
 
@@ -15,12 +14,11 @@ import (
 // so that it never starts again with what was taken out, then where it runs. Nothing else is
 // done with the machine meanwhile: one that moves would take the former medium along.
 func (m *Member) ChangeMedium(ctx context.Context, name, folder, iso string, force bool) (running bool, err error) {
-	for _, lane := range []string{cluster.StartMachine{Group: name}.Lane(), cluster.MoveStorage{Group: name}.Lane()} {
-		if !m.Busy.Begin(lane) {
-			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is being started, stopped, moved or backed up: run the command again when that has finished", name))
-		}
-		defer m.Busy.End(lane)
+	release, err := m.takeLanes(ctx, name)
+	if err != nil {
+		return false, err
 	}
+	defer release()
 	mc, err := m.RunningMachine(ctx, name)
 	if err != nil {
 		return false, err

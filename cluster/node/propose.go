@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/access"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/consensus"
+	"quorate/cluster/internal/claim"
 	"quorate/cluster/replica"
 	"quorate/quorum"
 )
@@ -39,6 +40,7 @@ func (m *part) ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, e
 			cmd.AskedBy = access.CallerOf(ctx).AskedBy(m.id.NodeName)
 		}
 	})
+	cmd.Claim = claim.ID(ctx)
 	if err := m.db.Allowed(cmd); err != nil {
 		return nil, err
 	}

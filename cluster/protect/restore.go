@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/claim"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
 	"quorate/internal/shell"
@@ -69,6 +70,7 @@ func (r reading) during(ctx context.Context, phase string, do func(*store.Store,
 	})
 	which := r.reading(r.key)
 	which.Progress = func(p protection.Progress) {
+		claim.Progress(ctx, p.Done, p.Total)
 		mu.Lock()
 		defer mu.Unlock()
 		now = p
@@ -174,6 +176,26 @@ func (h *Handlers) BackupRestore(ctx context.Context, req *connect.Request[apipb
 	if err != nil {
 		return err
 	}
+	if req.Msg.Replace { // without it, the name is simply taken
+		if err := r.m.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, cmp.Or(names.Clean(req.Msg.NewName), r.Machine)); err != nil {
+			return err
+		}
+	}
+	to, err := place(ctx, r, req.Msg)
+	if err != nil {
+		return err
+	}
+	if req.Msg.Check {
+		return h.restore(ctx, r, req, out)
+	}
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: to.Name, Detail: "from the restore point " + r.ID}
+	return r.m.Claims.Run(ctx, task, func(ctx context.Context) error { return h.restore(ctx, r, req, out) })
+}
+
+// restore makes a machine of a point, or only checks that it can.
+func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[apipb.BackupRestoreRequest],
+	out *connect.ServerStream[apipb.BackupUpdate],
+) error {
 	to, err := place(ctx, r, req.Msg)
 	if err != nil {
 		return err
@@ -190,11 +212,17 @@ func (h *Handlers) BackupRestore(ctx context.Context, req *connect.Request[apipb
 		return out.Send(to)
 	}
 	write := p.Write
-	p.Write = func(paths map[string]string) error { // which takes long: the machine may have been saved or moved since
+	p.Write = func(paths map[string]string) error {
 		if err := cmp.Or(write(paths), r.m.Barrier(ctx)); err != nil {
 			return err
 		}
-		_, err := place(ctx, r, req.Msg)
+		// The copy takes long, and a database without claims lets the machine be saved or moved meanwhile.
+		if now, err := place(ctx, r, req.Msg); err != nil {
+			return err
+		} else if now.Volume != to.Volume {
+			return refused("%s was moved to %s during the restore, and is unchanged: repeat the command", to.Name, now.Volume)
+		}
+		_, err := r.m.Claims.Commit(ctx)
 		return err
 	}
 	if _, err := p.Make(); err != nil {

@@ -73,9 +73,11 @@ func (h *Sites) ReplicaFailover(ctx context.Context, r *connect.Request[apipb.Re
 		return err
 	}
 	take := &pb.ReplicaTake{Machine: name, Forced: r.Msg.Force, From: "the disks that it had here"}
-	if point, err := f.disks(ctx, theirs); err != nil {
+	point, err := f.disks(ctx, theirs)
+	if err != nil {
 		return coded(err)
-	} else if point.ID != "" {
+	}
+	if point.ID != "" {
 		done.Point, take.From = pointInfo(point), "the point of "+point.Time.UTC().Format("2006-01-02 15:04:05 MST")
 	}
 	// From here on a caller who leaves does not leave half a failover.
@@ -108,6 +110,19 @@ func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point
 	if err := f.replaceable(); err != nil {
 		return point, err
 	}
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: f.name, Detail: "for its failover from " + f.peer.Name}
+	err = f.m.Claims.Run(ctx, task, func(ctx context.Context) (err error) {
+		point, err = f.replaceDisks(ctx, planned)
+		return err
+	})
+	return point, err
+}
+
+// replaceDisks makes the machine's folder of a point: the newest that the peer can send if the failover is planned.
+func (f *failover) replaceDisks(ctx context.Context, planned bool) (point protection.Point, err error) {
+	if err := f.replaceable(); err != nil { // it may have moved before it was claimed
+		return point, err
+	}
 	if planned {
 		f.say("Asking %s for a new point", f.peer.Name)
 		point, err = f.ask(ctx, &sitepb.Request{Subject: &sitepb.Request_Sync{Sync: f.name}})
@@ -121,7 +136,7 @@ func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point
 	if err == nil && planned {
 		return f.handedOver(ctx, p, point)
 	} else if err == nil {
-		_, err = p.Make()
+		err = f.makeMachine(ctx, p)
 	}
 	return point, err
 }
@@ -174,6 +189,9 @@ func (f *failover) handedOver(ctx context.Context, p vm.FromPoint, first protect
 	copyFirst := p.Write
 	p.Write = func(paths map[string]string) error {
 		if err := copyFirst(paths); err != nil {
+			return err
+		}
+		if _, err := f.m.Claims.Commit(ctx); err != nil {
 			return err
 		}
 		f.say("Shutting %s down in %s, and copying what it has changed", f.name, f.peer.Name)

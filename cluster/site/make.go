@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/claim"
 	"quorate/cluster/member"
 	"quorate/internal/shell"
 	"quorate/protection"
@@ -82,7 +83,11 @@ func (k *making) point(ctx context.Context, id string) (protection.Point, error)
 
 // fromPoint describes the machine that a point makes in a folder.
 func (k *making) fromPoint(ctx context.Context, point protection.Point, folder string) (vm.FromPoint, error) {
-	which := store.Reading{Machine: point.Machine, ID: point.ID, Pace: store.Pace{Progress: k.progress}}
+	progress := func(p protection.Progress) {
+		claim.Progress(ctx, p.Done, p.Total)
+		k.progress(p)
+	}
+	which := store.Reading{Machine: point.Machine, ID: point.ID, Pace: store.Pace{Progress: progress}}
 	files, err := k.store.Files(ctx, store.Reading{Machine: point.Machine, ID: point.ID})
 	p := vm.FromPoint{
 		Folder: folder, Files: files, Sizes: map[string]int64{},
@@ -95,6 +100,20 @@ func (k *making) fromPoint(ctx context.Context, point protection.Point, folder s
 		p.Sizes[d.Name] = d.Size
 	}
 	return p, err
+}
+
+// makeMachine makes the machine of a point. Its task can be cancelled until the disks are copied.
+func (k *making) makeMachine(ctx context.Context, p vm.FromPoint) error {
+	write := p.Write
+	p.Write = func(paths map[string]string) error {
+		if err := write(paths); err != nil {
+			return err
+		}
+		_, err := k.m.Claims.Commit(ctx)
+		return err
+	}
+	_, err := p.Make()
+	return err
 }
 
 // patch changes the raw files that were restored from one point into those of a later one with the same disks.

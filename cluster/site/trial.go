@@ -41,16 +41,20 @@ func (h *Sites) ReplicaTest(ctx context.Context, r *connect.Request[apipb.Replic
 	if err != nil {
 		return err
 	}
-	p, err := k.fromPoint(ctx, point, k.m.Folder(k.peer.Volume, name))
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: "as a test of the replica of " + r.Msg.Machine}
+	err = k.m.Claims.Run(ctx, task, func(ctx context.Context) error {
+		p, err := k.fromPoint(ctx, point, k.m.Folder(k.peer.Volume, name))
+		if err != nil {
+			return err
+		}
+		p.Renew = true
+		// The cards are changed before the machine appears, so that no crash leaves it on a real network.
+		if p, err = isolated(p, network); err != nil {
+			return err
+		}
+		return k.makeMachine(ctx, p)
+	})
 	if err != nil {
-		return err
-	}
-	p.Renew = true
-	// The cards are changed before the machine appears, so that no crash leaves it on a real network.
-	if p, err = isolated(p, network); err != nil {
-		return coded(err)
-	}
-	if _, err := p.Make(); err != nil {
 		return coded(err)
 	}
 	k.m.Moves.TellEvent(cluster.Info, "replica-tested", r.Msg.Machine, fmt.Sprintf("%s was made of the point %s of the replica of %s", name, point.ID, r.Msg.Machine))

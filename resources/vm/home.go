@@ -140,10 +140,9 @@ func (h *Home) Make(ctx context.Context, blank bool) error {
 	})
 }
 
-// room checks whether the volume has enough free space, as far as that is known.
-func (h *Home) room() error {
-	var need int64
-	err := filepath.WalkDir(h.from, func(_ string, d fs.DirEntry, err error) error {
+// DataSize returns how much space the files in the old folder take, in bytes.
+func (h *Home) DataSize() (need int64, err error) {
+	err = filepath.WalkDir(h.from, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -154,7 +153,16 @@ func (h *Home) room() error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("vm: read the folder of %s: %w", h.settings.Name, err)
+		return 0, fmt.Errorf("vm: read the folder of %s: %w", h.settings.Name, err)
+	}
+	return need, nil
+}
+
+// room checks whether the volume has enough free space, as far as that is known.
+func (h *Home) room() error {
+	need, err := h.DataSize()
+	if err != nil {
+		return err
 	}
 	var st unix.Statfs_t
 	if err := unix.Statfs(filepath.Dir(h.to), &st); err != nil {
