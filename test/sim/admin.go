@@ -186,6 +186,12 @@ func (a *admin) do(c *clusterd, client int) {
 		a.plug(g)
 	case "storage":
 		a.storage(c, g)
+	case "restore":
+		a.restore(c, client, g)
+	case "change":
+		a.change(c, g)
+	case "cancel a task":
+		a.cancelTask(c)
 	case "upgrade":
 		a.upgrade(c)
 	case "policy":

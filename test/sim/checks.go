@@ -36,6 +36,7 @@ type checks struct {
 	save      saveCheck
 	storage   storageCheck
 	backup    backupCheck
+	claims    claimCheck
 	drain     drainCheck
 	policy    policyCheck
 	balance   balanceCheck
@@ -63,6 +64,7 @@ func (c *checks) init() {
 	c.epochs = epochsCheck{w: w, have: map[string]owned{}}
 	c.force = forceCheck{w: w, said: map[uint64]said{}}
 	c.backup = backupCheck{w: w, points: map[string][]protection.Point{}, stored: map[uint64]string{}, queued: map[uint64]time.Duration{}, jobs: map[string]uint64{}}
+	c.claims = claimCheck{w: w}
 	c.save = saveCheck{w: w}
 	c.drain = drainCheck{w: w, drained: map[[2]uint64]bool{}, volumes: map[inGroup]uint64{}, owners: map[inGroup]uint64{}, seen: map[uint64]bool{}}
 	c.policy = policyCheck{w: w, now: map[uint64]policies{}, seen: map[inGroup]policySeen{}, cutOff: map[uint64]time.Duration{}, moved: map[inGroup][]int64{}}

@@ -42,6 +42,7 @@ func (c *logCheck) applied(r *replica, index, term, command uint64, cmd *pb.Comm
 		if res.Code == pb.Code_CODE_OK {
 			c.w.checks.save.applied(r.incarnation, r.db.State(), cmd)
 			c.w.checks.backup.applied(r.db.State())
+			c.w.checks.claims.applied(r.db.State())
 			c.w.checks.drain.applied(r.incarnation, r.db.State(), cmd)
 			c.w.checks.policy.applied(r.incarnation, r.db.State(), cmd)
 			c.w.checks.balance.applied(r.incarnation, cmd)

@@ -67,6 +67,8 @@ var mutants = []struct {
 	{"force forgets what is not committed", "disasters", 3, 4, "quorum is forced with all that the node had acknowledged"},
 	{"services outlive the lease", "roles", 0, 20, "a service ends with its node's lease, though noded hangs"},
 	{"copy outlives a start", "storage", 0, 1, "a machine moves to another volume by the copy of what it has, and not by one of before it started"},
+	{"claim is ignored", "claims", 0, 1, "no VM starts or moves while a restore has claimed it"},
+	{"claim ends before the fence", "claims", 0, 1, "a claim ends with its node only when that can no longer write"},
 	{"moves with an open capture", "backups", 0, 1, "a migration or a save begins only when nothing of a backup is left in QEMU"},
 	{"point named by its attempt", "backups", 0, 1, "a job stores one point at most, however often it is repeated"},
 	{"log of another incarnation", "disasters", 7, 3, "a witness never goes on from the log of another incarnation"},

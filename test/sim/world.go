@@ -109,6 +109,8 @@ type Done struct {
 	Checkpoints, Reverts, Merges int
 	// StorageMoves are those between volumes that were made.
 	StorageMoves int
+	// Replaced are the restores that replaced the disks of a VM.
+	Replaced int
 	// Forced is how often quorum was forced, Superseded how often a node gave its state
 	// up after that, and Lost how many entries only others had.
 	Forced, Superseded, Lost int
@@ -146,6 +148,7 @@ func (d *Done) add(o Done) {
 	d.Partial += o.Partial
 	d.OnShare += o.OnShare
 	d.StorageMoves += o.StorageMoves
+	d.Replaced += o.Replaced
 	d.Backups += o.Backups
 	d.BackupsRepeated += o.BackupsRepeated
 	d.BackupsExpired += o.BackupsExpired
@@ -343,7 +346,7 @@ func (w *world) begin() {
 // newest tells whether the cluster begins with the newest format, for what there is in
 // that alone.
 func (w *world) newest() bool {
-	return w.opt.Theme == "storage" || w.opt.Part != "" || w.hasRoles() || w.isShort() || w.opt.script != nil
+	return w.opt.Theme == "storage" || w.opt.Theme == claimsTheme.name || w.opt.Part != "" || w.hasRoles() || w.isShort() || w.opt.script != nil
 }
 
 // locate puts the nodes into sites, where there are enough and the seed will have it.

@@ -1,0 +1,136 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+)
+
+// claimsTheme has administrators restore and change VMs under claims, on any node, while others start, move and cancel.
+var claimsTheme = theme{"claims", []chance{
+	{"clusterd restarts", 6, ""},
+	{"clusterd hangs", 8, ""},
+	{"clusterd crashes", 3, ""},
+	{"noded crashes", 3, ""},
+	{"node hangs", 5, ""},
+	{"power fails", 5, ""},
+	{"node is cut off", 8, ""},
+	{"node is not heard", 6, ""},
+	{"path to a LUN is lost", 3, ""},
+	{"network is slow", 3, ""},
+	{"QEMU crashes", 3, ""},
+}, []chance{{"wish", 15, ""}, {"move", 5, ""}, {"storage", 20, ""}, {"restore", 40, ""}, {"change", 10, ""}, {"cancel a task", 8, ""}}}
+
+// claimCheck: the holder of a claim changes a VM's files only while the log has its claim, and nothing that conflicts.
+type claimCheck struct {
+	w *world
+	// These are as of the newest entry of the log: the volume of each VM, the tokens of the claims, and the VMs being copied.
+	volumes map[string]string
+	tokens  map[uint64]bool
+	copying map[string]bool
+}
+
+// applied follows the log.
+func (c *claimCheck) applied(s *pb.State) {
+	if err := cluster.CheckTasks(s); err != nil {
+		c.w.fail("claims", "%v", err)
+	}
+	if c.w.opt.Theme != claimsTheme.name {
+		return
+	}
+	c.volumes, c.tokens, c.copying = map[string]string{}, map[uint64]bool{}, map[string]bool{}
+	for name, g := range s.Groups {
+		c.volumes[name], c.copying[name] = g.Volume, g.StorageMove.GetStep() == pb.StorageStep_STORAGE_STEP_COPYING
+	}
+	for _, t := range s.Claims {
+		c.tokens[t.Ref] = true
+	}
+}
+
+// replaces is called when a node puts restored disks in the place of a VM's on a volume.
+func (c *claimCheck) replaces(n *node, claim *pb.TaskBegin, volume string) {
+	g := claim.Machine
+	switch {
+	case !c.tokens[claim.Token]:
+		c.w.fail("claims", "%s replaces the disks of %s after its claim has ended", n.name, g)
+	case c.volumes[g] != volume || c.copying[g]:
+		c.w.fail("claims", "%s replaces the disks of %s on %s, which has moved or is moving", n.name, g, volume)
+	}
+	for _, other := range c.w.nodes {
+		runs := func(m *machine) bool { return m.group == g && !m.p.dead && other.noded != nil && other.noded.permit() == nil }
+		if slices.ContainsFunc(other.machines, runs) {
+			c.w.fail("claims", "%s replaces the disks of %s, which runs on %s", n.name, g, other.name)
+		}
+	}
+	c.w.done.Replaced++
+}
+
+// left returns what is still claimed or left over in a calm cluster.
+func (c *claimCheck) left(s *pb.State) string {
+	if len(s.Claims)+len(s.Leftovers) > 0 && c.w.incarnation == 0 {
+		return fmt.Sprintf("claims or leftovers remain: %v %v", s.Claims, s.Leftovers)
+	}
+	return ""
+}
+
+// restore stops a VM and replaces its disks, with the steps of the handler of `backup restore --replace`.
+func (a *admin) restore(c *clusterd, client int, g string) {
+	i := a.w.checks.history.begin(client, wish{group: g, in: c.incarnation, write: true, value: pb.Desire_DESIRE_STOPPED})
+	res, err := c.propose(&pb.Command{Kind: &pb.Command_GroupDesire{GroupDesire: &pb.GroupDesire{Name: g, Desire: pb.Desire_DESIRE_STOPPED, Hard: true}}})
+	if res != nil {
+		a.w.checks.history.end(i, pb.Desire_DESIRE_STOPPED, err != nil)
+	}
+	a.w.e.sleep(time.Second)
+	claim := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: g}
+	err = c.agent.Claims.Run(c.agent.Ctx, claim, func(ctx context.Context) error {
+		volume := c.db.State().Groups[g].GetVolume()
+		err := c.pass(ctx, a.w.e.between(time.Second, 10*time.Second), volume)
+		if err == nil {
+			ctx, err = c.agent.Claims.Commit(ctx)
+		}
+		if err == nil {
+			err = c.pass(ctx, a.w.e.between(100*time.Millisecond, 5*time.Second), volume) // a volume may be slow
+		}
+		if err == nil {
+			err = c.n.noded.permit() // as for every write to a volume
+		}
+		if err == nil {
+			a.w.checks.claims.replaces(c.n, claim, volume)
+		}
+		return err
+	})
+	a.w.tell("admin", "restores %s, at %s: %v", g, c.n.name, err)
+}
+
+// change holds a claim for a change of settings, which may run beside a storage move.
+func (a *admin) change(c *clusterd, g string) {
+	claim := &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: g}
+	err := c.agent.Claims.Run(c.agent.Ctx, claim, func(ctx context.Context) error {
+		volume := c.db.State().Groups[g].GetVolume()
+		ctx, err := c.agent.Claims.Commit(ctx)
+		if err == nil {
+			err = c.pass(ctx, a.w.e.between(100*time.Millisecond, 5*time.Second), volume)
+		}
+		if err == nil && c.n.noded.permit() == nil && a.w.checks.claims.volumes[g] != volume {
+			a.w.fail("claims", "%s writes the settings of %s to %s, from which it has moved", c.n.name, g, volume)
+		}
+		return err
+	})
+	a.w.tell("admin", "changes %s, at %s: %v", g, c.n.name, err)
+}
+
+// cancelTask cancels a task, but no start or stop: the history of wishes would not know of that.
+func (a *admin) cancelTask(c *clusterd) {
+	tasks := slices.DeleteFunc(cluster.OpenTasks(c.db.State()), func(t *pb.Task) bool {
+		return t.Operation == pb.Operation_OPERATION_START || t.Operation == pb.Operation_OPERATION_STOP
+	})
+	if len(tasks) > 0 {
+		t := tasks[a.w.e.rand.IntN(len(tasks))]
+		cancel := &pb.TaskCancel{Id: t.Id, Force: a.w.e.chance(2)}
+		a.tried(c, "cancels "+cluster.TaskTitle(t), &pb.Command{Kind: &pb.Command_TaskCancel{TaskCancel: cancel}})
+	}
+}
