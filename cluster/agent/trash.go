@@ -106,10 +106,9 @@ func (a *Agent) TendTrash(volume string) []trash.Entry {
 		fault = errors.Join(fault, err)
 	}
 	// Only a volume that answers has a broken trash. The loss of a volume has events of its own.
-	if _, _, away := bin.Space(); fault != nil && away == nil && !t.failing {
-		a.noteTrash(cluster.Warning, "trash-failed", volume, "the trash of %s cannot be cleaned up: %v", volume, fault)
+	if _, _, away := bin.Space(); away == nil {
+		a.ReportJob("cleaning up the trash of "+volume, volume, fault)
 	}
-	t.failing = fault != nil
 	return entries
 }
 
@@ -163,8 +162,8 @@ type volumeTrash struct {
 	fullSince     time.Time
 	lastAvailable int64
 
+	// tending is held while entries are deleted.
 	tending sync.Mutex
-	failing bool // guarded by tending
 
 	// available is the free space with that of the trash, in bytes; 0: the trash takes none. Guarded by trashes.mu.
 	available int64

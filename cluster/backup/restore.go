@@ -52,6 +52,8 @@ func Settings(now, saved *pb.State, anew bool) (out []Step) {
 	add(proto.Size(set) > 0, "timings and processor model", &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: set}})
 	add(was.Migration != nil && is.Migration == nil, "limits of migrations", &pb.Command{Kind: &pb.Command_MigrationSet{MigrationSet: &pb.MigrationSet{Settings: was.Migration}}})
 	add(was.Placement != nil && is.Placement == nil, "limits of placement", &pb.Command{Kind: &pb.Command_PlacementSet{PlacementSet: &pb.PlacementSet{Settings: was.Placement, Fields: cluster.PlacementFields}}})
+	add(was.TrashKeepMs != nil && is.TrashKeepMs == nil, "time of the trash",
+		&pb.Command{Kind: &pb.Command_TrashSet{TrashSet: &pb.TrashSet{KeepMs: was.GetTrashKeepMs()}}})
 	add(was.Balance != nil && is.Balance == nil, "balancing", &pb.Command{Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: was.Balance, Fields: cluster.BalanceFields}}})
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		n, is := saved.Nodes[id], now.Nodes[nodes[id]]

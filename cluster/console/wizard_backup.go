@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"connectrpc.com/connect"
 
@@ -170,7 +171,10 @@ func checkReplace(a asked, in input) (plan, error) {
 		// The API checks no replacement of a machine that runs. That of a copy finds a point that cannot be used.
 		request.NewName, request.Volume = copyName(a.Status, g.Name), g.Volume
 	}
-	_, err = checkRestore(a, point, request)
+	to, err := checkRestore(a, point, request)
+	if disks := to.GetDroppedDisks(); len(disks) > 0 {
+		p.Facts = append(p.Facts, fact{a.T("What is lost"), strings.Join(disks, ", ")})
+	}
 	return p, err
 }
 

@@ -200,7 +200,7 @@ cluster needs only the target for that. Interrupting the command leaves everythi
 
 With --as, the machine gets a UUID and network addresses of its own, and can run beside the
 original. With --replace, a machine that is off gets the disks and settings of the point; its present
-ones are deleted when the restore is complete.
+ones go to the volume's trash when the restore is complete.
 
 With --files, no machine is made: the disks of the point appear as read-only files in a folder until
 you press Ctrl-C, and can be mounted. Run that as root on a computer that has the target's directory.`,
@@ -245,6 +245,10 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 		return c.app.printJSON(message(end))
 	}
 	c.app.printf("%s is on %s as it was at %s (%s).\n", clean(end.Name), clean(end.Volume), c.app.minute(end.Point.GetAtMs()), pointName(end.Point))
+	c.app.printUndo(end.Trash)
+	if len(end.DroppedDisks) > 0 {
+		c.app.printf("It does not have these disks any more: %s.\n", clean(list(end.DroppedDisks)))
+	}
 	if end.Warning != "" {
 		c.app.printf("Warning: %s\n", clean(end.Warning))
 	} else {
@@ -267,7 +271,14 @@ func (c *cmdBackupRestore) confirm(ctx context.Context, cl *client.Client) error
 	if c.app.asJSON() {
 		return usage("nothing was typed, so nothing was replaced: in scripts, use --yes")
 	}
-	c.app.printf("%s goes back to %s (%s). All that it has written since is deleted.\nType the machine's name to continue: ", clean(plan.Name), c.app.minute(plan.Point.GetAtMs()), pointName(plan.Point))
+	c.app.printf("%s goes back to %s (%s). All that it has written since is deleted.\n", clean(plan.Name), c.app.minute(plan.Point.GetAtMs()), pointName(plan.Point))
+	if len(plan.DroppedDisks) > 0 {
+		c.app.printf("It loses these disks, which the point does not have: %s.\n", clean(list(plan.DroppedDisks)))
+	}
+	if plan.TrashKeepMs > 0 {
+		c.app.printf("%s", trashPromise(plan.TrashKeepMs))
+	}
+	c.app.printf("Type the machine's name to continue: ")
 	if line, _ := bufio.NewReader(c.app.in).ReadString('\n'); !strings.EqualFold(strings.TrimSpace(line), plan.Name) {
 		return usage("the name does not match, so nothing was replaced: in scripts, use --yes")
 	}
