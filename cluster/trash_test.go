@@ -67,13 +67,13 @@ func TestTimeOfTheTrash(t *testing.T) {
 
 func TestRejoinRestoresWhatStillExists(t *testing.T) {
 	w := newTown(t)
-	for _, name := range []string{"db2", "shop", "app"} {
+	for _, name := range []string{"db2", "front", "app"} {
 		w.add(name, 1, 64)
 	}
 	had := &pb.State{
 		Groups: map[string]*pb.Group{
 			"db":  {Policy: &pb.GroupPolicy{Priority: pb.Priority_PRIORITY_HIGH, Preferred: []uint64{99, 2}, After: []string{"gone"}}},
-			"shop": {Policy: &pb.GroupPolicy{After: []string{"db"}}},
+			"front": {Policy: &pb.GroupPolicy{After: []string{"db"}}},
 		},
 		Affinities: map[string]*pb.Affinity{
 			"apart": {Name: "apart", Kind: pb.AffinityKind_AFFINITY_KIND_APART, Groups: []string{"app", "db"}},
@@ -87,8 +87,8 @@ func TestRejoinRestoresWhatStillExists(t *testing.T) {
 	if p := s.Groups["db2"].Policy; p.GetPriority() != pb.Priority_PRIORITY_HIGH || !slices.Equal(p.Preferred, []uint64{2}) || len(p.After) > 0 {
 		t.Errorf("its policy is %v, want its priority and the node that exists", p)
 	}
-	if after := s.Groups["shop"].Policy.GetAfter(); !slices.Equal(after, []string{"db2"}) {
-		t.Errorf("shop starts after %v, want db2", after)
+	if after := s.Groups["front"].Policy.GetAfter(); !slices.Equal(after, []string{"db2"}) {
+		t.Errorf("front starts after %v, want db2", after)
 	}
 	if len(s.Affinities) != 1 || !slices.Equal(s.Affinities["apart"].GetGroups(), []string{"app", "db2"}) {
 		t.Errorf("the rules are %v, want only app and db2 apart", s.Affinities)

@@ -188,6 +188,8 @@ func (a *Agent) Start() {
 	a.wg.Go(a.luns.run)
 	a.wg.Go(a.measureLoad)
 	a.wg.Go(a.watchKVM)
+	a.wg.Go(a.watchTrash)
+	a.wg.Go(a.auditMachines)
 	a.wg.Go(a.reportTaskProgress)
 	a.wg.Go(a.announceAfterReturns)
 	a.wg.Go(func() { _, _ = a.Types.list(a.Ctx, a.Host.Program()) }) // so that no move waits for it; it is asked again where it failed
@@ -326,6 +328,7 @@ func (a *Agent) look(ctx context.Context) cluster.Local {
 	l := cluster.Local{Node: a.ID.NodeID, Ticked: a.Ticked(), WallMS: a.wallMS(), Volumes: map[string]cluster.LocalVolume{}, Machines: map[string]cluster.LocalMachine{}}
 	l.BootID, l.Claims = a.bootID, a.Claims.Tokens()
 	a.pollNoded(ctx, &l)
+	a.Server.trash.countAsFree(l.Volumes)
 	// Before the processes: what is under way with a machine that has none may be making
 	// it. Nothing begins meanwhile.
 	inHand := a.Busy.under(cluster.StartMachine{}.Lane())

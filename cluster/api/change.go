@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"connectrpc.com/connect"
 
@@ -55,7 +56,12 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 		if res.Saved, err = savedForChange(m, r.Msg); err != nil {
 			return err
 		}
+		c, trashed, err := m.TrashDisk(filepath.Base(filepath.Dir(folder)), c)
+		if err != nil {
+			return err
+		}
 		out, err := m.ChangeMachine(ctx, name, folder, res.Saved, c)
+		res.Trash = trashed()
 		res.Running, res.Waits, res.Why, res.Device = out.Running, differences(out.Waits), out.Why, out.Device
 		return err
 	})

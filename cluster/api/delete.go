@@ -13,7 +13,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/internal/shell"
-	"quorate/resources/vm"
+	"quorate/internal/trash"
 )
 
 // VmDelete implements the service. The machine leaves the cluster first: what a crash leaves then is
@@ -61,7 +61,10 @@ func toDelete(ctx context.Context, m *member.Member, r *connect.Request[apipb.Vm
 	if res, err = m.ToDelete(name, m.Folder(volume, name)); err != nil {
 		return nil, err
 	}
-	res.HighlyAvailable, res.Saved = known, saved
+	if err := m.PrepareTrash(volume); err != nil {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	res.HighlyAvailable, res.Saved, res.TrashKeepMs = known, saved, m.TrashKeep().Milliseconds()
 	return res, nil
 }
 
@@ -74,12 +77,13 @@ func (h *API) deleteVM(ctx context.Context, m *member.Member, r *connect.Request
 		return nil, err
 	}
 	name, folder := r.Msg.Name, res.Folder
+	entry := m.MachineEntry(trash.Deleted, name, folder) // while the database has its policy
 	if res.HighlyAvailable {
 		if _, err := h.VmRemove(ctx, connect.NewRequest(&apipb.VmRemoveRequest{Name: name, DiscardState: true})); err != nil {
 			return nil, err
 		}
 	}
-	if err := vm.Delete(folder); err != nil {
+	if res.Trash, err = m.DeleteMachine(folder, entry); err != nil {
 		return nil, err
 	}
 	m.Log.Info("machine deleted", zap.String("machine", name), zap.String("folder", folder))

@@ -60,7 +60,10 @@ func (h *API) TrashRestore(ctx context.Context, r *connect.Request[apipb.TrashRe
 		case r.Msg.NewName != "":
 			err = connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s is %s, not a whole machine: leave out --as", entry.ID, entry.Entry))
 		case entry.Kind == trash.Disk:
-			err = t.disk(ctx)
+			var there *apipb.TrashRestoreResponse
+			if there, err = t.disk(ctx); there != nil {
+				return there, nil
+			}
 		default:
 			err = t.reverted(ctx)
 		}
@@ -105,15 +108,47 @@ func (t trashRestore) reverted(ctx context.Context) (err error) {
 	return err
 }
 
-// disk moves a disk's file back and adds it to its machine. A crash in between leaves it in the machine's directory.
-func (t trashRestore) disk(ctx context.Context) error {
+// claim runs a step of the restore under a claim on its machine.
+func (t trashRestore) claim(ctx context.Context, op pb.Operation, do func(context.Context) error) error {
+	return t.m.Claims.Run(ctx, &pb.TaskBegin{Operation: op, Machine: t.out.Name, Detail: "from the entry " + t.entry.ID + " of the trash"}, do)
+}
+
+// disk restores a disk on the node of its machine. It returns the response of that node, if it is another one.
+func (t trashRestore) disk(ctx context.Context) (*apipb.TrashRestoreResponse, error) {
 	place, found := t.owner()
 	if !found {
-		return t.errNoOwner()
+		return nil, t.errNoOwner()
 	}
 	if t.out.Name = place.Name; t.req.Check {
-		return nil
+		return nil, t.m.Claims.Refusal(ctx, pb.Operation_OPERATION_DISK_CHANGE, place.Name)
 	}
+	at, err := locate(ctx, t.m, place.Name)
+	if err != nil {
+		return nil, err
+	}
+	if at.there != nil {
+		defer at.done()
+		res, err := at.there.TrashRestore(ctx, connect.NewRequest(&apipb.TrashRestoreRequest{Entry: t.entry.ID, Volume: t.entry.Volume}))
+		if err != nil {
+			return nil, err
+		}
+		return res.Msg, nil
+	}
+	return nil, t.claim(ctx, pb.Operation_OPERATION_DISK_CHANGE, func(ctx context.Context) error {
+		now, found := t.owner() // the claim may have waited
+		at, err := locate(ctx, t.m, place.Name)
+		if at.there != nil {
+			at.done()
+		}
+		if err != nil || at.there != nil || !found || now.Name != place.Name {
+			return cmp.Or(err, errJustMoved(place.Name))
+		}
+		return t.addDisk(ctx, now)
+	})
+}
+
+// addDisk moves a disk's file back and adds it to its machine. A crash in between leaves it in the machine's directory.
+func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	file := freeDiskName(place, t.entry.Disk.Path)
 	to, bin := filepath.Join(place.Folder, file), t.m.Bin(t.entry.Volume)
 	putBack := func() error { return durable.Rename(to, t.content()) }
@@ -125,7 +160,9 @@ func (t trashRestore) disk(ctx context.Context) error {
 		return err
 	}
 	add := &apipb.VmDiskAdd{Path: file, Format: t.entry.Disk.Format, Bus: t.entry.Disk.Bus}
-	ctx = context.WithoutCancel(ctx)
+	if ctx, err = t.m.Claims.Commit(ctx); err != nil {
+		return errors.Join(err, putBack())
+	}
 	res, err := t.h.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: place.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: add}}))
 	switch code := connect.CodeOf(codes(err)); {
 	case err == nil:
@@ -167,8 +204,21 @@ func (t trashRestore) machine(ctx context.Context) error {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	t.out.Name = t.m.MachineNamed(ctx, names.Among(slices.Collect(maps.Keys(t.m.DB.Clone().Groups)), 0, name))
-	revival, err := t.planRevival(exists && present.Name == t.out.Name)
-	if err != nil || t.req.Check {
+	if err := t.m.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, t.out.Name); err != nil {
+		return err
+	}
+	if _, err := t.planRevival(); err != nil || t.req.Check {
+		return err
+	}
+	return t.claim(ctx, pb.Operation_OPERATION_RESTORE, t.revive)
+}
+
+func (t trashRestore) revive(ctx context.Context) error {
+	revival, err := t.planRevival()
+	if err == nil {
+		ctx, err = t.m.Claims.Commit(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	switch err := revival.Do(); {
@@ -189,13 +239,13 @@ func (t trashRestore) machine(ctx context.Context) error {
 		}
 	}
 	if t.entry.Group != nil && !t.m.Known(t.out.Name) {
-		t.rejoin(context.WithoutCancel(ctx))
+		t.rejoin(ctx)
 	}
 	return nil
 }
 
-// planRevival refuses a machine that has no place. same: the machine that has its name is a later state of it.
-func (t trashRestore) planRevival(same bool) (vm.Revival, error) {
+// planRevival refuses a machine that has no place.
+func (t trashRestore) planRevival() (vm.Revival, error) {
 	name, volume := t.out.Name, t.entry.Volume
 	r := vm.Revival{From: t.content(), Name: t.entry.Machine, Folder: t.m.Folder(volume, name)}
 	g := t.m.DB.Clone().Groups[name]
@@ -203,6 +253,8 @@ func (t trashRestore) planRevival(same bool) (vm.Revival, error) {
 	elsewhere = cmp.Or(g.GetVolume(), elsewhere, volume)
 	_, absent := os.Lstat(r.Folder)
 	overlays, _ := vm.OverlaysIn(r.From)
+	present, _ := vm.Load(r.Folder)
+	same := present.UUID != "" && strings.EqualFold(present.UUID, t.entry.UUID)
 	switch t.out.Replaces = absent == nil; {
 	case elsewhere != volume, g != nil && len(overlays) > 0: // the database would not take over the checkpoints
 		return r, notRestored("there is already a machine %s: restore beside it with --as NAME, or move it to the trash first with `clusterctl vm delete %s`",

@@ -240,7 +240,7 @@ func (h *API) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRequest
 	if !r.Msg.Console {
 		return connect.NewResponse(res), nil
 	}
-	res.Console, err = tail(m.Host.ConsoleLog(r.Msg.Name), int64(r.Msg.ConsoleBytes))
+	res.Console, err = tail(m.Host.ConsoleLogOf(res.Folder), int64(r.Msg.ConsoleBytes))
 	return connect.NewResponse(res), err
 }
 

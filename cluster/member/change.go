@@ -55,6 +55,9 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 	if errors.Is(err, changes.ErrRefused) {
 		err = connect.NewError(connect.CodeFailedPrecondition, err)
 	}
+	if err == nil && mc != nil { // another machine may get the address of a removed NIC next
+		_ = m.ClaimIdentity(ctx, name, mc.Settings()) // the agent repeats it
+	}
 	if err == nil {
 		m.Log.Info("machine changed", zap.String("machine", name), zap.String("change", fmt.Sprintf("%T", c)), zap.Int("at its next start", len(out.Waits)))
 	}
@@ -102,6 +105,9 @@ func (m *Member) mayChange(name, folder string, was, next vm.Settings) (err erro
 		if both := (vm.Place{Settings: next, Folder: folder}).Shares(place); other != name && both != "" && (vm.Place{Settings: was, Folder: folder}).Shares(place) == "" {
 			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s already has %s: choose another address, or leave it out for a new one (`clusterctl vm show %s`)", other, both, shell.Quote(other)))
 		}
+	}
+	if other, shared := m.RunsWithIdentityOf(name, next); other != "" {
+		return refusal("%s still runs with %s: stop and start it first, or choose another address", other, shared)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -139,7 +140,8 @@ func (m *Member) MachineEntry(kind, name, folder string) trash.Entry {
 
 // DeleteMachine moves the directory of a machine that has left the cluster to the trash, or deletes it. It
 // returns the entry that has the machine, if there is one.
-func (m *Member) DeleteMachine(volume, folder string, e trash.Entry) (id string, err error) {
+func (m *Member) DeleteMachine(folder string, e trash.Entry) (id string, err error) {
+	volume := filepath.Base(filepath.Dir(folder))
 	if info, err := os.Lstat(folder); err != nil || !info.IsDir() {
 		return "", vm.Delete(folder) // which says what is wrong
 	}

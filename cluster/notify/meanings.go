@@ -23,7 +23,13 @@ var Meanings = map[string]Meaning{
 	"group-not-started":   {"Its priority says that it is not started after the loss of a node.", "Start it yourself, or change that: clusterctl group set NAME --priority medium"},
 	"group-state-lost":    {"What was only in the machine's memory is lost, as after a loss of power.", "Check the programs in the machine."},
 	"guest-failed":        {"Something that watches the machine has no answer from it.", "Look at its screen: clusterctl vm screenshot NAME screen.png"},
-	"network-path-lost":   {"The nodes use their other networks. If those are lost too, the node is taken for dead.", "Check cables, switches and firewalls: clusterctl network list"},
+	"machine-files-lost": {
+		"A deleted disk exists only until the machine stops. The machine cannot start again, fail over or be backed up.",
+		"Do not stop it. Move the files back, or copy its data out. See which files are lost: clusterctl status",
+	},
+	"trash-evicted":     {"What the text names cannot be restored from the trash any more.", "Check the free space of the volume: clusterctl csv list"},
+	"trash-failed":      {"The trash may not keep what commands discard, or may not free its space.", "Solve what the text says, and check: clusterctl trash list"},
+	"network-path-lost": {"The nodes use their other networks. If those are lost too, the node is taken for dead.", "Check cables, switches and firewalls: clusterctl network list"},
 	"node-disk-failed": {
 		"Its machines keep running. If the disk is read-only, clusterd cannot take part in the cluster, and nothing starts there.",
 		"Free space on the disk, or repair it. The node recovers by itself.",

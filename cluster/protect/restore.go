@@ -208,6 +208,10 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 	if p.Renew, err = needsNewIdentity(ctx, r, p, to.Name, req.Msg); err != nil {
 		return err
 	}
+	if err := r.checkRestore(ctx, p, to); err != nil {
+		return err
+	}
+	p.Discard = r.m.ReplaceVia(to.Volume, to.Name, &to.Trash)
 	if req.Msg.Check {
 		return out.Send(to)
 	}
@@ -228,6 +232,7 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 	if _, err := p.Make(); err != nil {
 		return coded(err)
 	}
+	to.Trash = r.m.KeptInTrash(to.Volume, to.Trash)
 	record(ctx, r.m, note("backup-restored", to.Name, "%s was restored on %s from the point %s of %s in %s", to.Name, to.Volume, r.ID, r.Machine, r.target.Name))
 	if !r.m.Known(to.Name) {
 		_, err := h.addMachine(context.WithoutCancel(ctx), connect.NewRequest(&apipb.VmAddRequest{Name: to.Name, Volume: to.Volume}))

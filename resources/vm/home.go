@@ -17,6 +17,7 @@ import (
 
 	"quorate/internal/durable"
 	"quorate/internal/sparse"
+	"quorate/internal/trash"
 )
 
 // moveMark is the file in a machine's folder that names the storage move which created the folder,
@@ -168,7 +169,7 @@ func (h *Home) room() error {
 	if err := unix.Statfs(filepath.Dir(h.to), &st); err != nil {
 		return fmt.Errorf("vm: read the free space on %s: %w", filepath.Dir(h.to), err)
 	}
-	if free := int64(st.Bavail) * st.Bsize; free < need {
+	if free := int64(st.Bavail)*st.Bsize + (trash.Bin{Volume: filepath.Dir(h.to)}).Bytes(); free < need {
 		return fmt.Errorf("vm: %s has %d bytes free, but %s needs %d: free some space there", filepath.Dir(h.to), free, h.settings.Name, need)
 	}
 	return nil

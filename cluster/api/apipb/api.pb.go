@@ -29678,7 +29678,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eBackupProgress\x12%.quorate.api.v1.BackupProgressRequest\x1a&.quorate.api.v1.BackupProgressResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12`\n" +
 	"\vBackupReach\x12\".quorate.api.v1.BackupReachRequest\x1a#.quorate.api.v1.BackupReachResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12R\n" +
 	"\aCertify\x12\x1e.quorate.api.v1.CertifyRequest\x1a\x1f.quorate.api.v1.CertifyResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12O\n" +
-	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\x9by\n" +
+	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\x9dy\n" +
 	"\x0eClusterService\x12T\n" +
 	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12W\n" +
 	"\bValidate\x12\x1f.quorate.api.v1.ValidateRequest\x1a\x1e.quorate.api.v1.ValidateUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12\xa2\x01\n" +
@@ -29768,8 +29768,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x10CheckpointCreate\x12'.quorate.api.v1.CheckpointCreateRequest\x1a\x1e.quorate.api.v1.CheckpointInfo\"\b\x82\xb5\x18\x04(\x01H\x01\x12o\n" +
 	"\x10CheckpointRevert\x12'.quorate.api.v1.CheckpointRevertRequest\x1a(.quorate.api.v1.CheckpointRevertResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12y\n" +
 	"\x15CheckpointRevertCheck\x12'.quorate.api.v1.CheckpointRevertRequest\x1a-.quorate.api.v1.CheckpointRevertCheckResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
-	"\tTrashList\x12 .quorate.api.v1.TrashListRequest\x1a!.quorate.api.v1.TrashListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12c\n" +
-	"\fTrashRestore\x12#.quorate.api.v1.TrashRestoreRequest\x1a$.quorate.api.v1.TrashRestoreResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12\xa8\x01\n" +
+	"\tTrashList\x12 .quorate.api.v1.TrashListRequest\x1a!.quorate.api.v1.TrashListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12e\n" +
+	"\fTrashRestore\x12#.quorate.api.v1.TrashRestoreRequest\x1a$.quorate.api.v1.TrashRestoreResponse\"\n" +
+	"\x82\xb5\x18\x06\x18\x01 \x01(\x01\x12\xa8\x01\n" +
 	"\n" +
 	"TrashEmpty\x12!.quorate.api.v1.TrashEmptyRequest\x1a\".quorate.api.v1.TrashEmptyResponse\"S\x82\xb5\x18O(\x012Konly root on a node can empty the trash: run `clusterctl trash empty` there\x12W\n" +
 	"\bTrashSet\x12\x1f.quorate.api.v1.TrashSetRequest\x1a .quorate.api.v1.TrashSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12o\n" +

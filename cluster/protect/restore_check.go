@@ -1,0 +1,62 @@
+package protect
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"quorate/cluster/api/apipb"
+	"quorate/internal/shell"
+	"quorate/resources/vm"
+)
+
+// checkRestore refuses a restore that could not be completed, or whose machine could not take the place of the
+// present one. It adds to the update what would be lost. Nothing is written.
+func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.BackupUpdate) error {
+	settings, _, _, err := p.Settings()
+	if err != nil {
+		return coded(err)
+	}
+	if to.Replaces {
+		if err := r.checkReplacement(vm.Place{Settings: settings, Folder: p.Folder}, to); err != nil {
+			return err
+		}
+	}
+	need, err := r.store.DataSize(ctx, r.reading(r.key))
+	if err != nil {
+		return coded(r.noticed(ctx, err))
+	}
+	free, err := r.m.Bin(to.Volume).Available()
+	if err != nil || free >= need {
+		return err
+	}
+	remedy := "free some space, or restore to another volume with --to"
+	if to.Replaces {
+		remedy = fmt.Sprintf("the present disks stay until the restore is complete. Free some space, restore to another volume with --as and --to, "+
+			"or delete the machine first with `clusterctl vm delete %s`", shell.Quote(to.Name))
+	}
+	return refused("the point %s of %s has %d MiB of data, and %s has %d MiB free, so nothing was changed: %s",
+		r.ID, r.Machine, (need+1<<20-1)>>20, to.Volume, free>>20, remedy)
+}
+
+func (r reading) checkReplacement(restored vm.Place, to *apipb.BackupUpdate) error {
+	if other, shared := r.m.SharedWithOthers(restored, to.Name); other != "" {
+		return refused("the point has %s, which %s has now: restore with --as NAME and without --keep-identity, or change %[2]s first", shared, other)
+	}
+	if path, user := r.m.UsedByOthers(to.Name, restored.Folder); path != "" {
+		return refused("%s uses %s, which would be replaced with %s: give it a file of its own first", user, path, to.Name)
+	}
+	if err := r.m.PrepareTrash(to.Volume); err != nil {
+		return refused("%w", err)
+	}
+	to.TrashKeepMs = r.m.TrashKeep().Milliseconds()
+	present, _ := vm.Load(restored.Folder) // its directory may be lost
+	for _, d := range present.Disks {
+		// A restore gives a disk of the point another name if it was a qcow2 image, or outside the directory.
+		if _, has := r.Disk(d.Path); !has && !slices.ContainsFunc(restored.Disks, func(o vm.Disk) bool { return o.Path == filepath.Clean(d.Path) }) {
+			to.DroppedDisks = append(to.DroppedDisks, d.Path)
+		}
+	}
+	return nil
+}
