@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/mutant"
 	"quorate/internal/shell"
 )
 
@@ -174,7 +175,7 @@ func afterHearing(r *pb.Replica, theirs *pb.ReplicaStanding) *pb.Replica {
 	switch {
 	case r.Role == ended && (!theyOwn || theirs.Generation >= r.Generation): // otherwise they must still learn of it
 		return nil
-	case Sends(r) && theyOwn && theirs.Generation > r.Generation:
+	case Sends(r) && theyOwn && theirs.Generation > r.Generation && !mutant.On("site failover ignored"):
 		r.Role, r.LocalNewest, r.Final, r.Point, r.Fault, r.Off = standby, true, false, nil, "", false
 	}
 	if r.Role == standby && theirs.GetRole() == standby && theirs.Generation > r.Generation {

@@ -70,7 +70,7 @@ func (w *world) admin0(do func(*pb.Command)) {
 		w.checks.history.end(w.checks.history.begin(clients, wish{group: name, write: true, value: want}), want, false)
 	}
 	if w.hasBackups() {
-		addBackups(do)
+		w.addBackups(do)
 	}
 	if w.isShort() {
 		do(reserveSet(&pb.PlacementSettings{Reserve: 1, Refuse: true}))
@@ -148,7 +148,7 @@ func (a *admin) do(c *clusterd, client int) {
 		deeds = a.theme.deeds
 	}
 	switch deed := draw(a.w.e.rand, deeds).what; deed {
-	case "back up", "cancel backups", "backup target fails":
+	case "back up", "cancel backups", "backup target fails", "site failover", "line is cut", "namesake":
 		a.backups(c, deed, g)
 	case "read":
 		a.read(c, client, g)

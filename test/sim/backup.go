@@ -41,12 +41,18 @@ var backupsTheme = theme{"backups", []chance{
 // backupTarget is the name of the one that there is.
 const backupTarget = "nas"
 
-func (w *world) hasBackups() bool { return w.opt.Theme == backupsTheme.name }
+// keptPoints is how many points of a VM the schedule keeps.
+const keptPoints = 2
 
-func addBackups(do func(*pb.Command)) {
+func (w *world) hasBackups() bool { return w.opt.Theme == backupsTheme.name || w.hasReplicas() }
+
+func (w *world) addBackups(do func(*pb.Command)) {
+	if w.hasReplicas() {
+		w.addReplicas(do)
+	}
 	do(&pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: &pb.BackupTarget{Name: backupTarget, Directory: "/mnt/nas"}}}})
 	do(&pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: &pb.BackupSchedule{
-		Name: "often", Target: backupTarget, EveryMs: time.Minute.Milliseconds(), Keep: &pb.BackupKeep{Last: 2},
+		Name: "often", Target: backupTarget, EveryMs: time.Minute.Milliseconds(), Keep: &pb.BackupKeep{Last: keptPoints},
 	}}}})
 }
 
@@ -62,6 +68,14 @@ type backupCheck struct {
 	// The target hangs, or else is full, until away.
 	away  time.Duration
 	hangs bool
+	// namesakes counts how often each VM was replaced by another one of its name.
+	namesakes map[string]int
+	peer      *peerSite // nil without replicas
+}
+
+// targetJobs returns the jobs of a VM, except those that send points to the peer.
+func targetJobs(g *pb.Group) []*pb.BackupJob {
+	return slices.DeleteFunc(slices.Clone(g.Backups.GetJobs()), func(j *pb.BackupJob) bool { return cluster.IsReplicaTarget(j.Target) })
 }
 
 // noCapture is called when something begins that QEMU cannot do beside a capture.
@@ -76,10 +90,15 @@ func (c *backupCheck) applied(s *pb.State) {
 	if !c.w.hasBackups() {
 		return
 	}
+	if c.peer != nil {
+		c.peer.applied(s)
+	}
 	open := map[uint64]bool{}
 	for _, g := range s.Groups {
-		for _, j := range g.Backups.GetJobs() {
-			if _, known := c.queued[j.Id]; !known || cluster.BackupWaits(s, g) != "" || g.Backups.Jobs[0].NotBeforeMs != 0 {
+		jobs := targetJobs(g)
+		for _, j := range jobs {
+			waits := cluster.BackupWaits(s, g) + cluster.BackupWaitsForPeer(s, g, j)
+			if _, known := c.queued[j.Id]; !known || waits != "" || jobs[0].NotBeforeMs != 0 {
 				c.queued[j.Id] = c.w.e.now
 			}
 			open[j.Id], c.jobs[j.PointId] = true, j.Id
@@ -109,8 +128,9 @@ func (c *backupCheck) applied(s *pb.State) {
 func (c *backupCheck) left(s *pb.State, nowMS int64) string {
 	for _, name := range sorted(s.Groups) {
 		g := s.Groups[name]
-		for _, j := range g.Backups.GetJobs() {
-			if c.w.e.now-c.queued[j.Id] > settleTime/2 && !cluster.BackupDelayed(g.Backups.Jobs[0], nowMS) {
+		jobs := targetJobs(g)
+		for _, j := range jobs {
+			if c.w.e.now-c.queued[j.Id] > settleTime/2 && !cluster.BackupDelayed(jobs[0], nowMS) {
 				return fmt.Sprintf("a backup of %s has not ended: %v", name, g.Backups)
 			}
 		}
@@ -119,6 +139,9 @@ func (c *backupCheck) left(s *pb.State, nowMS int64) string {
 				return fmt.Sprintf("%s has a capture on %s that no job needs", name, n.name)
 			}
 		}
+	}
+	if c.peer != nil {
+		return c.peer.left(s)
 	}
 	return ""
 }
@@ -154,22 +177,30 @@ func (d backupData) transfer(ctx context.Context, span time.Duration, reads func
 	return nil
 }
 
+// Locate implements backupjob.Locator. Namesakes share a directory, as they do in targets that earlier versions have written.
+func (d backupData) Locate(_ context.Context, job backupjob.Job) (uuid, directory string, err error) {
+	return fmt.Sprint(job.Machine, "#", d.c.w.checks.backup.namesakes[job.Machine]), job.Machine, nil
+}
+
 // Write implements backupjob.Data.
 func (d backupData) Write(ctx context.Context, job backupjob.Job) (*pb.BackupPoint, error) {
 	e, check := d.c.w.e, &d.c.w.checks.backup
-	point := &pb.BackupPoint{Id: job.Point, AtMs: d.c.n.wall()}
+	if job.Peer != nil {
+		return check.peer.send(ctx, d, job)
+	}
+	isStale := func() bool { return check.peer != nil && check.peer.standby[job.Machine] }
+	point, wasStale := &pb.BackupPoint{Id: job.Point, AtMs: d.c.n.wall()}, isStale()
 	exists := func() bool {
 		return slices.ContainsFunc(check.points[job.Machine], func(p protection.Point) bool { return p.ID == job.Point })
 	}
 	if exists() {
 		return point, nil
 	}
-	read := d.readRunning
-	if job.Off {
-		read = d.readOff
-	}
-	if err := read(ctx, job, e.between(200*time.Millisecond, 6*time.Second)); err != nil {
+	if err := d.read(ctx, job); err != nil {
 		return nil, err
+	}
+	if job.Off && wasStale && isStale() {
+		d.c.w.fail("replica", "%s backs up %s, which belongs to the peer", d.c.n.name, job.Machine)
 	}
 	e.sleep(e.between(time.Millisecond, 300*time.Millisecond)) // the rename, which nothing calls off
 	if !exists() {
@@ -178,12 +209,21 @@ func (d backupData) Write(ctx context.Context, job backupjob.Job) (*pb.BackupPoi
 			d.c.w.fail("backup", "job %d stores %s, and has stored %s", id, job.Point, before)
 		}
 		check.stored[id] = job.Point
-		labels := map[string]string{backupjob.LabelCluster: job.Cluster, backupjob.LabelSchedule: job.Schedule}
-		check.points[job.Machine] = append(check.points[job.Machine], protection.Point{ID: job.Point, Time: time.UnixMilli(point.AtMs), Labels: labels})
+		labels := map[string]string{backupjob.LabelCluster: job.Cluster, backupjob.LabelClusterID: job.ClusterID, backupjob.LabelSchedule: job.Schedule}
+		stored := protection.Point{ID: job.Point, UUID: job.UUID, Time: time.UnixMilli(point.AtMs), Labels: labels}
+		check.points[job.Machine] = append(check.points[job.Machine], stored)
 		d.c.w.tell(d.c.n.name, "stores %s of %s", job.Point, job.Machine)
 	}
 	e.sleep(e.between(time.Millisecond, 300*time.Millisecond))
 	return point, ctx.Err()
+}
+
+func (d backupData) read(ctx context.Context, job backupjob.Job) error {
+	span := d.c.w.e.between(200*time.Millisecond, 6*time.Second)
+	if job.Off {
+		return d.readOff(ctx, job, span)
+	}
+	return d.readRunning(ctx, job, span)
 }
 
 // readRunning leaves its capture to Clean, as the real one does when it cannot close it.
@@ -259,17 +299,22 @@ func (d backupData) Remove(ctx context.Context, _ *pb.BackupTarget, machine stri
 		return err
 	}
 	check := &d.c.w.checks.backup
+	expiredOf := map[string]bool{} // by UUID
 	check.points[machine] = slices.DeleteFunc(check.points[machine], func(p protection.Point) bool {
 		goes := slices.Contains(ids, p.ID)
 		if goes && p.Labels[backupjob.LabelSchedule] == "" {
 			d.c.w.fail("backup", "%s removes %s, which somebody asked for", d.c.n.name, p.ID)
 		} else if goes {
 			d.c.w.done.BackupsExpired++
+			expiredOf[p.UUID] = true
 		}
 		return goes
 	})
-	if len(check.points[machine]) == 0 {
-		d.c.w.fail("backup", "%s removes the last point of %s", d.c.n.name, machine)
+	for _, uuid := range sorted(expiredOf) {
+		left := slices.DeleteFunc(slices.Clone(check.points[machine]), func(p protection.Point) bool { return p.UUID != uuid })
+		if len(left) < keptPoints {
+			d.c.w.fail("backup", "%s leaves %d points of %s, and the schedule keeps %d", d.c.n.name, len(left), uuid, keptPoints)
+		}
 	}
 	return nil
 }
@@ -286,6 +331,18 @@ func (a *admin) backups(c *clusterd, deed, g string) {
 		a.tried(c, "backs up "+g, &pb.Command{Kind: &pb.Command_BackupRun{BackupRun: &pb.BackupRun{Machines: []string{g}, Target: backupTarget}}})
 	case "cancel backups":
 		a.tried(c, "cancels the backups of "+g, &pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{Machine: g}}})
+	case "site failover":
+		a.failOver(c, g)
+	case "line is cut":
+		a.w.checks.backup.peer.cutUntil = a.w.e.now + a.w.e.between(time.Second, 40*time.Second)
+		a.w.tell("admin", "finds that the line to the peer is cut")
+	case "namesake":
+		check := &a.w.checks.backup
+		if check.namesakes == nil {
+			check.namesakes = map[string]int{}
+		}
+		check.namesakes[g]++
+		a.w.tell("admin", "replaces %s by another VM of that name", g)
 	default:
 		check := &a.w.checks.backup
 		check.away, check.hangs = a.w.e.now+a.w.e.between(time.Second, 25*time.Second), a.w.e.chance(2)

@@ -23,7 +23,8 @@
 //     write, and migrations as QEMU was found to do them. moves.go: the connection of
 //     migration/agent between the two ends. storage.go, save.go: copies of disks, and
 //     files of saved states;
-//   - backup.go: captures in QEMU, and a backup target that hangs or is full;
+//   - backup.go: captures in QEMU, and a backup target that hangs or is full. replica.go: a second
+//     site, which has the product's database, and the line to it;
 //   - role.go: the services of groups. balance.go, power.go: the commands of updates,
 //     and fence agents;
 //   - addresses.go: the cluster's address on a node's interface, and ARP;

@@ -343,7 +343,7 @@ func Themes() []string {
 	for _, t := range themes {
 		names = append(names, t.name)
 	}
-	return append(names, rolesTheme.name, reserveTheme.name, hardwareTheme.name, checkpointsTheme.name, backupsTheme.name, pathsTheme.name, claimsTheme.name)
+	return append(names, rolesTheme.name, reserveTheme.name, hardwareTheme.name, checkpointsTheme.name, backupsTheme.name, replicasTheme.name, pathsTheme.name, claimsTheme.name)
 }
 
 // rolesTheme is of a world of its own, whose groups are no machines: only who names it gets it.
@@ -391,7 +391,7 @@ var hardwareTheme = theme{"hardware", []chance{
 // pickTheme is a storm's: the one that is named, else the mixture for every second
 // storm and any for the others.
 func pickTheme(r *rand.Rand, name string) *theme {
-	for _, t := range []*theme{&rolesTheme, &reserveTheme, &hardwareTheme, &checkpointsTheme, &backupsTheme, &pathsTheme, &claimsTheme} {
+	for _, t := range []*theme{&rolesTheme, &reserveTheme, &hardwareTheme, &checkpointsTheme, &backupsTheme, &replicasTheme, &pathsTheme, &claimsTheme} {
 		if name == t.name {
 			return t
 		}

@@ -103,6 +103,8 @@ type Done struct {
 	// Backups are the jobs that were done, BackupsRepeated those of them with several attempts, and
 	// BackupsExpired the points that were removed.
 	Backups, BackupsRepeated, BackupsExpired int
+	// ReplicaPoints are those that the second site has stored, and SiteFailovers counts the VMs that it took over.
+	ReplicaPoints, SiteFailovers int
 	// Plugged are the disks that were added to machines while they ran.
 	Plugged int
 	// Checkpoints were made of running machines; Reverts and Merges are those that reached the folders.
@@ -152,6 +154,8 @@ func (d *Done) add(o Done) {
 	d.Backups += o.Backups
 	d.BackupsRepeated += o.BackupsRepeated
 	d.BackupsExpired += o.BackupsExpired
+	d.ReplicaPoints += o.ReplicaPoints
+	d.SiteFailovers += o.SiteFailovers
 	d.Plugged += o.Plugged
 	d.Checkpoints, d.Reverts, d.Merges = d.Checkpoints+o.Checkpoints, d.Reverts+o.Reverts, d.Merges+o.Merges
 	d.Broken += o.Broken
