@@ -64,6 +64,10 @@ scenarios: build ## failures played on the lab and told as stories; RUN=name for
 	@.ci/packages fio || echo "without fio one scenario is skipped"
 	$(GO) test -v -count=1 -timeout 120m ./test/scenarios -all -run 'TestScenarios/($(RUN))'
 
+.PHONY: test-pairs
+test-pairs: deps ## every ordered pair of operations on one VM, on the lab; RUN=first/second for some of them: 10 minutes
+	QUORATE_PAIRS=1 $(GO) test -count=1 -parallel 4 -timeout 60m ./test/pairs -run '/$(RUN)'
+
 .PHONY: race
 race: deps ## all that is not end to end, under the race detector
 	@.ci/packages --tests

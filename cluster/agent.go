@@ -621,6 +621,9 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 	if out, handled := saving(s, l, g, m); handled {
 		return out
 	}
+	if _, held := claimHolding(s, g.Name, opStop); held && g.Desire == pb.Desire_DESIRE_STOPPED {
+		return nil
+	}
 	if g.Desire == pb.Desire_DESIRE_STOPPED {
 		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, ""), StopMachine{Group: g.Name, Hard: g.HardStop})
 	}

@@ -210,6 +210,9 @@ func TaskTitle(t *pb.Task) string {
 
 // TaskWaits returns why no node works on an open task yet, or an empty string if one does.
 func TaskWaits(s *pb.State, t *pb.Task) string {
+	if claim, held := claimHolding(s, t.Machine, t.Operation); held && (t.Operation == opStop || t.Operation == opSave) && !claim.queued {
+		return claim.describe()
+	}
 	all := activities(s, t.Machine)
 	i := slices.IndexFunc(all, func(a activity) bool { return a.task.GetId() == t.Id })
 	if i < 0 || !all[i].idle && !all[i].queued {

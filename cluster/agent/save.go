@@ -19,6 +19,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/migration"
+	"quorate/internal/hold"
 	"quorate/resources/vm"
 	"quorate/resources/vm/overlay"
 )
@@ -95,6 +96,7 @@ func (a *Agent) write(ctx context.Context, mc Machine, act cluster.SaveMachine, 
 	wctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	a.beside(func() { a.watchSave(wctx, cancel, act) })
+	hold.At(wctx, "save", act.Group)
 	info, err := mc.Save(wctx, path)
 	switch {
 	case wctx.Err() != nil && ctx.Err() == nil:

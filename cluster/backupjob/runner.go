@@ -24,6 +24,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/hold"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/protection/store"
@@ -246,8 +247,9 @@ func (r *Runner) write(ctx context.Context, job *Job, id, number uint64) (_ *pb.
 	}
 	job.Progress = func(p protection.Progress) {
 		r.mu.Lock()
-		defer r.mu.Unlock()
 		a.progress = p
+		r.mu.Unlock()
+		hold.At(ctx, "backup", attempted.Machine)
 	}
 	if locator, is := r.Data.(Locator); is && job.Peer == nil {
 		if job.UUID, job.Directory, err = locator.Locate(ctx, *job); err != nil {

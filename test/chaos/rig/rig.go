@@ -44,6 +44,8 @@ type Options struct {
 	Bin string
 	// Nodes is the number of nodes; the default is 2.
 	Nodes int
+	// Spare is how many of the nodes, the last ones, stay outside the cluster.
+	Spare int
 	// Ballast is the data on a guest's disk besides its records, in bytes; the default is 4 MiB.
 	Ballast int64
 }
@@ -65,7 +67,7 @@ func Up(ctx context.Context, o Options) (*Rig, error) {
 	}
 	r := &Rig{Dir: dir, Image: filepath.Join(dir, "guest.raw"), TargetDir: filepath.Join(dir, Target)}
 	if err = r.raiseLab(ctx, o); err == nil {
-		err = r.createCluster(ctx)
+		err = r.createCluster(ctx, o.Spare)
 	}
 	if err != nil {
 		return nil, errors.Join(err, r.Down())
@@ -92,10 +94,12 @@ func (r *Rig) raiseLab(ctx context.Context, o Options) (err error) {
 	return err
 }
 
-func (r *Rig) createCluster(ctx context.Context) error {
+func (r *Rig) createCluster(ctx context.Context, spare int) error {
 	create := []string{"create", "--name", "rig", "--portal", lab.Portal}
-	for _, node := range r.Lab.Nodes() {
-		create = append(create, "--node", node)
+	for i, node := range r.Lab.Nodes() {
+		if i < len(r.Lab.Nodes())-spare {
+			create = append(create, "--node", node)
+		}
 		if err := Eventually(ctx, time.Minute, func() error { return r.Ctl(ctx, node, "node", "show").Err() }); err != nil {
 			return err
 		}

@@ -1,0 +1,100 @@
+package pairs
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/test/chaos/rig"
+)
+
+// operation says how a test asks for an operation. tag is "a" for the first of a pair and "b" for the second, and goes into the names
+// of what it makes.
+type operation struct {
+	// running and off are the states of the VM that it needs; neither: the VM must not exist.
+	running, off bool
+	needs        fixture
+	// plain: the VM must not have checkpoints. unreplicated: it must not have a replica.
+	plain, unreplicated bool
+	// hold is where it is held, if that is not its own name.
+	hold string
+	// args is its command, with VM for the VM's name, TAG for the tag, IMAGE for the guest's image and MAC for mac().
+	args string
+	// done reports whether its effect is there; nil: the guest's data shows that, or another operation may undo it.
+	done func(v *vm, tag string) bool
+}
+
+func (o operation) command(v *vm, tag string) []string {
+	return strings.Fields(strings.NewReplacer("VM", v.name, "TAG", tag, "IMAGE", cluster1.Image, "MAC", v.mac()).Replace(o.args))
+}
+
+// mac returns a MAC address for the VM that lacks its last digit.
+func (v *vm) mac() string {
+	number, _ := strconv.Atoi(v.name[1:])
+	return fmt.Sprintf("52:54:01:%02x:%02x:0", number>>8, number&0xff)
+}
+
+func hasCheckpoint(v *vm, name string) bool {
+	return strings.Contains(ctl(v.t, "checkpoint", "list", v.now()).Stdout, name)
+}
+
+func hasClone(v *vm, tag string) bool { return v.shows(v.name+"x"+tag, "") }
+
+func isMade(v *vm, tag string) bool { return v.shows(v.name, "made-"+tag) }
+
+var operations = map[pb.Operation]operation{
+	pb.Operation_OPERATION_START: {off: true, args: "vm start VM"},
+	pb.Operation_OPERATION_STOP:  {running: true, args: "vm stop VM"},
+	pb.Operation_OPERATION_SAVE:  {running: true, args: "vm save VM"},
+	pb.Operation_OPERATION_MIGRATION: {
+		running: true, args: "live-migrate VM --to s1",
+		done: func(v *vm, _ string) bool { return v.info(v.now()).Owner == "s1" },
+	},
+	pb.Operation_OPERATION_STORAGE_MOVE: {
+		running: true, off: true, args: "vm move-storage VM --to Volume2",
+		done: func(v *vm, _ string) bool { return v.shows(v.now(), "/"+rig.Volume2+"/") },
+	},
+	pb.Operation_OPERATION_STORAGE_CLEANUP: {running: true, off: true, args: "vm move-storage VM --to Volume2"},
+	pb.Operation_OPERATION_CHECKPOINT: {
+		running: true, off: true, args: "checkpoint create VM --name new-TAG",
+		done: func(v *vm, tag string) bool { return hasCheckpoint(v, "new-"+tag) },
+	},
+	pb.Operation_OPERATION_REVERT: {
+		running: true, off: true, needs: fixture{checkpoints: true}, hold: "checkpoint", args: "checkpoint revert VM old-TAG --yes",
+	},
+	pb.Operation_OPERATION_MERGE: {
+		running: true, off: true, needs: fixture{checkpoints: true}, args: "checkpoint delete VM old-TAG",
+		done: func(v *vm, tag string) bool { return v.checkpoints && !hasCheckpoint(v, "old-"+tag) },
+	},
+	pb.Operation_OPERATION_BACKUP:      {running: true, off: true, args: "backup run VM"},
+	pb.Operation_OPERATION_REPLICATION: {running: true, off: true, needs: fixture{replica: true}, hold: "backup", args: "replica sync VM"},
+	pb.Operation_OPERATION_RESTORE:     {off: true, needs: fixture{point: true}, plain: true, args: "backup restore VM --replace --yes"},
+	pb.Operation_OPERATION_CLONE:       {off: true, args: "vm clone VM VMxTAG", done: hasClone},
+	pb.Operation_OPERATION_CHECKPOINT_CLONE: {
+		running: true, off: true, needs: fixture{checkpoints: true}, args: "vm clone VM VMxTAG --from-checkpoint old-TAG", done: hasClone,
+	},
+	pb.Operation_OPERATION_CREATE: {args: "vm create VM --image IMAGE --memory 32MiB --volume Volume1 --description made-TAG", done: isMade},
+	pb.Operation_OPERATION_IMPORT: {args: "vm import IMAGE --name VM --memory 32MiB --volume Volume1"},
+	pb.Operation_OPERATION_RENAME: {
+		off: true, unreplicated: true, args: "vm set VM --name VM-TAG",
+		done: func(v *vm, tag string) bool { return v.shows(v.name+"-"+tag, "") },
+	},
+	pb.Operation_OPERATION_TEMPLATE: {
+		off: true, unreplicated: true, args: "vm template VM",
+		done: func(v *vm, _ string) bool { return v.shows(v.name, "template: true") },
+	},
+	pb.Operation_OPERATION_DELETE: {
+		off: true, unreplicated: true, args: "vm delete VM --yes",
+		done: func(v *vm, _ string) bool { return !v.absent && v.now() == "" },
+	},
+	pb.Operation_OPERATION_SETTINGS_CHANGE: {
+		running: true, off: true, args: "vm nic add VM --network br0 --mac MACTAG",
+		done: func(v *vm, tag string) bool { return v.shows(cmp.Or(v.now(), v.name), v.mac()+tag) },
+	},
+	pb.Operation_OPERATION_DISK_CHANGE: {
+		running: true, off: true, plain: true, args: "vm disk add VM extra-TAG.raw --size 1MiB",
+		done: func(v *vm, tag string) bool { return v.shows(cmp.Or(v.now(), v.name), "extra-"+tag+".raw") },
+	},
+}
