@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -43,13 +44,15 @@ func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn,
 	var stored protection.Point
 	if err == nil {
 		similar := &similarDisks{ctx: ctx, m: m, store: st, machine: theirs.Machine}
-		in := sitelink.Receiving{Conn: c, Similar: similar.of}
+		kept := newPartial(partialOf(m, p, theirs.Machine))
+		in := sitelink.Receiving{Conn: c, Similar: kept.over(similar.of)}
 		stored, err = st.Write(ctx, store.Request{Machine: theirs.Machine, UUID: storedUUID(ctx, st, theirs.Machine), ID: offer.Point, BeforePublish: func(context.Context) error {
 			if err := in.Committed(); err != nil {
 				return err
 			}
 			return report(&pb.ReplicaReceive{}) // the machine may have been failed over meanwhile
-		}}, in.Source)
+		}}, kept.keeping(in.Source))
+		kept.close(err == nil)
 		similar.close()
 	}
 	if errors.Is(err, store.ErrOtherMachine) {
@@ -67,6 +70,11 @@ func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn,
 		defer release()
 		m.ReportJob("removing old points of the replica of "+theirs.Machine, theirs.Machine, prune(ctx, st, theirs))
 	}, report(&pb.ReplicaReceive{Point: point, Off: stored.Consistency == protection.Off})
+}
+
+// partialOf returns the directory in which an interrupted transfer of a VM from a peer is kept.
+func partialOf(m *member.Member, p *pb.Peer, machine string) string {
+	return partialDir(filepath.Join(m.Folder(p.Volume, replicasFolder), p.Name), machine)
 }
 
 // storedUUID returns the UUID of the VM whose points a replica has, or an empty string.

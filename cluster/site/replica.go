@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"time"
 
@@ -114,6 +115,9 @@ func (h *Sites) removePoints(ctx context.Context, m *member.Member, p *pb.Peer, 
 	defer release()
 	st, err := storeOf(ctx, m, p)
 	if err != nil {
+		return err
+	}
+	if err := os.RemoveAll(partialOf(m, p, machine)); err != nil {
 		return err
 	}
 	points, err := st.Inventory(ctx, machine)

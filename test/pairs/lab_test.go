@@ -72,18 +72,14 @@ func runOnLab(m *testing.M) (status int, err error) {
 	return m.Run(), nil
 }
 
-// addPeer makes a cluster of the spare node, with a volume in a directory, and makes the two clusters peers.
+// addPeer makes a cluster of the spare node, with a volume on the last LUN, and makes the two clusters peers.
 func addPeer(ctx context.Context) error {
-	replicas := filepath.Join(cluster1.Dir, "replicas")
-	if err := os.Mkdir(replicas, 0o755); err != nil {
-		return err
-	}
 	var res rig.Result
 	for _, args := range [][]string{
 		{"create", "--name", "far", "--node", peerNode, "--quorum", "node-majority", "--portal", lab.Portal},
 		{"cluster", "set", "--sensitivity", "wan"},
 		{"csv", "enable"},
-		{"csv", "add", "--name", "Replicas", "--path", replicas},
+		{"csv", "add", "Cluster Disk 4", "--name", "Replicas"},
 		{"replica", "peer", "enroll"},
 	} {
 		if res = cluster1.Ctl(ctx, peerNode, args...); res.Err() != nil {

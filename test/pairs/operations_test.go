@@ -20,15 +20,19 @@ type operation struct {
 	plain, unreplicated bool
 	// hold is where it is held, if that is not its own name.
 	hold string
-	// args is its command, with VM for the VM's name, TAG for the tag, IMAGE for the guest's image and MAC for mac().
+	// args is its command, with placeholders in capital letters.
 	args string
 	// done reports whether its effect is there; nil: the guest's data shows that, or another operation may undo it.
 	done func(v *vm, tag string) bool
 }
 
 func (o operation) command(v *vm, tag string) []string {
-	return strings.Fields(strings.NewReplacer("VM", v.name, "TAG", tag, "IMAGE", cluster1.Image, "MAC", v.mac()).Replace(o.args))
+	values := strings.NewReplacer("VM", v.name, "TAG", tag, "IMAGE", cluster1.Image, "MAC", v.mac(), "SIZE", diskSizes[tag])
+	return strings.Fields(values.Replace(o.args))
 }
+
+// diskSizes are those of the disks that are added, in bytes, by tag.
+var diskSizes = map[string]string{"a": "11534336", "b": "13631488"}
 
 // mac returns a MAC address for the VM that lacks its last digit.
 func (v *vm) mac() string {
@@ -94,7 +98,7 @@ var operations = map[pb.Operation]operation{
 		done: func(v *vm, tag string) bool { return v.shows(cmp.Or(v.now(), v.name), v.mac()+tag) },
 	},
 	pb.Operation_OPERATION_DISK_CHANGE: {
-		running: true, off: true, plain: true, args: "vm disk add VM extra-TAG.raw --size 1MiB",
-		done: func(v *vm, tag string) bool { return v.shows(cmp.Or(v.now(), v.name), "extra-"+tag+".raw") },
+		running: true, off: true, plain: true, args: "vm disk add VM --size SIZE",
+		done: func(v *vm, tag string) bool { return v.shows(cmp.Or(v.now(), v.name), diskSizes[tag]) },
 	},
 }
