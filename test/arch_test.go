@@ -159,7 +159,7 @@ func TestNoClockInPurePackages(t *testing.T) {
 // those rooms that stand before it. noded's is alone.
 var rooms = []string{
 	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink", "cluster/listen",
-	"cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/seed", "cluster/api", "cluster/node",
+	"cluster/internal/claim", "cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/seed", "cluster/api", "cluster/node",
 }
 
 func TestRoomsOfClusterdAreInOrder(t *testing.T) {
@@ -179,7 +179,7 @@ func TestRoomsOfClusterdAreInOrder(t *testing.T) {
 }
 
 // tools are packages of internal that any other may import.
-var tools = []string{"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs", "internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit", "internal/secret", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child", "internal/knowndir"}
+var tools = []string{"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs", "internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit", "internal/secret", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child", "internal/knowndir", "internal/sparse", "internal/hold"}
 
 // TestAdaptersKnowNoOtherAdapter: an adapter imports its parent, disk and what lies below it,
 // generated code and tools for all.

@@ -32,7 +32,7 @@ var Kinds = []string{
 	"replica-tested", "resource-added", "resource-changed", "resource-failed", "resource-forced", "resource-removed",
 	"resource-restarted", "room-kept", "room-short", "rule-removed", "rule-set", "san-path-lost", "san-path-restored",
 	"sensitivity-set", "sensitivity-settled",
-	"storage-move-failed", "storage-move-left", "storage-move-split", "storage-move-started", "storage-moved",
+	"storage-move-failed", "storage-move-left", "storage-move-split", "storage-move-started", "storage-moved", "task-cancelled", "task-failed",
 	"trash-emptied", "trash-evicted", "trash-expired", "trash-failed", "trash-restored", "trash-set",
 	"update-cancelled", "update-command", "update-done", "update-resumed", "update-started", "update-stopped",
 	"virtual-network-added", "virtual-network-removed", "virtual-network-set", "volume-added", "volume-full",

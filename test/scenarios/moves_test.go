@@ -71,7 +71,7 @@ func alone() []scenario {
 		{
 			name: "move-stopped", story: "somebody stops the machine while it moves, and is told to wait; it moves on",
 			asked: "s1", do: func(s *stage.Stage) {
-				if _, errs, code := s.Ctl("s2", "vm", "stop", stage.Machine); code != 4 || !strings.Contains(errs, "is being moved to s2: wait until that has finished, or cancel it") {
+				if _, errs, code := s.Ctl("s2", "vm", "stop", stage.Machine); code != 4 || !strings.Contains(errs, "to s2 is in progress (task ") {
 					s.Fatalf("the stop: exit status %d, %s", code, errs)
 				}
 			}, after: func(s *stage.Stage) { nothingOn(s, "s1") }, event: "migration-switched",
