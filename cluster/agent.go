@@ -591,7 +591,7 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 	if !delayed(l, g) && (placing{s: s, wallMS: l.WallMS}).startsWithKVMElsewhere(g) {
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, "it starts on a node with KVM")...)
 	}
-	if !l.Lease || !Usable(l, g.Volume) || delayed(l, g) || settling(s, l, g) || StartHeld(s, g) != "" {
+	if !l.Lease || !Usable(l, g.Volume) || delayed(l, g) || settling(s, l, g) || StartHeld(s, g) != "" || retryWaitsForBackup(g) {
 		return out
 	}
 	return append(out, StartMachine{Group: g.Name, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch, Saved: g.Saved.GetId()})

@@ -220,7 +220,7 @@ func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "backup %d of %s has ended", k.Job, k.Machine)
 	case g.Epoch != k.Epoch:
 		return stale("group "+g.Name, g.Epoch, k.Epoch)
-	case j.Attempts != k.Attempts || g.Backups.Attempt != nil || k.Off != isStopped(g):
+	case j.Attempts != k.Attempts || g.Backups.Attempt != nil || k.Off != staysOff(d.s, g):
 		return refuse(pb.Code_CODE_STALE, "backup %d of %s has gone on", j.Id, g.Name)
 	case BackupWaits(d.s, g) != "":
 		return refuse(pb.Code_CODE_REFUSED, "the backup of %s waits: %s", g.Name, BackupWaits(d.s, g))
@@ -258,7 +258,7 @@ func (d *Database) interruptBackups(changed []string, all bool) {
 			interrupt(g, "it was given to another node")
 		}
 		interrupt(g, BackupWaits(d.s, g))
-		if a.Off != isStopped(g) {
+		if a.Off != staysOff(d.s, g) {
 			interrupt(g, "it was started or stopped")
 		}
 	}

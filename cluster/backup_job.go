@@ -59,7 +59,7 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 		return "its checkpoints are being changed"
 	case v == nil || wantsClosed(v):
 		return "its volume is in maintenance"
-	case isStopped(g):
+	case staysOff(s, g):
 		return ""
 	case g.Desire != pb.Desire_DESIRE_STARTED:
 		return "it is being stopped"
@@ -69,6 +69,28 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 		return "it is being started"
 	}
 	return ""
+}
+
+// staysOff reports whether a VM is backed up from its files: it is off, or its start is stuck and may be so for days. A replicated VM
+// that waits for its peer is not, since it may run at the other site.
+func staysOff(s *pb.State, g *pb.Group) bool {
+	switch {
+	case isStopped(g):
+		return true
+	case FormatOf(s) < TaskFormat || g.Status.GetEpoch() != g.Epoch || replicaHolds(s, g.Name) != "":
+		return false
+	case g.Status.State == pb.GroupState_GROUP_STATE_FAILED:
+		return g.Restarts >= maxRestarts
+	}
+	_, claimed := claimHolding(s, g.Name, opStart)
+	return g.Status.State == pb.GroupState_GROUP_STATE_OFFLINE && !claimed && StartHeld(s, g) != ""
+}
+
+// retryWaitsForBackup reports whether the next attempt to start a VM that keeps failing waits for its backup, which it would otherwise
+// interrupt every 30 seconds. A start by an administrator does not wait.
+func retryWaitsForBackup(g *pb.Group) bool {
+	a := g.Backups.GetAttempt()
+	return g.Restarts >= maxRestarts && a.GetOff() && a.Interrupted == ""
 }
 
 // The number of backups from one node to one target at once: defaultBackups if nothing is set, and at
@@ -108,7 +130,7 @@ func backups(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 		case l.Moving[g.Name] || m.Hung || m.Ending:
 		case a != nil:
 			out = append(out, CleanBackup{Group: g.Name, Attempt: a.Id, Epoch: g.Epoch, Off: a.Off})
-		case l.Lease && Usable(l, g.Volume) && BackupWaits(s, g) == "" && here != isStopped(g) && here == m.Running:
+		case l.Lease && Usable(l, g.Volume) && BackupWaits(s, g) == "" && here != staysOff(s, g) && here == m.Running:
 			for _, j := range g.Backups.Jobs {
 				if firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) && BackupWaitsForPeer(s, g, j) == "" {
 					line = append(line, ready{g, j})
@@ -124,7 +146,7 @@ func backups(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 	for _, r := range line {
 		if t := r.job.Target; !taken[r.g] && running[t] < BackupsAtOnce(s.BackupTargets[t]) {
 			running[t], taken[r.g] = running[t]+1, true
-			out = append(out, RunBackup{Group: r.g.Name, Job: r.job.Id, Epoch: r.g.Epoch, Attempts: r.job.Attempts, Off: isStopped(r.g)})
+			out = append(out, RunBackup{Group: r.g.Name, Job: r.job.Id, Epoch: r.g.Epoch, Attempts: r.job.Attempts, Off: staysOff(s, r.g)})
 		}
 	}
 	return out

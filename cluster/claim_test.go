@@ -125,3 +125,24 @@ func TestFilesOnAVolumeThatDoesNotAnswerHoldUpNothing(t *testing.T) {
 		t.Errorf("the node removes %+v, want what move %d has left on Volume2", got, cleanup.Ref)
 	}
 }
+
+func TestVMWhoseStartKeepsFailingIsBackedUp(t *testing.T) {
+	d := withTarget(t)
+	for range maxRestarts {
+		d.must(status(2, 1, pb.GroupState_GROUP_STATE_FAILED))
+	}
+	d.must(askBackup("sql"))
+	acts := d.ownerActs(false)
+	i := slices.IndexFunc(acts, is[RunBackup])
+	if i < 0 || !acts[i].(RunBackup).Off {
+		t.Fatalf("the owner does %v, want a backup from the VM's files", acts)
+	}
+	d.must(beginBackup(acts[i].(RunBackup)))
+	if slices.ContainsFunc(d.ownerActs(false), is[StartMachine]) {
+		t.Error("the next attempt to start it does not wait for the backup")
+	}
+	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
+	if !slices.ContainsFunc(d.ownerActs(false), is[StartMachine]) || d.s.Groups["sql"].Backups.Attempt.Interrupted == "" {
+		t.Error("a start by an administrator does not interrupt the backup")
+	}
+}

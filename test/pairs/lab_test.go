@@ -72,19 +72,25 @@ func runOnLab(m *testing.M) (status int, err error) {
 	return m.Run(), nil
 }
 
-// addPeer makes a cluster of the spare node, with a volume on the last LUN, and makes the two clusters peers.
+// addPeer makes a cluster of the spare node, with a volume on the LUN that is left, and makes the two clusters peers.
 func addPeer(ctx context.Context) error {
-	var res rig.Result
 	for _, args := range [][]string{
 		{"create", "--name", "far", "--node", peerNode, "--quorum", "node-majority", "--portal", lab.Portal},
 		{"cluster", "set", "--sensitivity", "wan"},
 		{"csv", "enable"},
-		{"csv", "add", "Cluster Disk 4", "--name", "Replicas"},
-		{"replica", "peer", "enroll"},
 	} {
-		if res = cluster1.Ctl(ctx, peerNode, args...); res.Err() != nil {
-			return res.Err()
+		if err := cluster1.Ctl(ctx, peerNode, args...).Err(); err != nil {
+			return err
 		}
+	}
+	// One of the two small LUNs is the witness of the first cluster.
+	err := cluster1.Ctl(ctx, peerNode, "csv", "add", "Cluster Disk 3", "--name", "Replicas").Err()
+	if err != nil {
+		err = cluster1.Ctl(ctx, peerNode, "csv", "add", "Cluster Disk 1", "--name", "Replicas").Err()
+	}
+	res := cluster1.Ctl(ctx, peerNode, "replica", "peer", "enroll")
+	if err := errors.Join(err, res.Err()); err != nil {
+		return err
 	}
 	return errors.Join(
 		cluster1.Ctl(ctx, "s1", "replica", "peer", "add", strings.TrimSpace(res.Stdout)).Err(),

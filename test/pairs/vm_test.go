@@ -175,6 +175,7 @@ func (v *vm) remove() {
 	ctx := context.WithoutCancel(v.t.Context())
 	if v.replica {
 		cluster1.Ctl(ctx, "s1", "replica", "disable", v.name)
+		cluster1.Ctl(ctx, peerNode, "replica", "disable", v.name, "--force")
 	}
 	var all []info
 	_ = cluster1.Query(ctx, "s1", &all, "vm", "list") // VMs that stay only slow the other tests down
