@@ -24,15 +24,15 @@ type activity struct {
 	idle, queued bool
 	// silent: it is a short step after another operation, and gets no task.
 	silent bool
-	// finishing: it is a storage move that copies the settings, in its last step.
-	finishing bool
+	// finishing: it is a storage move in its last step, which copies the settings. unshared: it does not let a backup run yet.
+	finishing, unshared bool
 	// task is its record; nil if it is silent, or if the format of the database has no tasks.
 	task *pb.Task
 }
 
 // overlap returns what happens to the operation next because of an activity.
 func (a activity) overlap(next pb.Operation) Overlap {
-	if a.finishing && next == opSettingsChange {
+	if a.finishing && next == opSettingsChange || a.unshared && (next == opBackup || next == opReplication) {
 		return Waits
 	}
 	return OverlapOf(a.op, next)
@@ -81,7 +81,7 @@ func addMoves(s *pb.State, g *pb.Group, add func(activity)) {
 		add(activity{op: opSave, ref: g.Saved.Id, detail: toNode(g.Saved.To)})
 	}
 	if m := g.StorageMove; copyingStorage(g) {
-		add(activity{op: opStorageMove, ref: m.Id, detail: "to " + m.To, queued: !m.Begun, finishing: m.Finishing})
+		add(activity{op: opStorageMove, ref: m.Id, detail: "to " + m.To, queued: !m.Begun, finishing: m.Finishing, unshared: !sharesDisks(g)})
 	} else if StorageLeft(g) {
 		add(activity{op: opStorageCleanup, ref: m.Id, detail: "on " + leftoverVolume(m)})
 	}

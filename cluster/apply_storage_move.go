@@ -22,6 +22,12 @@ func copyingStorage(g *pb.Group) bool {
 	return activeStorageMove(g).GetStep() == pb.StorageStep_STORAGE_STEP_COPYING
 }
 
+// sharesDisks reports whether a storage move is in the part of its copy beside which a backup can run. A mirror can neither begin nor
+// end while a backup has its filter in QEMU.
+func sharesDisks(g *pb.Group) bool {
+	return copyingStorage(g) && g.StorageMove.Shared && !g.StorageMove.Finishing
+}
+
 // copiesOn returns the machines that are moving to or from a volume.
 func copiesOn(s *pb.State, volume string) []string {
 	var out []string
@@ -110,12 +116,12 @@ func (d *Database) storageMoveBegin(k *pb.StorageMoveBegin) *pb.Result {
 	switch {
 	case res != nil:
 		return res
-	case m.Step != pb.StorageStep_STORAGE_STEP_COPYING || m.Begun != k.Finishing:
+	case m.Step != pb.StorageStep_STORAGE_STEP_COPYING || m.Begun != (k.Finishing || k.Shared):
 		return refuse(pb.Code_CODE_REFUSED, "%s", describeStorageMove(g))
 	case k.Finishing && len(claimsOn(d.s, g.Name)) > 0:
 		return refuse(pb.Code_CODE_REFUSED, "the settings of %s are being changed", g.Name)
 	}
-	m.Begun, m.Finishing = true, k.Finishing
+	m.Begun, m.Finishing, m.Shared = true, m.Finishing || k.Finishing, m.Shared || k.Shared
 	return ok()
 }
 

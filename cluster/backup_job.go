@@ -27,12 +27,12 @@ type (
 	}
 )
 
-// Lane implements Action. A machine has one operation on its disks at a time.
-func (a RunBackup) Lane() string { return storageLane(a.Group) }
+// Lane implements Action. It is not that of a storage move, beside which a backup can run: the database keeps apart what conflicts.
+func (a RunBackup) Lane() string { return storageLane(a.Group) + "/backup" }
 
 // Lane implements Action. It is the lane of RunBackup: if an attempt has begun and no action of the
 // lane is in progress, no one on this node continues it.
-func (a CleanBackup) Lane() string { return storageLane(a.Group) }
+func (a CleanBackup) Lane() string { return RunBackup{Group: a.Group}.Lane() }
 
 // CaptureOpen reports whether a backup may have something in the QEMU of a machine, or may be reading
 // its files. No migration, save, move between volumes or work on checkpoints begins until that has ended.
@@ -53,7 +53,7 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 		return "it is being moved to another node"
 	case g.Saving != nil:
 		return "it is being saved"
-	case activeStorageMove(g) != nil:
+	case activeStorageMove(g) != nil && !sharesDisks(g):
 		return "it is being moved to another volume"
 	case checkpointsBusy(g), CheckpointsUnsettled(g):
 		return "its checkpoints are being changed"

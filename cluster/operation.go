@@ -78,7 +78,7 @@ var operations = map[pb.Operation]operation{
 	opStop:            {"stop", "stop", "stopped", "ibRR Rb Riw ww RRb RR RRR ww", byOwner},
 	opSave:            {"save", "save", "saved", "iiRR Rb RRw ww RRb RR RRR ww", byOwner},
 	opMigration:       {"migration", "migration", "migrated", "bRRR Rb RRw ww RRb RR RRR RR", byOwner},
-	opStorageMove:     {"storage-move", "storage move", "moved to another volume", "iiRR Rw RRw ww RRR RR RRR bR", byOwner},
+	opStorageMove:     {"storage-move", "storage move", "moved to another volume", "iiRR Rw RRw bb RRR RR RRR bR", byOwner},
 	opStorageCleanup:  {"storage-cleanup", "cleanup after the storage move", "cleaned up", "bbbb Rw RRw ww Rbb RR RRR ww", byOwner},
 	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wbRR Rb RRw ww RRb RR RRR ww", byOwner},
 	opRevert:          {"revert", "revert", "reverted", "RbRR Rb RRR ww RRb RR RRR ww", byOwner},

@@ -96,7 +96,10 @@ var players = map[pb.Operation]player{
 	},
 	opStorageMove: {
 		running: true, off: true, ask: asks(storageStart("Volume2")), begins: is[MoveStorage],
-		begin: func(d *db) { d.must(storageBegin(d.s.NextMigration)) },
+		begin: func(d *db) {
+			d.must(storageBegin(d.s.NextMigration))
+			d.must(StorageShared("sql", d.s.NextMigration))
+		},
 	},
 	opStorageCleanup: {running: true, off: true, ask: asks(storageStart("Volume2")), begin: func(d *db) {
 		d.must(storageBegin(d.s.NextMigration))

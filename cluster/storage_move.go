@@ -44,6 +44,9 @@ func storage(s *pb.State, l Local, g *pb.Group, m LocalMachine, here bool) []Act
 	if mv.Step == pb.StorageStep_STORAGE_STEP_COPYING {
 		return copyStorage(s, l, g, mv, here && m.Running, !here && isStopped(g))
 	}
+	if CaptureOpen(g) && mv.Shared {
+		return nil // it is being interrupted
+	}
 	left := leftoverVolume(mv)
 	if v := s.Volumes[left]; v == nil || v.Removing {
 		return []Action{Report{What: storageReport(g.Name), Command: StorageEnded(g.Name, mv.Id)}}
@@ -67,7 +70,13 @@ func StorageFailed(group string, move uint64, reason string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_StorageMoveFail{StorageMoveFail: &pb.StorageMoveFail{Group: group, Id: move, Reason: reason}}}
 }
 
+// StorageShared returns the command after which backups can run beside a move.
+func StorageShared(group string, move uint64) *pb.Command {
+	return &pb.Command{Kind: &pb.Command_StorageMoveBegin{StorageMoveBegin: &pb.StorageMoveBegin{Group: group, Id: move, Shared: true}}}
+}
+
 // StorageFinishing returns the command after which the settings of a VM do not change until its move has switched or failed.
+// It interrupts a backup.
 func StorageFinishing(group string, move uint64) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_StorageMoveBegin{StorageMoveBegin: &pb.StorageMoveBegin{Group: group, Id: move, Finishing: true}}}
 }

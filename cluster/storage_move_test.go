@@ -104,7 +104,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 		t.Errorf("it is counted on %v", d.holdings.nodes[2].volumes)
 	}
 	d.refused(StorageFailed("sql", id, "x"), "already on Volume2")
-	d.refused(storageStart("Volume1"), "are not removed yet")
+	d.refused(storageStart("Volume1"), "the cleanup after the storage move of sql on Volume1")
 	clean := only[CleanStorage](t, d.storageActs(2, running))
 	if clean.Volume != "Volume1" || clean.Move != id || !clean.Reached || clean.Lane() != move.Lane() {
 		t.Errorf("%+v", clean)

@@ -14,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/internal/hold"
+	"quorate/internal/qemucaps"
 	"quorate/resources/vm"
 )
 
@@ -161,6 +162,9 @@ func (v *storageMoves) carry(ctx, wanted context.Context, act cluster.MoveStorag
 		size, _ := h.DataSize() // Make reports the error
 		v.copiedIs(act.Group, func(c *copied) { c.total = size })
 	}
+	if mc == nil {
+		v.share(wanted, act)
+	}
 	if err := home.Make(wanted, mc != nil); err != nil {
 		return because(wanted, err)
 	}
@@ -178,21 +182,44 @@ func (v *storageMoves) carry(ctx, wanted context.Context, act cluster.MoveStorag
 	case err == nil:
 	case mc.Gone():
 		return errors.New("its process ended")
+	case v.a.hasTasks():
+		return because(wanted, err) // the cleanup ends the mirror, when a backup beside it has ended
 	default:
 		return errors.Join(because(wanted, err), v.endMirror(ctx, mc, act.Move, ""))
 	}
 	return v.goOver(ctx, act, mc, to)
 }
 
+// share lets backups run beside a move, which may take days. If that is not committed, they wait.
+func (v *storageMoves) share(ctx context.Context, act cluster.MoveStorage) {
+	if v.a.hasTasks() {
+		_, _ = v.a.Propose(ctx, cluster.StorageShared(act.Group, act.Move))
+	}
+}
+
+// backsUpByFilter reports whether this node's QEMU can back up a disk that is being mirrored. Without the filter a backup is a job,
+// and a disk can have only one.
+func (a *Agent) backsUpByFilter(ctx context.Context) bool {
+	if a.Host == nil {
+		return true
+	}
+	build, err := qemucaps.Of(ctx, a.Host.Program())
+	return err == nil && build.SnapshotFilter
+}
+
 // finish completes the new folder. It waits for a change of the VM's settings that is in progress, keeps further ones away until
-// the switch, and copies the settings as they are then.
+// the switch, and copies the settings as they are then. A backup beside the move is interrupted first.
 func (v *storageMoves) finish(ctx context.Context, act cluster.MoveStorage, home Home) error {
 	hold.At(ctx, "storage-move", act.Group)
 	for v.a.hasTasks() {
 		next := v.a.DB.Next()
 		_, err := v.a.Propose(ctx, cluster.StorageFinishing(act.Group, act.Move))
-		if err == nil {
+		backedUp := true
+		if v.a.DB.View(func(s *pb.State) { backedUp = cluster.CaptureOpen(s.Groups[act.Group]) }); err == nil && !backedUp {
 			break
+		}
+		if err == nil {
+			next = v.a.DB.Next() // not the change by this command
 		}
 		if err := v.a.clock().Wait(ctx, storageInterval, next, nil); err != nil {
 			return err
@@ -228,6 +255,9 @@ func (v *storageMoves) home(volume, folder string) string {
 func (v *storageMoves) mirror(ctx context.Context, act cluster.MoveStorage, mc Machine, to string) error {
 	if err := mc.Mirror(ctx, to, act.Move, int64(act.Bandwidth)); err != nil {
 		return err
+	}
+	if v.a.backsUpByFilter(ctx) {
+		v.share(ctx, act)
 	}
 	for {
 		done, total, equal, err := mc.Mirrored(ctx)

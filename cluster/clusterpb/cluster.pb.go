@@ -9640,6 +9640,7 @@ type StorageMove struct {
 	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`           // why it failed, or what was left
 	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`            // it lives on the other
 	Finishing     bool                   `protobuf:"varint,1400,opt,name=finishing,proto3" json:"finishing,omitempty"` // the disks are copied, and the VM's settings must not change until the switch
+	Shared        bool                   `protobuf:"varint,1401,opt,name=shared,proto3" json:"shared,omitempty"`       // backups can run beside the copy, until it is finishing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9733,6 +9734,13 @@ func (x *StorageMove) GetMoved() bool {
 func (x *StorageMove) GetFinishing() bool {
 	if x != nil {
 		return x.Finishing
+	}
+	return false
+}
+
+func (x *StorageMove) GetShared() bool {
+	if x != nil {
+		return x.Shared
 	}
 	return false
 }
@@ -19534,6 +19542,7 @@ type StorageMoveBegin struct {
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	Finishing     bool                   `protobuf:"varint,1400,opt,name=finishing,proto3" json:"finishing,omitempty"` // the last step of the copy begins; refused while the settings are being changed
+	Shared        bool                   `protobuf:"varint,1401,opt,name=shared,proto3" json:"shared,omitempty"`       // backups can run beside the copy from now on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19585,6 +19594,13 @@ func (x *StorageMoveBegin) GetId() uint64 {
 func (x *StorageMoveBegin) GetFinishing() bool {
 	if x != nil {
 		return x.Finishing
+	}
+	return false
+}
+
+func (x *StorageMoveBegin) GetShared() bool {
+	if x != nil {
+		return x.Shared
 	}
 	return false
 }
@@ -22308,7 +22324,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vcpu_missing\x18\n" +
 	" \x03(\tR\n" +
 	"cpuMissing\x12!\n" +
-	"\fcpu_features\x18\v \x03(\tR\vcpuFeatures\"\xfd\x01\n" +
+	"\fcpu_features\x18\v \x03(\tR\vcpuFeatures\"\x9c\x02\n" +
 	"\vStorageMove\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -22319,7 +22335,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x14\n" +
 	"\x05moved\x18\b \x01(\bR\x05moved\x12#\n" +
 	"\tfinishing\x18\xf8\n" +
-	" \x01(\bB\x04\x88\xb5\x18\x10R\tfinishing\"F\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\tfinishing\x12\x1d\n" +
+	"\x06shared\x18\xf9\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\x06shared\"F\n" +
 	"\x05Cards\x12\x1a\n" +
 	"\bnetworks\x18\x01 \x03(\tR\bnetworks\x12!\n" +
 	"\bhardware\x18\xd0\x05 \x03(\tB\x04\x90\xb5\x18\x01R\bhardware\"\x82\x04\n" +
@@ -23047,12 +23065,14 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x10StorageMoveStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1c\n" +
-	"\tbandwidth\x18\x03 \x01(\x04R\tbandwidth\"]\n" +
+	"\tbandwidth\x18\x03 \x01(\x04R\tbandwidth\"|\n" +
 	"\x10StorageMoveBegin\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
 	"\tfinishing\x18\xf8\n" +
-	" \x01(\bB\x04\x88\xb5\x18\x10R\tfinishing\"O\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\tfinishing\x12\x1d\n" +
+	"\x06shared\x18\xf9\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\x06shared\"O\n" +
 	"\x11StorageMoveSwitch\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +

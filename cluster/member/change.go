@@ -68,6 +68,7 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 // still have the machine's lane, so takeLanes waits for it; the operations on the disks are kept away by the claim, if they conflict.
 func (m *Member) takeLanes(ctx context.Context, name string) (release func(), err error) {
 	machine, storage := cluster.StartMachine{Group: name}.Lane(), cluster.MoveStorage{Group: name}.Lane()
+	backup := cluster.RunBackup{Group: name}.Lane()
 	busy := connect.NewError(connect.CodeFailedPrecondition,
 		fmt.Errorf("%s is being started, stopped, moved or backed up: run the command again when that has finished", name))
 	claimed := claim.ID(ctx) != 0
@@ -83,7 +84,12 @@ func (m *Member) takeLanes(ctx context.Context, name string) (release func(), er
 		m.Busy.End(machine)
 		return nil, busy
 	}
-	return func() { m.Busy.End(storage); m.Busy.End(machine) }, nil
+	if !m.Busy.Begin(backup) {
+		m.Busy.End(storage)
+		m.Busy.End(machine)
+		return nil, busy
+	}
+	return func() { m.Busy.End(backup); m.Busy.End(storage); m.Busy.End(machine) }, nil
 }
 
 // mayChange refuses new settings that nodes of an older version could not read, and cards with the

@@ -111,11 +111,11 @@ func removeNodes(ctx context.Context, q *qmp.Monitor) error {
 		return err
 	}
 	nodes, err := q.QueryTrackedNodes(ctx)
-	for _, prefix := range []string{snapshotPrefix, filterPrefix, scratchPrefix} { // each uses the next
+	for _, prefix := range []string{snapshotPrefix, filterPrefix, scratchPrefix, viaPrefix} { // each uses the next
 		for _, n := range nodes {
 			rest, ours := strings.CutPrefix(n.Name, prefix)
 			if err == nil && ours && n.Device != "" {
-				err = setDrive(ctx, q, n.Device, rest)
+				err = setDrive(ctx, q, n.Device, rootAfterFilter(nodes, rest))
 			}
 			if err == nil && ours {
 				err = q.BlockdevDel(ctx, n.Name)

@@ -263,8 +263,12 @@ func (s *running) filter(ctx context.Context, q *qmp.Monitor, runs bool, since s
 
 // insertFilter puts the copy-before-write filter between a disk's device and its top node.
 func insertFilter(ctx context.Context, q *qmp.Monitor, top qmp.TrackedNode, d *disk) error {
+	root, err := nodeToFilter(ctx, q, top)
+	if err != nil {
+		return err
+	}
 	options := map[string]any{
-		"driver": "copy-before-write", "node-name": filterPrefix + top.Name, "file": top.Name, "target": d.scratch,
+		"driver": "copy-before-write", "node-name": filterPrefix + top.Name, "file": root, "target": d.scratch,
 		"on-cbw-error": "break-snapshot", "cbw-timeout": copySeconds, "discard": "unmap",
 	}
 	if d.changesOn != "" {

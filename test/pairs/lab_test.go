@@ -93,7 +93,7 @@ func addPeer(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(
-		cluster1.Ctl(ctx, "s1", "replica", "peer", "add", strings.TrimSpace(res.Stdout)).Err(),
+		cluster1.Ctl(ctx, "s1", "replica", "peer", "add", strings.TrimSpace(res.Stdout), "--volume", rig.Volume1).Err(),
 		cluster1.Ctl(ctx, "s1", "backup", "target", "set", rig.Target, "--at-once", "16").Err())
 }
 

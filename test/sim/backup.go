@@ -237,7 +237,7 @@ func (d backupData) readRunning(ctx context.Context, job backupjob.Job, span tim
 		return err
 	}
 	d.c.w.checks.backup.noCapture(m, "is backed up")
-	if m.mirror != nil || inFlight(m.mig.state) || !m.running {
+	if m.mirror != nil && m.mirror.held || inFlight(m.mig.state) || !m.running {
 		d.c.w.fail("backup", "%s is backed up on %s while it moves or is paused", m.group, m.n.name)
 	}
 	m.captured = true

@@ -177,6 +177,7 @@ func (h *handle) HoldMirror(ctx context.Context) error {
 	if mir == nil || m.p.dead {
 		return errMirror
 	}
+	h.c.w.checks.backup.noCapture(m, "is switched to its mirror")
 	mir.held = true
 	for end := h.c.w.e.now + 5*time.Second; m.busy || m.p.still; h.c.w.e.sleep(20 * time.Millisecond) {
 		if m.p.dead || h.c.w.e.now > end || ctx.Err() != nil {
@@ -200,6 +201,9 @@ func (h *handle) EndMirror(_ context.Context, move uint64, lives string) error {
 	}
 	if m.p.still {
 		return errMirror
+	}
+	if m.mirror != nil {
+		h.c.w.checks.backup.noCapture(m, "loses its mirror")
 	}
 	if volume, _ := placeOf(lives); lives != "" && m.volume != volume {
 		if m.mirror == nil || !m.mirror.held || m.mirror.move != move {

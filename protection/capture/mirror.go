@@ -1,0 +1,57 @@
+package capture
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"quorate/internal/qmp"
+)
+
+// During a storage move, QEMU has put the filter node of the mirror job between a disk's device and its top node. query-block hides
+// that node, but the job copies a write only if it passes there (bdrv_mirror_top_do_write in block/mirror.c). So the filter of a
+// snapshot goes above it, and the device gets it back afterwards.
+//
+// A raw node of our own stands between the two, and its name has the number of the job's node for Clean. The snapshot's filter keeps a
+// bitmap on the node below it, and QEMU 7.2 aborts if a mirror that fails removes a node with a bitmap (bdrv_close in block.c).
+const (
+	// generatedPrefix begins the names that QEMU gives to such nodes (id_generate in util/id.c).
+	generatedPrefix = "#block"
+	// viaPrefix is followed by the disk's number, a hyphen, and the rest of the generated name.
+	viaPrefix = "backup-via-"
+)
+
+func viaName(top string) string {
+	name := diskNode.FindStringSubmatch(top)
+	if name == nil {
+		return viaPrefix + top + "-"
+	}
+	return viaPrefix + name[1] + "-"
+}
+
+// nodeToFilter returns the node above which the filter of a snapshot goes. It adds that node if the disk is being mirrored.
+func nodeToFilter(ctx context.Context, q *qmp.Monitor, top qmp.TrackedNode) (string, error) {
+	var root string
+	if err := q.Execute(ctx, "qom-get", map[string]any{"path": top.Device, "property": "drive"}, &root); err != nil || root == top.Name {
+		return top.Name, err
+	}
+	number, generated := strings.CutPrefix(root, generatedPrefix)
+	if !generated {
+		return "", fmt.Errorf("the device of %s uses the unknown node %q", top.Name, root)
+	}
+	via := viaName(top.Name) + number
+	return via, q.BlockdevAdd(ctx, map[string]any{"driver": "raw", "node-name": via, "file": root, "discard": "unmap"})
+}
+
+// rootAfterFilter returns the node that a disk's device writes to after a snapshot: that of its mirror, unless that has ended.
+func rootAfterFilter(nodes []qmp.TrackedNode, top string) string {
+	for _, n := range nodes {
+		number, is := strings.CutPrefix(n.Name, viaName(top))
+		for _, root := range nodes {
+			if is && root.Name == generatedPrefix+number {
+				return root.Name
+			}
+		}
+	}
+	return top
+}
