@@ -68,10 +68,6 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	if t.Archive != nil {
 		r.FullAfter = archivedChain
 	}
-	deliver, err := s.destination(ctx, job, r)
-	if err != nil {
-		return nil, err
-	}
 	mc := s.Machine(job.Machine)
 	if mc == nil && !job.Off {
 		return nil, ErrEnded
@@ -81,6 +77,11 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 		return nil, err
 	}
 	defer files.close()
+	job.UUID = files.uuid
+	deliver, err := s.destination(ctx, job, r)
+	if err != nil {
+		return nil, err
+	}
 	source := capture.OffBy(s.Host.Program(), files.disks, files.small)
 	if !job.Off {
 		source = running(mc, t.Name, files.small)
@@ -95,7 +96,7 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 // destination returns the function that stores a snapshot in the job's target, or sends it to the job's peer.
 func (s Server) destination(ctx context.Context, job Job, r store.Request) (func(protection.Source) (*pb.BackupPoint, error), error) {
 	if job.Peer != nil {
-		offer := &sitepb.Offer{Point: job.Point, Machine: job.Standing}
+		offer := &sitepb.Offer{Point: job.Point, Machine: job.Standing, Uuid: job.UUID}
 		sending := sitelink.Sending{Peer: job.Peer, Offer: offer, Confirm: job.Confirm, Progress: job.Progress}
 		return func(source protection.Source) (*pb.BackupPoint, error) { return sending.Send(ctx, source) }, nil
 	}
@@ -134,6 +135,7 @@ func running(mc *vm.Machine, series string, small map[string][]byte) protection.
 
 // opened are the files of a machine. It has disks only if the machine is off.
 type opened struct {
+	uuid  string
 	small map[string][]byte
 	disks []capture.OffDisk
 }
@@ -152,7 +154,8 @@ func (s Server) openFiles(ctx context.Context, job Job) (opened, error) {
 	folder := s.Home(job.Machine)
 	return awaited(ctx, func() (o opened, err error) {
 		var settings vm.Settings
-		if settings, o.small, err = s.Host.PointFiles(folder); err != nil || !job.Off {
+		settings, o.small, err = s.Host.PointFiles(folder)
+		if o.uuid = settings.UUID; err != nil || !job.Off {
 			return o, err
 		}
 		if o.small, err = vm.WithTPMState(folder, o.small); err != nil {

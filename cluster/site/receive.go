@@ -42,11 +42,17 @@ func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn,
 	}
 	st, err := storeOf(ctx, m, p)
 	var stored protection.Point
+	var uuid string
+	if err == nil {
+		if uuid = storedUUID(ctx, st, theirs.Machine); uuid != "" && offer.Uuid != "" && uuid != offer.Uuid {
+			err = store.ErrOtherMachine
+		}
+	}
 	if err == nil {
 		similar := &similarDisks{ctx: ctx, m: m, store: st, machine: theirs.Machine}
 		kept := newPartial(partialOf(m, p, theirs.Machine))
 		in := sitelink.Receiving{Conn: c, Similar: kept.over(similar.of)}
-		stored, err = st.Write(ctx, store.Request{Machine: theirs.Machine, UUID: storedUUID(ctx, st, theirs.Machine), ID: offer.Point, BeforePublish: func(context.Context) error {
+		stored, err = st.Write(ctx, store.Request{Machine: theirs.Machine, UUID: uuid, ID: offer.Point, BeforePublish: func(context.Context) error {
 			if err := in.Committed(); err != nil {
 				return err
 			}

@@ -1,12 +1,14 @@
 package trio
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -28,7 +30,18 @@ func newBackupBench(t *testing.T) *backupBench {
 	if err != nil || os.Geteuid() != 0 {
 		t.Skip("it needs QEMU, and root to read a machine that is off")
 	}
-	b := &backupBench{Cluster: StartWithQEMU(t, program), target: filepath.Join(t.TempDir(), "nas"), minutes: 10}
+	// This QEMU only reads disks, and appears after the validation: probing a real one takes most of a minute.
+	dir, err := os.MkdirTemp("", "qemu")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	reader, script := filepath.Join(dir, "qemu"), "#!/bin/sh\ncase \"$*\" in *quorate-backup*) exec "+program+" \"$@\";; esac\nexit 1\n"
+	syscall.ForkLock.RLock() // a child that inherits the open script would make it busy (ETXTBSY)
+	err = errors.Join(os.Chmod(dir, 0o755), os.WriteFile(reader+".new", []byte(script), 0o755))
+	syscall.ForkLock.RUnlock()
+	b := &backupBench{Cluster: StartWithQEMU(t, reader), target: filepath.Join(t.TempDir(), "nas"), minutes: 10}
+	b.must(nil, errors.Join(err, os.Rename(reader+".new", reader)))
 	b.api = b.Nodes[0].Root().Cluster
 	b.must(nil, os.Mkdir(b.target, 0o700))
 	b.must(b.api.BackupTargetAdd(t.Context(), connect.NewRequest(&apipb.BackupTargetAddRequest{Directory: b.target})))

@@ -343,6 +343,7 @@ type Offer struct {
 	state         protoimpl.MessageState     `protogen:"open.v1"`
 	Point         string                     `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
 	Machine       *clusterpb.ReplicaStanding `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
+	Uuid          string                     `protobuf:"bytes,1420,opt,name=uuid,proto3" json:"uuid,omitempty"` // of the machine, so that a namesake is refused before its snapshot; earlier versions send none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +390,13 @@ func (x *Offer) GetMachine() *clusterpb.ReplicaStanding {
 		return x.Machine
 	}
 	return nil
+}
+
+func (x *Offer) GetUuid() string {
+	if x != nil {
+		return x.Uuid
+	}
+	return ""
 }
 
 // Base is protection.Base.
@@ -799,10 +807,11 @@ const file_cluster_sitelink_sitepb_site_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x128\n" +
 	"\tstandings\x18\x03 \x01(\v2\x1a.quorate.site.v1.StandingsR\tstandings\x125\n" +
 	"\x05point\x18\x04 \x01(\v2\x1f.quorate.cluster.v1.BackupPointR\x05point\x12)\n" +
-	"\x04base\x18\x05 \x01(\v2\x15.quorate.site.v1.BaseR\x04base\"\\\n" +
+	"\x04base\x18\x05 \x01(\v2\x15.quorate.site.v1.BaseR\x04base\"q\n" +
 	"\x05Offer\x12\x14\n" +
 	"\x05point\x18\x01 \x01(\tR\x05point\x12=\n" +
-	"\amachine\x18\x02 \x01(\v2#.quorate.cluster.v1.ReplicaStandingR\amachine\"\x8c\x01\n" +
+	"\amachine\x18\x02 \x01(\v2#.quorate.cluster.v1.ReplicaStandingR\amachine\x12\x13\n" +
+	"\x04uuid\x18\x8c\v \x01(\tR\x04uuid\"\x8c\x01\n" +
 	"\x04Base\x12\x12\n" +
 	"\x04mark\x18\x01 \x01(\tR\x04mark\x126\n" +
 	"\x05sizes\x18\x02 \x03(\v2 .quorate.site.v1.Base.SizesEntryR\x05sizes\x1a8\n" +
