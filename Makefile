@@ -68,6 +68,11 @@ scenarios: build ## failures played on the lab and told as stories; RUN=name for
 test-pairs: deps ## every ordered pair of operations on one VM, on the lab; RUN=first/second for some of them: 10 minutes
 	QUORATE_PAIRS=1 $(GO) test -count=1 -parallel 4 -timeout 60m ./test/pairs -run '/$(RUN)'
 
+.PHONY: chaos
+chaos: build ## random commands and faults on the lab; SEED=n MINUTES=5 FAULTS=all WITHOUT=operations PROGRAMS=bin of another commit
+	$(GO) test -v -count=1 -timeout 0 ./test/chaos -run TestChaos -args -seed $(or $(SEED),1) -minutes $(or $(MINUTES),5) \
+	  -faults '$(or $(FAULTS),all)' -without '$(WITHOUT)' -bin '$(abspath $(or $(PROGRAMS),$(BIN)))'
+
 .PHONY: race
 race: deps ## all that is not end to end, under the race detector
 	@.ci/packages --tests

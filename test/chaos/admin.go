@@ -1,0 +1,137 @@
+package chaos
+
+import (
+	"context"
+	"math"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"quorate/test/chaos/rig"
+)
+
+const (
+	// interruptShare is the share of commands that get a Ctrl-C.
+	interruptShare = 0.1
+	// meetShare is how often an administrator takes a VM on which a slow operation is in progress.
+	meetShare = 0.85
+	// misfitShare is how often an operation is tried that does not suit the VM's state.
+	misfitShare = 0.1
+	// commandTimeout is the --timeout of each command.
+	commandTimeout = "40s"
+)
+
+// rawText matches what a user must not be shown.
+var rawText = regexp.MustCompile(`panic|nil pointer|goroutine \d+|%!\w\(|<nil>|context (canceled|deadline exceeded)|rpc error|GenericError`)
+
+// admin issues random commands, one after the other.
+type admin struct {
+	*run
+	ctx    context.Context
+	name   string
+	random *rand.Rand
+
+	// These are drawn for each operation.
+	node string
+	vms  []vmInfo
+	vm   vmInfo
+	op   *operation
+}
+
+func (a *admin) work(until time.Time) {
+	for time.Now().Before(until) && a.ctx.Err() == nil {
+		time.Sleep(a.duration(0, 200*time.Millisecond))
+		a.node = pick(a.random, a.rig.Lab.Nodes())
+		if a.vms = nil; !a.query(&a.vms, "vm", "list") || len(a.vms) == 0 {
+			time.Sleep(time.Second)
+			continue
+		}
+		a.vm = pick(a.random, a.vms)
+		busy := slices.DeleteFunc(slices.Clone(a.vms), func(vm vmInfo) bool { return !a.isBusy(vm.id()) })
+		if len(busy) > 0 && a.chance(meetShare) {
+			a.vm = pick(a.random, busy)
+		}
+		if a.op = a.drawOperation(); a.op != nil {
+			a.op.do(a)
+		}
+	}
+}
+
+func (a *admin) drawOperation() *operation {
+	var lots []*operation
+	misfit := a.chance(misfitShare)
+	for _, op := range a.operations {
+		if misfit || op.states == "" || slices.Contains(strings.Fields(op.states), a.vm.State) {
+			lots = append(lots, slices.Repeat([]*operation{op}, op.weight)...)
+		}
+	}
+	return pick(a.random, lots)
+}
+
+// issue runs clusterctl for a command, sometimes with a Ctrl-C, and records it.
+func (a *admin) issue(c *command, args ...string) rig.Result {
+	if c.text = strings.Join(args, " "); c.vm == "" {
+		c.vm = a.vm.id()
+	}
+	args = append(args, "--timeout", commandTimeout)
+	if a.op.slow {
+		defer a.markBusy(a.vm.id())()
+	}
+	var res rig.Result
+	note := ""
+	a.history.begin(c)
+	if a.chance(interruptShare) {
+		delay := time.Duration(float64(50*time.Millisecond) * math.Pow(2, 5*a.random.Float64())).Round(time.Millisecond)
+		res, note = a.rig.CtlInterrupted(a.ctx, a.node, delay, args...), " (Ctrl-C after "+delay.String()+")"
+	} else {
+		res = a.rig.Ctl(a.ctx, a.node, args...)
+	}
+	a.history.end(c, outcomeOf(res.Status))
+	a.count(a.op.name, res.Status)
+	a.logf("%s on %s, since %v: %s%s: status %d %s", a.name, a.node, c.begin, c.text, note, res.Status, lastLine(res.Stderr))
+	if res.Status == rig.Hung {
+		a.violate("command-hangs", "`%s`%s", c.text, note)
+	} else if res.Status != rig.NodeLost && rawText.MatchString(res.Stderr) {
+		a.violate("raw-error", "`%s`%s: %s", c.text, note, res.Stderr)
+	}
+	return res
+}
+
+// change issues a command that sets one fact of the VM.
+func (a *admin) change(key, value string, args ...string) rig.Result {
+	return a.issue(&command{effects: []effect{{key, value}}}, args...)
+}
+
+// query reports whether it got an answer. During a fault it may not.
+func (a *admin) query(into any, args ...string) bool {
+	return a.rig.Query(a.ctx, a.node, into, args...) == nil
+}
+
+func (a *admin) chance(share float64) bool { return a.random.Float64() < share }
+
+// maybe appends more to args in that share of the calls.
+func (a *admin) maybe(share float64, args []string, more ...string) []string {
+	if a.chance(share) {
+		return append(args, more...)
+	}
+	return args
+}
+
+func (a *admin) duration(least, most time.Duration) time.Duration {
+	return least + time.Duration(a.random.Int64N(int64(most-least)))
+}
+
+// pick returns a random element, or the zero value if there is none.
+func pick[T any](random *rand.Rand, from []T) (none T) {
+	if len(from) == 0 {
+		return none
+	}
+	return from[random.IntN(len(from))]
+}
+
+func lastLine(text string) string {
+	text = strings.TrimSpace(text)
+	return text[strings.LastIndexByte(text, '\n')+1:]
+}

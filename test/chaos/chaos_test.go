@@ -1,0 +1,57 @@
+package chaos
+
+import (
+	"flag"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"quorate/test/lab"
+	"quorate/test/lab/box"
+)
+
+var (
+	seed       = flag.Uint64("seed", 1, "seed of the random choices")
+	minutes    = flag.Float64("minutes", 0, "time after which no round begins; 0: one short round, on two nodes and with few faults")
+	bin        = flag.String("bin", "", "directory of the programs to test, instead of those of this commit")
+	faultNames = flag.String("faults", "all", "with -minutes: all, none, or names of faults separated by commas")
+	without    = flag.String("without", "", "operations to leave out, separated by commas")
+)
+
+func TestMain(m *testing.M) {
+	box.MaybeInit()
+	os.Exit(m.Run())
+}
+
+func TestChaos(t *testing.T) {
+	if err := lab.Missing(lab.Options{NoDaemons: true}); err != nil {
+		t.Skip("the lab cannot be raised here:", err)
+	}
+	logs, err := os.MkdirTemp("/var/tmp", "quorate-chaos-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := options{seed: *seed, bin: *bin, logs: logs, progress: t.Logf, nodes: 2, admins: 3, round: 15 * time.Second, faults: []string{"full-target"}}
+	o.without = strings.FieldsFunc(*without, func(r rune) bool { return r == ',' })
+	if *minutes > 0 {
+		o.total, o.round = time.Duration(*minutes*float64(time.Minute)), 40*time.Second
+		o.nodes, o.admins, o.faults = 3, 4, strings.Split(*faultNames, ",")
+	}
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM) // so that the lab is taken down
+	defer stop()
+	violations, err := play(ctx, o)
+	if err != nil {
+		t.Error(err)
+	}
+	for _, v := range violations {
+		t.Errorf("%s: %s", v.kind, v.text)
+	}
+	if t.Failed() || *minutes > 0 {
+		t.Logf("the logs of seed %d are in %s; begin with commands.log", o.seed, logs)
+	} else if err := os.RemoveAll(logs); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,351 @@
+package chaos
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"quorate/test/chaos/rig"
+)
+
+// operation is something that an administrator does with a VM.
+type operation struct {
+	name   string
+	weight int
+	// states are those of a VM that it suits, separated by spaces; empty: all.
+	states string
+	// slow operations draw the other administrators to their VM.
+	slow bool
+	// needs is a command of clusterctl that earlier versions lack.
+	needs string
+	do    func(*admin)
+}
+
+var operations = []*operation{
+	{name: "start", weight: 5, states: "offline saved", do: (*admin).start},
+	{name: "stop", weight: 7, states: "online", do: (*admin).stop},
+	{name: "save", weight: 2, states: "online", slow: true, do: (*admin).save},
+	{name: "discard-state", weight: 3, states: "saved", do: (*admin).discardState},
+	{name: "live-migrate", weight: 5, states: "online", slow: true, do: (*admin).liveMigrate},
+	{name: "quick-migrate", weight: 2, states: "online", slow: true, do: (*admin).quickMigrate},
+	{name: "move-storage", weight: 9, states: "online offline", slow: true, do: (*admin).moveStorage},
+	{name: "checkpoint", weight: 3, slow: true, do: (*admin).checkpoint},
+	{name: "revert", weight: 4, slow: true, do: (*admin).revert},
+	{name: "merge", weight: 4, slow: true, do: (*admin).merge},
+	{name: "backup", weight: 3, slow: true, do: (*admin).backup},
+	{name: "remove-point", weight: 1, do: (*admin).removePoint},
+	{name: "restore", weight: 7, states: "offline", slow: true, do: (*admin).restore},
+	{name: "restore-as", weight: 1, slow: true, do: (*admin).restoreAs},
+	{name: "clone", weight: 2, slow: true, do: (*admin).clone},
+	{name: "import", weight: 1, do: (*admin).importVM},
+	{name: "rename", weight: 3, states: "offline", do: (*admin).rename},
+	{name: "delete", weight: 1, states: "offline", do: (*admin).delete},
+	{name: "describe", weight: 2, do: (*admin).describe},
+	{name: "add-disk", weight: 1, do: (*admin).addDisk},
+	{name: "remove-disk", weight: 1, states: "offline", do: (*admin).removeDisk},
+	{name: "add-nic", weight: 1, do: (*admin).addNIC},
+	{name: "remove-nic", weight: 1, states: "offline", do: (*admin).removeNIC},
+	{name: "cancel", weight: 1, do: (*admin).cancel},
+	{name: "cancel-task", weight: 2, needs: "task", do: (*admin).cancelTask},
+	{name: "undo", weight: 2, needs: "trash", slow: true, do: (*admin).undo},
+	{name: "empty-trash", weight: 1, needs: "trash", do: (*admin).emptyTrash},
+	{name: "move-volume", weight: 1, do: (*admin).moveVolume},
+	{name: "drain", weight: 1, states: "online", do: (*admin).drain},
+}
+
+// The number of VMs is small, so that operations meet.
+const (
+	fewestVMs = 2
+	mostVMs   = 4
+)
+
+var volumes = []string{rig.Volume1, rig.Volume2}
+
+func (a *admin) start() {
+	a.issue(&command{effects: []effect{{"desired", "started"}, {"owner", anyValue}}}, "vm", "start", a.vm.Name)
+}
+
+func (a *admin) stop() {
+	a.change("desired", "stopped", a.maybe(0.5, []string{"vm", "stop", a.vm.Name}, "--hard")...)
+}
+
+func (a *admin) save() { a.change("desired", anyValue, "vm", "save", a.vm.Name) }
+
+func (a *admin) discardState() {
+	a.change("desired", anyValue, "vm", "discard-state", a.vm.Name, "--yes")
+}
+
+func (a *admin) otherNode() string {
+	return pick(a.random, slices.DeleteFunc(a.rig.Lab.Nodes(), func(node string) bool { return node == a.vm.Owner }))
+}
+
+func (a *admin) liveMigrate() {
+	to := a.otherNode()
+	a.change("owner", to, a.maybe(0.5, []string{"live-migrate", a.vm.Name, "--to", to}, "--bandwidth", "1MiB")...)
+}
+
+func (a *admin) quickMigrate() {
+	to := a.otherNode()
+	a.issue(&command{effects: []effect{{"owner", to}, {"desired", anyValue}}}, "quick-migrate", a.vm.Name, "--to", to)
+}
+
+// moveStorage is slow if it comes first, and fast if it can end within another operation.
+func (a *admin) moveStorage() {
+	to, slowShare := volumes[1-max(slices.Index(volumes, a.vm.Volume), 0)], 0.8
+	if a.isBusy(a.vm.id()) {
+		slowShare = 0.1
+	}
+	a.change("volume", to, a.maybe(slowShare, []string{"vm", "move-storage", a.vm.Name, "--to", to}, "--bandwidth", "3MiB")...)
+}
+
+func (a *admin) checkpoint() {
+	name := fmt.Sprint("c", a.history.nextNumber())
+	c := &command{effects: []effect{{"checkpoint:" + name, present}}}
+	a.issue(c, a.maybe(0.4, []string{"checkpoint", "create", a.vm.Name, "--name", name}, "--memory")...)
+	a.history.captured(name, moment{c.vm, c.begin, c.until()})
+}
+
+// pickCapture returns one of some checkpoints or restore points whose moment is known, or no moment.
+func (a *admin) pickCapture(names []string) (string, *moment) {
+	name := pick(a.random, slices.DeleteFunc(names, func(name string) bool { return a.history.momentOf(a.vm.id(), name) == nil }))
+	return name, a.history.momentOf(a.vm.id(), name)
+}
+
+func (a *admin) pickCheckpoint() (string, *moment) {
+	var list checkpointList
+	a.query(&list, "checkpoint", "list", a.vm.Name)
+	return a.pickCapture(list.ready())
+}
+
+func (a *admin) pickPoint() (string, *moment) {
+	var points []pointInfo
+	a.query(&points, "backup", "list", a.vm.Name)
+	var ids []string
+	for _, p := range points {
+		ids = append(ids, p.ID)
+	}
+	return a.pickCapture(ids)
+}
+
+func (a *admin) revert() {
+	if name, m := a.pickCheckpoint(); m != nil {
+		c := &command{disk: m, effects: []effect{{"desired", anyValue}, {"owner", anyValue}}}
+		a.issue(c, a.maybe(0.3, []string{"checkpoint", "revert", a.vm.Name, name, "--yes"}, "--stay-off")...)
+	}
+}
+
+func (a *admin) merge() {
+	if name, m := a.pickCheckpoint(); m != nil {
+		a.change("checkpoint:"+name, "", a.maybe(0.3, []string{"checkpoint", "delete", a.vm.Name, name}, "--no-wait")...)
+	}
+}
+
+// backup often does not wait, because a backup yields to most other operations and may take long.
+func (a *admin) backup() {
+	if a.isBusy(a.vm.id()) || a.chance(0.3) {
+		a.issue(&command{}, "backup", "run", a.vm.Name, "--no-wait")
+	} else {
+		a.backupAndWait()
+	}
+}
+
+func (a *admin) backupAndWait() {
+	c := &command{}
+	if res := a.issue(c, "backup", "run", a.vm.Name, "-o", "json"); res.Status == 0 {
+		a.recordPoint(c, res)
+	}
+}
+
+// recordPoint records the result of a successful `backup run`, which may have joined an earlier job.
+func (r *run) recordPoint(c *command, res rig.Result) {
+	var jobs []jobInfo
+	if err := json.Unmarshal([]byte(res.Stdout), &jobs); err != nil || len(jobs) != 1 || jobs[0].Point == "" {
+		r.violate("done-without-effect", "`%s` succeeded, but names no restore point: %s", res.Command, res.Stdout)
+		return
+	}
+	c.effects = []effect{{"point:" + jobs[0].Point, present}}
+	r.history.captured(jobs[0].Point, moment{c.vm, min(c.begin, instant(jobs[0].QueuedMS*int64(time.Millisecond))), c.end})
+}
+
+func (a *admin) removePoint() {
+	if id, m := a.pickPoint(); m != nil {
+		a.change("point:"+id, "", "backup", "remove", a.vm.Name+"@"+id)
+	}
+}
+
+// stallPoint holds up the reading of a restore point for some seconds, unless it is already being read.
+func (a *admin) stallPoint(id string) {
+	if release, err := a.rig.HoldPoint(id); err == nil {
+		time.AfterFunc(a.duration(time.Second, 4*time.Second), release)
+	}
+}
+
+// restore first deletes the checkpoints, as its refusal would advise.
+func (a *admin) restore() {
+	id, m := a.pickPoint()
+	if m == nil {
+		a.backup()
+		return
+	}
+	if _, has := a.pickCheckpoint(); has != nil && a.chance(0.7) {
+		a.change("checkpoint:*", "", "checkpoint", "delete", a.vm.Name, "--all")
+	}
+	a.stallPoint(id)
+	effects := []effect{{"name", a.vm.Name}, {"description", anyValue}, {"nic:*", anyValue}, {"disk:*", anyValue}}
+	a.issue(&command{disk: m, effects: effects}, "backup", "restore", a.vm.Name+"@"+id, "--replace", "--yes")
+}
+
+// newVM describes a command that creates a VM from a moment, if there is room for one.
+func (a *admin) newVM(m *moment) (c *command, volume string) {
+	if m == nil || len(a.vms) >= mostVMs {
+		return nil, ""
+	}
+	name, volume := fmt.Sprint("m", a.history.nextNumber()), pick(a.random, volumes)
+	return &command{vm: name, disk: m, effects: []effect{{"name", name}, {"volume", volume}, {"*", anyValue}}}, volume
+}
+
+func (a *admin) restoreAs() {
+	id, m := a.pickPoint()
+	if c, volume := a.newVM(m); c != nil {
+		a.stallPoint(id)
+		a.issue(c, "backup", "restore", a.vm.Name+"@"+id, "--as", c.vm, "--to", volume)
+	}
+}
+
+func (a *admin) clone() {
+	checkpoint, m := a.pickCheckpoint()
+	from := []string{"--from-checkpoint", checkpoint}
+	if m == nil || a.vm.State == "offline" && a.chance(0.5) {
+		from, m = nil, &moment{a.vm.id(), a.history.now(), never}
+	}
+	c, volume := a.newVM(m)
+	if c == nil {
+		return
+	}
+	res := a.issue(c, append([]string{"vm", "clone", a.vm.Name, c.vm, "--volume", volume}, from...)...)
+	if m.end = min(m.end, c.until()); res.Status == 0 {
+		a.issue(&command{vm: c.vm}, "vm", "add", c.vm)
+	}
+}
+
+func (a *admin) importVM() {
+	if c, volume := a.newVM(&moment{imageVM, 0, never}); c != nil {
+		a.issue(c, "vm", "import", a.rig.Image, "--name", c.vm, "--volume", volume, "--memory", "32MiB", "--network", "br0")
+	}
+}
+
+func (a *admin) rename() {
+	name := fmt.Sprint(a.vm.id(), "-", a.history.nextNumber())
+	a.change("name", name, "vm", "set", a.vm.Name, "--name", name)
+}
+
+// delete leaves all facts open, because a restore may bring the VM back.
+func (a *admin) delete() {
+	if len(a.vms) > fewestVMs {
+		a.issue(&command{effects: []effect{{"name", ""}, {"*", anyValue}}}, "vm", "delete", a.vm.Name, "--yes")
+	}
+}
+
+func (a *admin) describe() {
+	text := fmt.Sprint("text", a.history.nextNumber())
+	a.change("description", text, "vm", "set", a.vm.Name, "--description", text)
+}
+
+// mostDevices limits the disks and the NICs of a VM.
+const mostDevices = 3
+
+func (a *admin) hardware() (hw vmDetails) {
+	a.query(&hw, "vm", "show", a.vm.Name)
+	return hw
+}
+
+// addDisk gives each disk another size, by which it is recognized.
+func (a *admin) addDisk() {
+	if len(a.hardware().Disks) < mostDevices {
+		mib := 100 + a.history.nextNumber()
+		a.change(fmt.Sprint("disk:", mib<<20), present, "vm", "disk", "add", a.vm.Name, "--size", strconv.Itoa(mib)+"MiB")
+	}
+}
+
+// removeDisk names a file, which may belong to another disk by the time of the removal.
+func (a *admin) removeDisk() {
+	if disks := a.hardware().Disks; len(disks) > 1 {
+		a.change("disk:*", anyValue, "vm", "disk", "remove", a.vm.Name, pick(a.random, disks[1:]).Disk, "--delete")
+	}
+}
+
+func (a *admin) addNIC() {
+	if len(a.hardware().Cards) < mostDevices {
+		n := a.history.nextNumber()
+		mac := fmt.Sprintf("52:54:01:%02x:%02x:%02x", byte(n>>16), byte(n>>8), byte(n))
+		a.change("nic:"+mac, present, "vm", "nic", "add", a.vm.Name, "--network", "br0", "--mac", mac)
+	}
+}
+
+func (a *admin) removeNIC() {
+	if nics := a.hardware().Cards; len(nics) > 1 {
+		mac := pick(a.random, nics).MAC
+		a.change("nic:"+mac, "", "vm", "nic", "remove", a.vm.Name, mac)
+	}
+}
+
+func (a *admin) cancel() {
+	switch {
+	case a.vm.MigratingTo != "":
+		a.issue(&command{}, "migration", "cancel", a.vm.Name)
+	case a.vm.StorageTo != "":
+		a.issue(&command{}, "vm", "move-storage", a.vm.Name, "--cancel")
+	default:
+		a.issue(&command{}, "backup", "cancel", a.vm.Name)
+	}
+}
+
+func (a *admin) cancelTask() {
+	var tasks []taskInfo
+	if a.query(&tasks, "task", "list", "--running") && len(tasks) > 0 {
+		id := fmt.Sprint(pick(a.random, tasks).ID)
+		a.issue(&command{}, "task", "show", id)
+		// A start, a stop or a save that is cancelled changes what is wanted of its VM, which may be any.
+		a.issue(&command{vm: allVMs, effects: []effect{{"desired", anyValue}}}, "task", "cancel", id)
+	}
+}
+
+// stampSlack is how far the time of a trash entry may be from the guest's last write.
+const stampSlack = instant(2 * time.Second)
+
+func (a *admin) undo() {
+	var entries []trashEntry
+	if !a.query(&entries, "trash", "list") || len(entries) == 0 {
+		return
+	}
+	e := pick(a.random, entries)
+	vm, at := vmID(e.Machine), instant(e.AtMS*int64(time.Millisecond))
+	c := &command{vm: vm, disk: &moment{vm, at - stampSlack, at + stampSlack}}
+	switch e.Kind {
+	case "deleted":
+		c.effects = []effect{{"name", e.Machine}, {"*", anyValue}}
+	case "replaced":
+		c.effects = []effect{{"description", anyValue}, {"nic:*", anyValue}, {"disk:*", anyValue}, {"checkpoint:*", anyValue}}
+	case "reverted":
+		c.effects = []effect{{"desired", anyValue}, {"owner", anyValue}}
+	default:
+		c.effects, c.disk = []effect{{"disk:*", anyValue}}, nil
+	}
+	a.issue(c, "trash", "restore", e.ID, "--yes")
+}
+
+func (a *admin) emptyTrash() {
+	a.issue(&command{}, "trash", "empty", "--volume", a.vm.Volume, "--yes")
+}
+
+func (a *admin) moveVolume() {
+	a.issue(&command{}, "csv", "move", a.vm.Volume, "--to", pick(a.random, a.rig.Lab.Nodes()))
+}
+
+func (a *admin) drain() {
+	for _, verb := range []string{"drain", "resume"} {
+		a.issue(&command{vm: allVMs, effects: []effect{{"owner", anyValue}}}, "node", verb, a.vm.Owner)
+	}
+}
