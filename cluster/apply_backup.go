@@ -95,7 +95,8 @@ func (d *Database) backupRun(c *pb.Command, k *pb.BackupRun) *pb.Result {
 			return refuse(pb.Code_CODE_REFUSED, "%s is not backed up here: %s", name, StaleCopy(d.s, g))
 		}
 	}
-	machines := d.groupsThat(func(g *pb.Group) bool { return Covers(&pb.BackupSchedule{Machines: k.Machines}, g) && !d.getsNoBackups(g) })
+	asked := &pb.BackupSchedule{Machines: k.Machines}
+	machines := d.groupsThat(func(g *pb.Group) bool { return Covers(asked, g) && !d.getsNoBackups(g) })
 	if len(machines) == 0 {
 		return refuse(pb.Code_CODE_REFUSED, "the cluster has no machines: make one highly available with `clusterctl vm add`")
 	}

@@ -18,8 +18,8 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
-	"quorate/migration"
 	"quorate/internal/hold"
+	"quorate/migration"
 	"quorate/resources/vm"
 	"quorate/resources/vm/overlay"
 )
@@ -289,9 +289,7 @@ func (a *Agent) useUp(ctx context.Context, act cluster.StartMachine, attempt uin
 
 // clearStates removes what crashed saves of a machine have left.
 func (a *Agent) clearStates(folder, name string) {
-	if err := a.SweepStates(folder, name); err != nil {
-		a.Log.Warn("files of old states remain", zap.String("machine", name), zap.Error(err))
-	}
+	a.ReportJob("removing old saved states of "+name, name, a.SweepStates(folder, name))
 }
 
 // SweepStates removes a machine's states but the one that the database has. What this

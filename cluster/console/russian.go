@@ -139,6 +139,7 @@ var russian = map[string]string{
 	"Create %s?":                     "Создать %s?",
 	"Create a cluster":               "Создать кластер",
 	"Current owner":                  "Текущий владелец",
+	"another machine of this name":   "другая машина с этим именем",
 	"damaged:":                       "повреждена:",
 	"Data on the disk":               "Данные на диске",
 	"Delete this machine":            "Удалить машину",

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
+	"quorate/internal/edited"
 	"quorate/protection"
 
-	"go.yaml.in/yaml/v4"
 	"golang.org/x/sys/unix"
 )
 
@@ -54,7 +54,7 @@ func uuidIn(settings []byte) string {
 	var s struct {
 		UUID string `yaml:"uuid"`
 	}
-	if yaml.Unmarshal(settings, &s) != nil {
+	if edited.Lenient(settings, &s) != nil {
 		return ""
 	}
 	return strings.ToLower(s.UUID)

@@ -192,4 +192,7 @@ func TestBareMountPointDoesNotPassForTheTarget(t *testing.T) {
 	if b.must(nil, err); !strings.Contains(res.Msg.Targets[0].Fault, "is mounted") {
 		t.Errorf("the target has the fault %q, want one about its mount", res.Msg.Targets[0].Fault)
 	}
+	b.create("web", "data")
+	b.must(b.api.VmRename(t.Context(), connect.NewRequest(&apipb.VmRenameRequest{Name: "web", NewName: "www"})))
+	b.Until("an event says that the target has not learned the new name", func() bool { return b.hasEvent("job-failed", "only as web") })
 }
