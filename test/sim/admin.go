@@ -198,6 +198,14 @@ func (a *admin) do(c *clusterd, client int) {
 		a.policy(c, g)
 	case "rule":
 		a.rule(c, g)
+	default:
+		a.doToCluster(c, deed)
+	}
+}
+
+// doToCluster does the deeds that concern no single machine.
+func (a *admin) doToCluster(c *clusterd, deed string) {
+	switch deed {
 	case "drain":
 		a.drain(c)
 	case "resume":
