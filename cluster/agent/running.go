@@ -22,7 +22,7 @@ import (
 )
 
 // auditEvery is how often the machines that run here are compared with their files and their claimed identities.
-const auditEvery = 3 * time.Second
+const auditEvery = 2 * time.Second
 
 func identityOf(s vm.Settings) *pb.MachineIdentity {
 	id := &pb.MachineIdentity{Uuid: strings.ToLower(s.UUID)}

@@ -165,7 +165,7 @@ type volumeTrash struct {
 	// tending is held while entries are deleted.
 	tending sync.Mutex
 
-	// available is the free space with that of the trash, in bytes; 0: the trash takes none. Guarded by trashes.mu.
+	// available is the free space with that of the trash, in bytes; 0: the volume has no trash. Guarded by trashes.mu.
 	available int64
 }
 
@@ -270,17 +270,17 @@ func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
 	a.recordAvailable(t, free)
 }
 
-// recordAvailable records the larger of the last two measurements. An entry that another node deletes is
-// in neither the trash nor the free space for a moment, which must not cause a warning.
+// recordAvailable records the free space with that of the trash. The node reports no less until the next poll,
+// because the trash may have got an entry meanwhile. While it has entries, the previous measurement is valid
+// too: an entry that another node deletes is in neither the trash nor the free space for a moment.
 func (a *Agent) recordAvailable(t *volumeTrash, free int64) {
-	var available int64
-	if len(t.entries) > 0 {
-		available = free
-	}
+	available := free
 	for _, e := range t.entries {
 		available += e.Bytes
 	}
 	a.Server.trash.mu.Lock()
 	defer a.Server.trash.mu.Unlock()
-	t.available, t.lastAvailable = max(available, t.lastAvailable), available
+	if t.available, t.lastAvailable = max(available, t.lastAvailable), 0; len(t.entries) > 0 {
+		t.lastAvailable = available
+	}
 }
