@@ -129,6 +129,7 @@ type Agent struct {
 	jobs     jobFailures
 	taken    takenAddresses
 	sizes    *sizes
+	trash    trashes
 	// acceleration is the result of the latest probe by watchKVM.
 	acceleration atomic.Pointer[probeResult]
 	// bootID identifies this boot of the server; empty where World is not a server's.
@@ -328,7 +329,7 @@ func (a *Agent) look(ctx context.Context) cluster.Local {
 	l := cluster.Local{Node: a.ID.NodeID, Ticked: a.Ticked(), WallMS: a.wallMS(), Volumes: map[string]cluster.LocalVolume{}, Machines: map[string]cluster.LocalMachine{}}
 	l.BootID, l.Claims = a.bootID, a.Claims.Tokens()
 	a.pollNoded(ctx, &l)
-	a.Server.trash.countAsFree(l.Volumes)
+	a.trash.countAsFree(l.Volumes)
 	// Before the processes: what is under way with a machine that has none may be making
 	// it. Nothing begins meanwhile.
 	inHand := a.Busy.under(cluster.StartMachine{}.Lane())

@@ -27,7 +27,6 @@ type Server struct {
 		sync.Once
 		client keeperpbconnect.KeeperServiceClient
 	}
-	trash trashes
 }
 
 // NewServer makes one; current says which agent there is, or nil.

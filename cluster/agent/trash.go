@@ -95,7 +95,7 @@ func (a *Agent) noteTrash(level, kind, volume, format string, args ...any) {
 // TendTrash deletes the entries of a volume's trash that have expired or must give way. It returns the
 // entries that stay.
 func (a *Agent) TendTrash(volume string) []trash.Entry {
-	t := a.Server.trash.of(volume)
+	t := a.trash.of(volume)
 	t.tending.Lock()
 	defer t.tending.Unlock()
 	bin := a.Bin(volume)
@@ -206,16 +206,16 @@ func (a *Agent) watchTrash() {
 				}
 			}
 		})
-		a.Server.trash.mu.Lock()
-		for name, t := range a.Server.trash.all {
+		a.trash.mu.Lock()
+		for name, t := range a.trash.all {
 			if !tends[name] {
 				t.available = 0
 			}
 		}
-		a.Server.trash.mu.Unlock()
+		a.trash.mu.Unlock()
 		for name, mine := range tends {
 			const othersEvery = 5 // rounds
-			if t := a.Server.trash.of(name); (mine || round%othersEvery == 0) && t.polling.TryLock() {
+			if t := a.trash.of(name); (mine || round%othersEvery == 0) && t.polling.TryLock() {
 				go func() {
 					defer t.polling.Unlock()
 					a.pollTrash(name, t, mine)
@@ -278,8 +278,8 @@ func (a *Agent) recordAvailable(t *volumeTrash, free int64) {
 	for _, e := range t.entries {
 		available += e.Bytes
 	}
-	a.Server.trash.mu.Lock()
-	defer a.Server.trash.mu.Unlock()
+	a.trash.mu.Lock()
+	defer a.trash.mu.Unlock()
 	if t.available, t.lastAvailable = max(available, t.lastAvailable), 0; len(t.entries) > 0 {
 		t.lastAvailable = available
 	}

@@ -185,7 +185,7 @@ func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, rev
 		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE || cluster.StartHeld(s, g) != "", nil
 	})
 	if err != nil && entry != "" {
-		err = fmt.Errorf("%w. `clusterctl trash restore %s` brings its previous disks back", err, entry)
+		err = fmt.Errorf("%w. `clusterctl trash restore %s` brings its previous disks back", err, shell.Quote(entry))
 	}
 	return entry, err
 }

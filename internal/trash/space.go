@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -20,6 +21,8 @@ const (
 	// freePoll is how often the free space is read after a deletion, and freeStall for how long it may
 	// stay the same before the volume is considered to have freed all that it will.
 	freePoll, freeStall = 10 * time.Millisecond, 300 * time.Millisecond
+	// deletionWait is how long Available waits for a deletion. One that a crash has interrupted ends with the next Sweep.
+	deletionWait = 3 * time.Second
 )
 
 // spaceOf returns the space that a file or a directory takes, in bytes. What cannot be read counts as nothing.
@@ -45,25 +48,40 @@ func (b Bin) Space() (size, free int64, err error) {
 	return int64(st.Blocks) * st.Frsize, int64(st.Bavail) * st.Frsize, nil
 }
 
-// Bytes returns the space that the trash takes. A check for free space adds it: the trash gives way to
-// whatever is written.
-func (b Bin) Bytes() (bytes int64) {
-	names, _ := b.names()
-	for _, name := range names {
-		if validID.MatchString(strings.TrimSuffix(name.Name(), goneSuffix)) {
-			bytes += spaceOf(filepath.Join(b.Path(), name.Name()))
+// Available returns how much can be written to the volume, in bytes: the trash gives way to whatever is
+// written. It waits for a deletion in progress, whose space is neither in the trash nor free for a moment.
+func (b Bin) Available() (int64, error) {
+	for end := time.Now().Add(deletionWait); ; time.Sleep(freePoll) {
+		entries, _ := b.List() // a trash that cannot be read frees nothing
+		_, available, err := b.Space()
+		for _, e := range entries {
+			available += e.Bytes
+		}
+		changed := slices.ContainsFunc(entries, func(e Entry) bool { return !b.Has(e.ID) })
+		if err != nil || !changed && !b.deleting() || time.Now().After(end) {
+			return available, err
 		}
 	}
-	return bytes
 }
 
-// Available returns how much can be written to the volume, in bytes.
-func (b Bin) Available() (int64, error) {
-	_, free, err := b.Space()
-	if err != nil {
-		return 0, err
+// AvailableBeside is Available for the volume in whose root a directory is. It returns 0 if the parent of the
+// directory has no trash: it may be another file system.
+func AvailableBeside(dir string) int64 {
+	b := Bin{Volume: filepath.Dir(dir)}
+	if b.check() != nil {
+		return 0
 	}
-	return free + b.Bytes(), nil
+	available, _ := b.Available()
+	return available
+}
+
+// deleting reports whether an entry is being deleted.
+func (b Bin) deleting() bool {
+	names, _ := b.names()
+	return slices.ContainsFunc(names, func(name fs.DirEntry) bool {
+		_, absent := os.Lstat(b.Content(name.Name()) + goneSuffix)
+		return absent == nil || strings.HasSuffix(name.Name(), goneSuffix)
+	})
 }
 
 // Delete deletes an entry for good, and returns when the volume has its space back.

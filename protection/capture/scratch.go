@@ -220,5 +220,5 @@ func (s *running) crowds() bool {
 			used += st.Blocks * 512 // stat(2)
 		}
 	}
-	return used > free && used > free+trash.Bin{Volume: filepath.Dir(folder)}.Bytes()
+	return used > free && used > trash.AvailableBeside(folder)
 }

@@ -122,7 +122,7 @@ func room(dir *os.File, size int64) error {
 	}
 	free, kept := int64(st.Bavail)*st.Bsize, min(mostKept, int64(st.Blocks)*st.Bsize/20)
 	if free-kept < size { // the media of a volume are in its root
-		free += trash.Bin{Volume: filepath.Dir(dir.Name())}.Bytes()
+		free = max(free, trash.AvailableBeside(dir.Name()))
 	}
 	if free-kept >= size {
 		return nil

@@ -169,7 +169,7 @@ func (h *Home) room() error {
 	if err := unix.Statfs(filepath.Dir(h.to), &st); err != nil {
 		return fmt.Errorf("vm: read the free space on %s: %w", filepath.Dir(h.to), err)
 	}
-	if free := int64(st.Bavail)*st.Bsize + (trash.Bin{Volume: filepath.Dir(h.to)}).Bytes(); free < need {
+	if free := max(int64(st.Bavail)*st.Bsize, trash.AvailableBeside(h.to)); free < need {
 		return fmt.Errorf("vm: %s has %d bytes free, but %s needs %d: free some space there", filepath.Dir(h.to), free, h.settings.Name, need)
 	}
 	return nil

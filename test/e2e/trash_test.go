@@ -205,7 +205,7 @@ sed -n '/^settings:/,/^[a-z]/s/^    //p' /run/quorate/machines/m/machine.yaml > 
 
 func restoreIsChecked(v smallVolume) {
 	v.machine("db")
-	v.sh("clusterctl vm disk add db --size 40MiB; head -c 40M /dev/urandom | dd of=db/disk1.raw bs=1M conv=notrunc; clusterctl backup run db")
+	v.sh("clusterctl vm disk add db --size 40MiB; dd if=/dev/urandom of=db/disk1.raw bs=1M count=40 conv=notrunc; clusterctl backup run db")
 	v.sh("clusterctl vm disk add db --size 1MiB; echo later | dd of=db/disk2.raw conv=notrunc")
 	if out, _ := v.Sh("s1", "echo no | clusterctl backup restore db --replace"); !strings.Contains(out, "disk2.raw") {
 		v.t.Errorf("the question does not name the disk that was added after the point:\n%s", out)
@@ -221,7 +221,7 @@ func restoreIsChecked(v smallVolume) {
 func trashGivesWay(v smallVolume) {
 	for _, name := range []string{"old", "mid", "new"} {
 		v.machine(name)
-		v.sh("head -c 40M /dev/urandom > " + name + "/data")
+		v.sh("fallocate -l 40M " + name + "/data")
 	}
 	v.sh("for m in old mid new; do clusterctl vm delete $m --yes; done")
 	if got := v.trashed(); !slices.Equal(got, []string{"old", "mid", "new"}) {
