@@ -76,11 +76,11 @@ const (
 var operations = map[pb.Operation]operation{
 	opStart:           {"start", "start", "started", "biRR Rb Riw ww RRb RR RRR ww", byOwner},
 	opStop:            {"stop", "stop", "stopped", "ibRR Rb Riw ww RRb RR RRR ww", byOwner},
-	opSave:            {"save", "save", "saved", "iiRR Rb RRw ww RRb RR RRR ww", byOwner},
+	opSave:            {"save", "save", "saved", "iiRR Rb RRw ww RRb RR RRR RR", byOwner},
 	opMigration:       {"migration", "migration", "migrated", "bRRR Rb RRw ww RRb RR RRR RR", byOwner},
 	opStorageMove:     {"storage-move", "storage move", "moved to another volume", "iiRR Rw RRw bb RRR RR RRR bR", byOwner},
 	opStorageCleanup:  {"storage-cleanup", "cleanup after the storage move", "cleaned up", "bbbb Rw RRw ww Rbb RR RRR ww", byOwner},
-	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wbRR Rb RRw ww RRb RR RRR ww", byOwner},
+	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wiRR Rb RRw ww RRb RR RRR ww", byOwner},
 	opRevert:          {"revert", "revert", "reverted", "RbRR Rb RRR ww RRb RR RRR ww", byOwner},
 	opMerge:           {"merge", "merge of deleted checkpoints", "merged", "iiii ib iiw ww Rii RR RRR bw", byOwner},
 	opBackup:          {"backup", "backup", "backed up", "iiii iw iii ww Rbb RR iii bi", byOwner},

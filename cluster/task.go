@@ -74,6 +74,11 @@ func (d *Database) followTasksOf(c *pb.Command, name string) {
 			if c.GetClusterUpgrade() == nil { // it finds operations that others have begun
 				a.task.By = c.AskedBy
 			}
+			for _, t := range d.s.Tasks[name].GetList() {
+				if a.op == opStorageCleanup && t.Operation == opStorageMove { // it is the last part of that
+					a.task.By = t.By
+				}
+			}
 		}
 		if a.task.Node = g.Owner; a.idle {
 			a.task.Done, a.task.Total = 0, 0

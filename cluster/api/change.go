@@ -95,8 +95,6 @@ func savedForChange(m *member.Member, r *apipb.VmChangeRequest) (saved bool, err
 		case g != nil && g.Type != cluster.TypeVM:
 			err = fmt.Errorf("%s is not a machine: see `clusterctl group set --help`", r.Name)
 		case !saved || r.GetSet() != nil:
-		case g.Saving != nil:
-			err = fmt.Errorf("%s cannot be changed now: %s", r.Name, cluster.WaitsFor(s, r.Name, pb.Operation_OPERATION_DISK_CHANGE, 0))
 		default:
 			err = fmt.Errorf("%s is saved, and continues with the devices that it has: start it first, or discard its saved state with "+
 				"`clusterctl vm discard-state %s`", r.Name, shell.Quote(r.Name))

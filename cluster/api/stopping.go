@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -52,7 +53,11 @@ func (h *API) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest
 	if q.Wait {
 		err = m.Until(ctx, max(limit-time.Since(began), 0).Round(time.Second), q.Name+" is off", func(s *pb.State) (bool, error) {
 			g := s.Groups[q.Name]
-			return g == nil || g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE, nil
+			off := g == nil || g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE
+			if !off && g.Desire == pb.Desire_DESIRE_STARTED {
+				return false, connect.NewError(connect.CodeAborted, fmt.Errorf("the stop of %s was cancelled: it is to run", q.Name))
+			}
+			return off, nil
 		})
 	}
 	if asks && ctx.Err() == nil && connect.CodeOf(err) == connect.CodeDeadlineExceeded {

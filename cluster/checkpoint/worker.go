@@ -139,8 +139,11 @@ func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
 	} else if err := w.Folders.Sweep(ctx, k.g, k.folder); err != nil && fault == nil {
 		fault, end.Request = fmt.Errorf("remove files that are not needed any more: %w", err), 0
 	}
-	if errors.Is(fault, errYields) {
+	switch {
+	case errors.Is(fault, errYields):
 		fault = nil
+	case fault != nil && k.process != nil && k.process.Gone():
+		fault = errStopped // instead of what its monitor has said
 	}
 	if end.Settled = k.settled; fault == nil {
 		end.Request = 0
@@ -150,6 +153,8 @@ func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
 	_, err = w.Node.Propose(ctx, &pb.Command{Kind: &pb.Command_CheckpointsEnd{CheckpointsEnd: end}})
 	return errors.Join(fault, err)
 }
+
+var errStopped = errors.New("the machine was stopped meanwhile")
 
 // errUnchanged marks an error after which the process, the folder and the database still agree on the
 // layers, so that the work can end.

@@ -127,9 +127,9 @@ func must(t *testing.T, args ...string) {
 // await polls until a condition holds.
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); !holds(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("waited a minute until %s; the tasks are:\n%s", what, ctl(t, "task", "list", "--running").Stdout)
+			t.Fatalf("waited 30 s until %s; the tasks are:\n%s", what, ctl(t, "task", "list", "--running").Stdout)
 		}
 	}
 }

@@ -172,7 +172,8 @@ func testPair(t *testing.T, first, second pb.Operation) {
 		})
 	case answer == cluster.Beside:
 		await(t, "the "+name+" has ended beside the first operation", c.ended)
-		if err := c.result.Err(); err != nil || !h.isOpen(t, v) {
+		// The new owner of a VM does its cleanup, and is not held.
+		if err := c.result.Err(); err != nil || !h.isOpen(t, v) && !(first == opCleanup && second == pb.Operation_OPERATION_MIGRATION) {
 			t.Errorf("the %s has ended with %v, want it to succeed while task %d is still open", name, err, h.task)
 		}
 	case answer == cluster.Waits:
