@@ -72,7 +72,7 @@ func TestRejoinRestoresWhatStillExists(t *testing.T) {
 	}
 	had := &pb.State{
 		Groups: map[string]*pb.Group{
-			"db":  {Policy: &pb.GroupPolicy{Priority: pb.Priority_PRIORITY_HIGH, Preferred: []uint64{99, 2}, After: []string{"gone"}}},
+			"db":    {Policy: &pb.GroupPolicy{Priority: pb.Priority_PRIORITY_HIGH, Preferred: []uint64{99, 2}, After: []string{"gone"}}},
 			"front": {Policy: &pb.GroupPolicy{After: []string{"db"}}},
 		},
 		Affinities: map[string]*pb.Affinity{

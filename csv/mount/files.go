@@ -144,7 +144,9 @@ func (f *fileSystem) sync(ino uint64, dataOnly bool) error {
 }
 
 func (f *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
-	allocate := func() error { return f.on(&in.InHeader).Allocate(in.NodeId, in.Mode, int64(in.Offset), int64(in.Length)) }
+	allocate := func() error {
+		return f.on(&in.InHeader).Allocate(in.NodeId, in.Mode, int64(in.Offset), int64(in.Length))
+	}
 	return status(f.retryWhileTrashShrinks(allocate(), allocate))
 }
 

@@ -94,9 +94,14 @@ func TestNothingIsDestroyedUnchecked(t *testing.T) {
 		name string
 		play func(smallVolume)
 	}{
-		{"revert without the ISO image", revertWithoutISO}, {"revert on a full volume", revertOnFullVolume},
-		{"revert of a copy", revertOfCopy}, {"copied settings", copiedSettings}, {"log of a namesake", logOfNamesake},
-		{"deleted directory", deletedDirectory}, {"restore", restoreIsChecked}, {"trash gives way", trashGivesWay},
+		{"revert without the ISO image", revertWithoutISO},
+		{"revert on a full volume", revertOnFullVolume},
+		{"revert of a copy", revertOfCopy},
+		{"copied settings", copiedSettings},
+		{"log of a namesake", logOfNamesake},
+		{"deleted directory", deletedDirectory},
+		{"restore", restoreIsChecked},
+		{"trash gives way", trashGivesWay},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v := smallVolume{s.In(t), t}
