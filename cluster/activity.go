@@ -57,7 +57,7 @@ func activitiesOf(s *pb.State, g *pb.Group) (out []activity) {
 	addBackups(s, g, add)
 	state, current := g.Status.GetState(), g.Status.GetEpoch() == g.Epoch
 	switch starting := current && state == pb.GroupState_GROUP_STATE_STARTING; {
-	case g.Desire == pb.Desire_DESIRE_STARTED && !(current && hasProcess(state)):
+	case g.Desire == pb.Desire_DESIRE_STARTED && (!current || !hasProcess(state)):
 		add(activity{op: opStart, idle: !starting, silent: starting && g.Status.Detail == movedHere})
 	case g.Desire != pb.Desire_DESIRE_STARTED && !isStopped(g) && !reverting(g) && g.Saved == nil:
 		add(activity{op: opStop})
@@ -173,7 +173,8 @@ func (d *Database) admitUnless(c *pb.Command, name string, op pb.Operation, refu
 	if own != nil && !own.Waiting && (own.Machine == name || own.NewName == name) {
 		return nil // the claim has kept everything else away
 	}
-	if a, is := inTheWay(d.s, name, op, c.GetClaim(), refuses); is && !(mutant.On("claim is ignored") && operations[a.op].kind != byOwner) {
+	a, is := inTheWay(d.s, name, op, c.GetClaim(), refuses)
+	if is && (operations[a.op].kind == byOwner || !mutant.On("claim is ignored")) {
 		return refuseFor(name, op, a)
 	}
 	return nil

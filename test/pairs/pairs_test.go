@@ -52,7 +52,8 @@ func (f fixture) fits(o operation) bool {
 	if !o.running && !o.off || f.absent {
 		return f.absent && !o.running && !o.off
 	}
-	return (f.running && o.running || !f.running && o.off) && f.names(o) && !(o.plain && f.checkpoints) && !(o.unreplicated && f.replica)
+	excluded := o.plain && f.checkpoints || o.unreplicated && f.replica
+	return (f.running && o.running || !f.running && o.off) && f.names(o) && !excluded
 }
 
 // names reports whether all that the command of an operation names exists.
@@ -145,7 +146,7 @@ func testRefusals(t *testing.T, first pb.Operation, seconds []pb.Operation) {
 		if res.Status == 0 || v.names(operations[second]) && !h.isNamedIn(res.Stderr) {
 			t.Errorf("`%s` has the status %d and says %q, want a refusal that names task %d", res.Command, res.Status, res.Stderr, h.task)
 		}
-		if second != first && !(first == opCleanup && second == pb.Operation_OPERATION_STORAGE_MOVE) { // those have the same effect
+		if second != first && (first != opCleanup || second != pb.Operation_OPERATION_STORAGE_MOVE) { // those have the same effect
 			outcomes = append(outcomes, outcome{second, "b", res})
 		}
 	}
@@ -173,7 +174,7 @@ func testPair(t *testing.T, first, second pb.Operation) {
 	case answer == cluster.Beside:
 		await(t, "the "+name+" has ended beside the first operation", c.ended)
 		// The new owner of a VM does its cleanup, and is not held.
-		if err := c.result.Err(); err != nil || !h.isOpen(t, v) && !(first == opCleanup && second == pb.Operation_OPERATION_MIGRATION) {
+		if err := c.result.Err(); err != nil || !h.isOpen(t, v) && (first != opCleanup || second != pb.Operation_OPERATION_MIGRATION) {
 			t.Errorf("the %s has ended with %v, want it to succeed while task %d is still open", name, err, h.task)
 		}
 	case answer == cluster.Waits:
@@ -190,7 +191,7 @@ func testPair(t *testing.T, first, second pb.Operation) {
 	}
 	h.release()
 	outcomes := []outcome{{first, "a", h.wait()}, {second, "b", c.wait()}}
-	if err := h.result.Err(); err != nil && answer != cluster.Interrupts && !(first == opRevert && second == opStop) {
+	if err := h.result.Err(); err != nil && answer != cluster.Interrupts && (first != opRevert || second != opStop) {
 		t.Errorf("the first operation has failed: %v", err)
 	}
 	if err := c.result.Err(); err != nil && fits && answer == cluster.Interrupts {
@@ -212,7 +213,7 @@ func checkOutcomes(t *testing.T, v *vm, outcomes []outcome) {
 		if succeeded && (o.op == opRevert || o.op == opRestore) {
 			returns++
 		}
-		if done := operations[o.op].done; done != nil && done(v, o.tag) != succeeded && !(succeeded && v.now() == "") && !sharesEffect(o, outcomes) {
+		if done := operations[o.op].done; done != nil && done(v, o.tag) != succeeded && (!succeeded || v.now() != "") && !sharesEffect(o, outcomes) {
 			t.Errorf("`%s` has the status %d (%s), but its effect is there: %v", o.Command, o.Status, o.Stderr, !succeeded)
 		}
 		if succeeded && o.op == pb.Operation_OPERATION_BACKUP && v.now() != "" {

@@ -61,7 +61,9 @@ func (c *claimCheck) replaces(n *node, claim *pb.TaskBegin, volume string) {
 		c.w.fail("claims", "%s replaces the disks of %s on %s, which has moved or is moving", n.name, g, volume)
 	}
 	for _, other := range c.w.nodes {
-		runs := func(m *machine) bool { return m.group == g && !m.p.dead && other.noded != nil && other.noded.permit() == nil }
+		runs := func(m *machine) bool {
+			return m.group == g && !m.p.dead && other.noded != nil && other.noded.permit() == nil
+		}
 		if slices.ContainsFunc(other.machines, runs) {
 			c.w.fail("claims", "%s replaces the disks of %s, which runs on %s", n.name, g, other.name)
 		}
