@@ -22,7 +22,7 @@ func (a ReleaseClaim) Lane() string { return "claims" }
 // abandonedClaims returns the actions for the claims of a node that no request on it holds.
 func abandonedClaims(s *pb.State, l Local) (out []Action) {
 	for _, t := range s.Claims {
-		if t.Node == l.Node && !l.Claims[t.Ref] {
+		if t.Node == l.Node && !l.Claims[t.Ref] && !mutant.On("claim outlives its holder") {
 			out = append(out, ReleaseClaim{Task: t.Id, Token: t.Ref})
 		}
 	}
@@ -130,7 +130,7 @@ func (d *Database) endClaim(c *pb.Command, t *pb.Task, outcome pb.TaskOutcome, r
 func (d *Database) followClaims(c *pb.Command) {
 	for _, t := range slices.Clone(d.s.Claims) {
 		n := d.s.Nodes[t.Node]
-		fenced := n.GetState() == pb.NodeState_NODE_STATE_DOWN && (fencedWhereReached(d.s, n) || mutant.On("claim ends before the fence"))
+		fenced := n.GetState() == pb.NodeState_NODE_STATE_DOWN && fencedWhereReached(d.s, n)
 		if n.GetEpoch() != t.NodeEpoch || fenced {
 			d.endClaim(c, t, taskFailed, "its node "+d.nodeName(t.Node)+" was lost")
 			d.event(c, Warning, "task-failed", t.Machine, "%s did not finish, because %s: repeat the command", TaskTitle(t), t.Reason)

@@ -68,7 +68,7 @@ var mutants = []struct {
 	{"services outlive the lease", "roles", 0, 20, "a service ends with its node's lease, though noded hangs"},
 	{"copy outlives a start", "storage", 0, 1, "a machine moves to another volume by the copy of what it has, and not by one of before it started"},
 	{"claim is ignored", "claims", 0, 1, "no VM starts or moves while a restore has claimed it"},
-	{"claim ends before the fence", "claims", 0, 1, "a claim ends with its node only when that can no longer write"},
+	{"claim outlives its holder", "claims", 0, 1, "a claim ends when the clusterd that held it was restarted"},
 	{"moves with an open capture", "backups", 0, 1, "a migration or a save begins only when nothing of a backup is left in QEMU"},
 	{"point named by its attempt", "backups", 0, 1, "a job stores one point at most, however often it is repeated"},
 	{"retention by name", "replicas", 0, 1, "a schedule expires only the points of the VM that it has backed up, not those of a namesake"},
