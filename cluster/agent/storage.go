@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"go.uber.org/zap"
@@ -15,6 +16,7 @@ import (
 	"quorate/cluster/replica"
 	"quorate/internal/hold"
 	"quorate/internal/qemucaps"
+	"quorate/internal/qmp"
 	"quorate/resources/vm"
 )
 
@@ -182,6 +184,8 @@ func (v *storageMoves) carry(ctx, wanted context.Context, act cluster.MoveStorag
 	case err == nil:
 	case mc.Gone():
 		return errors.New("its process ended")
+	case v.a.hasTasks() && (errors.Is(err, qmp.ErrClosed) || errors.Is(err, syscall.ECONNREFUSED)):
+		return errors.New("its process ended") // a moment before Gone knows it
 	case v.a.hasTasks():
 		return because(wanted, err) // the cleanup ends the mirror, when a backup beside it has ended
 	default:

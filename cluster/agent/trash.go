@@ -161,6 +161,7 @@ type volumeTrash struct {
 	changed, read time.Time
 	fullSince     time.Time
 	lastAvailable int64
+	sweep         volumeSweep
 
 	// tending is held while entries are deleted.
 	tending sync.Mutex
@@ -219,6 +220,9 @@ func (a *Agent) watchTrash() {
 				go func() {
 					defer t.polling.Unlock()
 					a.pollTrash(name, t, mine)
+					if mine {
+						a.sweepIncomplete(name, &t.sweep)
+					}
 				}()
 			}
 		}

@@ -15,6 +15,9 @@ import (
 func (m *Member) Until(ctx context.Context, limit time.Duration, what string, ok func(*pb.State) (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	if deadline, _ := ctx.Deadline(); time.Until(deadline) < limit-time.Second {
+		limit = time.Until(deadline).Round(time.Second) // the caller's --timeout is shorter
+	}
 	for {
 		next := m.DB.Next()
 		var done bool

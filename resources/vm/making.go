@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -44,13 +45,25 @@ func lockWhole(f *os.File) error {
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
 }
 
+// SweepIncomplete removes what a crash has left of an import, a clone, a restore or a deletion on a volume. It
+// reports whether such a directory remains, for example because its operation is still in progress.
+func SweepIncomplete(volumeRoot string) (remains bool) {
+	sweep(volumeRoot)
+	entries, err := os.ReadDir(volumeRoot)
+	return err != nil || slices.ContainsFunc(entries, isIncomplete)
+}
+
+func isIncomplete(e os.DirEntry) bool {
+	return e.IsDir() && strings.HasPrefix(e.Name(), ".") && strings.Contains(e.Name(), makingMark)
+}
+
 // sweep removes machines that a crash has left incomplete, or deleted in part: a large image may
 // fill a volume. It ignores errors.
 func sweep(volumeRoot string) {
 	sweepDeleted(volumeRoot)
 	entries, _ := os.ReadDir(volumeRoot)
 	for _, e := range entries {
-		if !e.IsDir() || !strings.HasPrefix(e.Name(), ".") || !strings.Contains(e.Name(), makingMark) {
+		if !isIncomplete(e) {
 			continue
 		}
 		folder := filepath.Join(volumeRoot, e.Name())

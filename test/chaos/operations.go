@@ -61,6 +61,9 @@ const (
 	mostVMs   = 4
 )
 
+// stopTimeout is short, because a guest misses the power button until it has booted.
+const stopTimeout = "4s"
+
 var volumes = []string{rig.Volume1, rig.Volume2}
 
 func (a *admin) start() {
@@ -232,7 +235,10 @@ func (a *admin) clone() {
 
 func (a *admin) importVM() {
 	if c, volume := a.newVM(&moment{imageVM, 0, never}); c != nil {
-		a.issue(c, "vm", "import", a.rig.Image, "--name", c.vm, "--volume", volume, "--memory", "32MiB", "--network", "br0")
+		res := a.issue(c, "vm", "import", a.rig.Image, "--name", c.vm, "--volume", volume, "--memory", "32MiB", "--network", "br0")
+		if res.Status == 0 {
+			a.issue(&command{vm: c.vm}, "vm", "set", c.vm, "--stop-timeout", stopTimeout)
+		}
 	}
 }
 

@@ -198,7 +198,8 @@ func (r *run) prepare(ctx context.Context) error {
 	for len(vms) < fewestVMs {
 		name := fmt.Sprint("m", r.history.nextNumber())
 		r.history.created(name)
-		errs, vms = append(errs, r.rig.AddVM(ctx, name, volumes[len(vms)%2])), append(vms, vmInfo{Name: name})
+		errs = append(errs, r.rig.AddVM(ctx, name, volumes[len(vms)%2]), r.tell(ctx, "vm", "set", name, "--stop-timeout", stopTimeout))
+		vms = append(vms, vmInfo{Name: name})
 	}
 	var points []pointInfo
 	errs = append(errs, r.ask(ctx, &points, "backup", "list"))

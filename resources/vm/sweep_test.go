@@ -1,0 +1,22 @@
+package vm
+
+import (
+	"os"
+	"testing"
+)
+
+func TestSweepWaitsForTheEndOfACopy(t *testing.T) {
+	root := t.TempDir()
+	incomplete, end, err := begin(root, "sql01")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !SweepIncomplete(root) {
+		t.Error("a copy in progress was removed, or not reported")
+	}
+	end() // as the death of its process would
+	remains := SweepIncomplete(root)
+	if _, err := os.Stat(incomplete); remains || err == nil {
+		t.Errorf("an abandoned copy was kept: remains is %v, and Stat returns %v", remains, err)
+	}
+}
