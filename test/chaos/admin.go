@@ -100,8 +100,8 @@ func (a *admin) issue(c *command, args ...string) rig.Result {
 }
 
 // change issues a command that sets one fact of the VM.
-func (a *admin) change(key, value string, args ...string) rig.Result {
-	return a.issue(&command{effects: []effect{{key, value}}}, args...)
+func (a *admin) change(key, value string, args ...string) {
+	a.issue(&command{effects: []effect{{key, value}}}, args...)
 }
 
 // query reports whether it got an answer. During a fault it may not.

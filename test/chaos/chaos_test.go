@@ -34,7 +34,8 @@ func TestChaos(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := options{seed: *seed, bin: *bin, logs: logs, progress: t.Logf, nodes: 2, admins: 3, round: 15 * time.Second, faults: []string{"full-target"}}
+	o := options{seed: *seed, bin: *bin, logs: logs, progress: t.Logf}
+	o.nodes, o.admins, o.round, o.faults = 2, 3, 15*time.Second, []string{"full-target"}
 	o.without = strings.FieldsFunc(*without, func(r rune) bool { return r == ',' })
 	if *minutes > 0 {
 		o.total, o.round = time.Duration(*minutes*float64(time.Minute)), 40*time.Second

@@ -101,7 +101,8 @@ func (r *run) adoptVMs(ctx context.Context) error {
 	errs := []error{err, filesErr}
 	for _, file := range files {
 		parts := strings.Split(file, "/")
-		if len(parts) == 3 && parts[2] == parts[1]+".yaml" && !slices.ContainsFunc(vms, func(vm vmInfo) bool { return vm.id() == vmID(parts[1]) }) {
+		isKnown := func(vm vmInfo) bool { return vm.id() == vmID(parts[1]) }
+		if len(parts) == 3 && parts[2] == parts[1]+".yaml" && !slices.ContainsFunc(vms, isKnown) {
 			errs = append(errs, r.tell(ctx, "vm", "add", parts[1]))
 		}
 	}
@@ -214,7 +215,8 @@ func (r *run) checkFiles(ctx context.Context) error {
 		}
 	}
 	for _, file := range files {
-		if !slices.Contains(required, file) && !slices.ContainsFunc(allowed, func(prefix string) bool { return strings.HasPrefix(file, prefix) }) {
+		isAllowed := slices.ContainsFunc(allowed, func(prefix string) bool { return strings.HasPrefix(file, prefix) })
+		if !slices.Contains(required, file) && !isAllowed {
 			errs = append(errs, fmt.Errorf("%s belongs to no VM", file))
 		}
 	}

@@ -122,7 +122,7 @@ func (h *history) forked() map[string]bool {
 		name, _ := restore.sets(restore.vm, "name")
 		for _, rename := range h.commands {
 			next, _ := rename.sets(restore.vm, "name")
-			if name != "" && next != "" && next != name && rename.outcome != refused && rename.begin < restore.until() && nameAge(next) > nameAge(name) {
+			if name != "" && nameAge(next) > nameAge(name) && rename.outcome != refused && rename.begin < restore.until() {
 				found[restore.vm] = true
 			}
 		}
