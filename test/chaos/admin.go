@@ -16,7 +16,7 @@ const (
 	// interruptShare is the share of commands that get a Ctrl-C.
 	interruptShare = 0.1
 	// meetShare is how often an administrator takes a VM on which a slow operation is in progress.
-	meetShare = 0.85
+	meetShare = 0.6
 	// misfitShare is how often an operation is tried that does not suit the VM's state.
 	misfitShare = 0.1
 	// commandTimeout is the --timeout of each command.
@@ -32,6 +32,8 @@ type admin struct {
 	ctx    context.Context
 	name   string
 	random *rand.Rand
+	// leads is set for the one administrator who arranges meetings.
+	leads bool
 
 	// These are drawn for each operation.
 	node string
@@ -46,17 +48,25 @@ func (a *admin) work(until time.Time) {
 		a.node = pick(a.random, a.rig.Lab.Nodes())
 		if a.vms = nil; !a.query(&a.vms, "vm", "list") || len(a.vms) == 0 {
 			time.Sleep(time.Second)
-			continue
-		}
-		a.vm = pick(a.random, a.vms)
-		busy := slices.DeleteFunc(slices.Clone(a.vms), func(vm vmInfo) bool { return !a.isBusy(vm.id()) })
-		if len(busy) > 0 && a.chance(meetShare) {
-			a.vm = pick(a.random, busy)
-		}
-		if a.op = a.drawOperation(); a.op != nil {
-			a.op.do(a)
+		} else if a.leads {
+			a.lead()
+		} else if a.chooseVM() {
+			if a.op = a.drawOperation(); a.op != nil {
+				a.op.do(a)
+			}
 		}
 	}
+}
+
+// chooseVM prefers the leader's VM if that may be met now, and then one with a slow operation.
+func (a *admin) chooseVM() bool {
+	reserved, mayMeet := a.meet()
+	free := slices.DeleteFunc(slices.Clone(a.vms), func(vm vmInfo) bool { return (vm.id() == reserved) != mayMeet })
+	busy := slices.DeleteFunc(slices.Clone(free), func(vm vmInfo) bool { return !a.isBusy(vm.id()) })
+	if a.vm = pick(a.random, free); len(busy) > 0 && a.chance(meetShare) {
+		a.vm = pick(a.random, busy)
+	}
+	return a.vm.Name != ""
 }
 
 func (a *admin) drawOperation() *operation {

@@ -8,6 +8,7 @@
 // The parts:
 //   - operations.go has a row for each command, with what it promises; faults.go has a row for each fault.
 //   - admin.go draws them. It prefers a VM on which a slow operation is in progress.
+//   - lead.go has one administrator arrange that slow operations begin, and are met by few others.
 //   - effects.go judges whether the cluster's state follows from the commands and their exit statuses.
 //   - disks.go judges whether what the guests found on their disks follows from their writes and the commands.
 //   - checks.go looks for processes, files and work that should not be there.

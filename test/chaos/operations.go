@@ -20,7 +20,9 @@ type operation struct {
 	slow bool
 	// needs is a command of clusterctl that earlier versions lack.
 	needs string
-	do    func(*admin)
+	// prepare makes a VM fit for a slow operation, beyond its state. It may be nil.
+	prepare func(*admin)
+	do      func(*admin)
 }
 
 var operations = []*operation{
@@ -32,12 +34,12 @@ var operations = []*operation{
 	{name: "quick-migrate", weight: 2, states: "online", slow: true, do: (*admin).quickMigrate},
 	{name: "move-storage", weight: 9, states: "online offline", slow: true, do: (*admin).moveStorage},
 	{name: "checkpoint", weight: 3, slow: true, do: (*admin).checkpoint},
-	{name: "revert", weight: 4, slow: true, do: (*admin).revert},
-	{name: "merge", weight: 4, slow: true, do: (*admin).merge},
+	{name: "revert", weight: 4, slow: true, prepare: (*admin).ensureCheckpoint, do: (*admin).revert},
+	{name: "merge", weight: 4, slow: true, prepare: (*admin).ensureCheckpoint, do: (*admin).merge},
 	{name: "backup", weight: 3, slow: true, do: (*admin).backup},
 	{name: "remove-point", weight: 1, do: (*admin).removePoint},
-	{name: "restore", weight: 7, states: "offline", slow: true, do: (*admin).restore},
-	{name: "restore-as", weight: 1, slow: true, do: (*admin).restoreAs},
+	{name: "restore", weight: 9, states: "offline", slow: true, prepare: (*admin).prepareRestore, do: (*admin).restore},
+	{name: "restore-as", weight: 1, slow: true, prepare: (*admin).ensurePoint, do: (*admin).restoreAs},
 	{name: "clone", weight: 2, slow: true, do: (*admin).clone},
 	{name: "import", weight: 1, do: (*admin).importVM},
 	{name: "rename", weight: 3, states: "offline", do: (*admin).rename},
@@ -185,15 +187,10 @@ func (a *admin) stallPoint(id string) {
 	}
 }
 
-// restore first deletes the checkpoints, as its refusal would advise.
 func (a *admin) restore() {
 	id, m := a.pickPoint()
 	if m == nil {
-		a.backup()
 		return
-	}
-	if _, has := a.pickCheckpoint(); has != nil && a.chance(0.7) {
-		a.change("checkpoint:*", "", "checkpoint", "delete", a.vm.Name, "--all")
 	}
 	a.stallPoint(id)
 	effects := []effect{{"name", a.vm.Name}, {"description", anyValue}, {"nic:*", anyValue}, {"disk:*", anyValue}}

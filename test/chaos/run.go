@@ -49,6 +49,7 @@ type run struct {
 	commandLog io.Writer
 	busy       map[string]int         // by VM: slow operations in progress
 	statuses   map[string]map[int]int // by operation and exit status: the number of commands
+	reserved   reservation
 	violations []violation
 }
 
@@ -154,7 +155,9 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	until := time.Now().Add(r.round)
 	random := func(worker int) *rand.Rand { return rand.New(rand.NewPCG(r.seed, round<<16|uint64(worker))) }
 	for i := 1; i <= r.admins; i++ {
-		workers.Go(func() { (&admin{run: r, ctx: ctx, name: fmt.Sprint("admin", i), random: random(i)}).work(until) })
+		workers.Go(func() {
+			(&admin{run: r, ctx: ctx, name: fmt.Sprint("admin", i), random: random(i), leads: i == 1}).work(until)
+		})
 	}
 	workers.Go(func() { r.injectFaults(ctx, random(0), until) })
 	workers.Wait()
