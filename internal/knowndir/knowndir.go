@@ -70,7 +70,8 @@ func check(stateDir, dir string, mounts func() ([]*procfs.MountInfo, error)) err
 	if err != nil {
 		return err
 	}
-	return durable.Write(path, text, 0o600)
+	_ = durable.Write(path, text, 0o600) // a full system disk must not keep the node from the directory; the next call retries
+	return nil
 }
 
 func contains(parent, path string) bool {
