@@ -90,9 +90,9 @@ var operations = map[pb.Operation]operation{
 	opCheckpointClone: {"checkpoint-clone", "clone of a checkpoint", "cloned", "bbbb Rb bbw bb Rbb RR RRR bR", byHandler},
 	opCreate:          {"create", "creation", "created", "RbRR Rb RRw ww RRR RR RRR RR", byHandler},
 	opImport:          {"import", "import", "imported", "RbRR Rb RRw ww RRR RR RRR RR", byHandler},
-	opRename:          {"rename", "rename", "renamed", "RbRR Rb RRw ww RRR RR RRR RR", byHandlerWhileOff},
-	opTemplate:        {"template", "conversion", "converted", "RbRR Rb RRw ww RRR RR RRR RR", byHandlerWhileOff},
-	opDelete:          {"delete", "deletion", "removed", "RbRR Rb RRw ww RRR RR RRR RR", byHandlerWhileOff},
+	opRename:          {"rename", "rename", "renamed", "RbRR Rb RRR ww RRR RR RRR RR", byHandlerWhileOff},
+	opTemplate:        {"template", "conversion", "converted", "RbRR Rb RRR ww RRR RR RRR RR", byHandlerWhileOff},
+	opDelete:          {"delete", "deletion", "removed", "RbRR Rb RRR ww RRR RR RRR RR", byHandlerWhileOff},
 	opSettingsChange:  {"settings-change", "change of the settings", "changed", "wwww bb wwb bb wbb RR www ww", byHandler},
 	opDiskChange:      {"disk-change", "change of the disks", "changed", "wwww wb www ww www RR www ww", byHandler},
 }

@@ -66,7 +66,9 @@ func TestScheduleRemovesExpiredPointsFromAFullTarget(t *testing.T) {
 	t.Cleanup(func() { unix.Unmount(b.target, unix.MNT_DETACH) })
 	b.must(nil, os.WriteFile(filepath.Join(b.target, "quorate-backups.json"), marker, 0o600))
 	b.create("m", "one.")
-	overwrite := func(content string) { b.must(nil, os.WriteFile(b.disk("m"), []byte(strings.Repeat(content, 1<<18)), 0o600)) }
+	overwrite := func(content string) {
+		b.must(nil, os.WriteFile(b.disk("m"), []byte(strings.Repeat(content, 1<<18)), 0o600))
+	}
 	b.night("m")
 	overwrite("two.")
 	second := b.night("m")
