@@ -88,7 +88,7 @@ func (m *Member) checkRevertFiles(g *pb.Group, to *pb.Checkpoint, folder string)
 		}
 	}
 	need := int64(len(disks.All)+1) * revertSpace
-	if free, err := m.Bin(g.Volume).Available(); err == nil && free < need {
+	if free, err := m.Bin(g.Volume).AvailableFor(need); err == nil && free < need {
 		return refusal("%s is full: a revert of %s needs %d MiB for new overlays before it can discard the old ones, and %d KiB are free. "+
 			"Nothing was changed: free that much, or make the LUN larger and run `clusterctl csv grow %s`",
 			g.Volume, g.Name, need>>20, free>>10, shell.Quote(g.Volume))

@@ -27,7 +27,7 @@ func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.Bac
 	if err != nil {
 		return coded(r.noticed(ctx, err))
 	}
-	free, err := r.m.Bin(to.Volume).Available()
+	free, err := r.m.Bin(to.Volume).AvailableFor(need)
 	if err != nil || free >= need {
 		return err
 	}

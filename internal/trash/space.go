@@ -154,3 +154,11 @@ func (b Bin) Sweep() error {
 	}
 	return err
 }
+
+// AvailableFor is Available for a caller that needs so many bytes. It does not read the entries if that much is free without them.
+func (b Bin) AvailableFor(need int64) (int64, error) {
+	if _, free, err := b.Space(); err != nil || free >= need {
+		return free, err
+	}
+	return b.Available()
+}
