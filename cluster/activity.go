@@ -94,7 +94,7 @@ func addCheckpointWork(g *pb.Group, add func(activity)) {
 	}
 	switch r := cp.Request; {
 	case r.GetRevert() != 0:
-		add(activity{op: opRevert, ref: r.Id, detail: "to the checkpoint " + r.Name})
+		add(activity{op: opRevert, ref: r.Id, detail: "to the checkpoint " + r.Name, queued: cp.Work == 0})
 	case r != nil:
 		add(activity{op: opCheckpoint, ref: r.Id, detail: "named " + r.Name, queued: cp.Work == 0})
 	}

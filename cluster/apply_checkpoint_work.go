@@ -20,12 +20,15 @@ func mayBeginWork(g *pb.Group) bool {
 
 // workClaimed reports whether a claim keeps the next work on the checkpoints of a machine from beginning.
 func workClaimed(s *pb.State, g *pb.Group) bool {
-	op := opMerge
-	if checkpointsBusy(g) || CheckpointsUnsettled(g) {
-		op = opCheckpoint
+	_, holdsRequest := claimHolding(s, g.Name, opCheckpoint)
+	_, holdsMerge := claimHolding(s, g.Name, opMerge)
+	switch {
+	case checkpointsBusy(g):
+		return holdsRequest
+	case CheckpointsUnsettled(g): // the work writes only the list of checkpoints, which a backup waits for
+		return holdsRequest && holdsMerge
 	}
-	_, held := claimHolding(s, g.Name, op)
-	return held
+	return holdsMerge
 }
 
 func (d *Database) checkpointsBegin(c *pb.Command, k *pb.CheckpointsBegin) *pb.Result {

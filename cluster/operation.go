@@ -93,7 +93,7 @@ var operations = map[pb.Operation]operation{
 	opRename:          {"rename", "rename", "renamed", "RbRR Rb RRR ww RRR RR RRR RR", byHandlerWhileOff},
 	opTemplate:        {"template", "conversion", "converted", "RbRR Rb RRR ww RRR RR RRR RR", byHandlerWhileOff},
 	opDelete:          {"delete", "deletion", "removed", "RbRR Rb RRR ww RRR RR RRR RR", byHandlerWhileOff},
-	opSettingsChange:  {"settings-change", "change of the settings", "changed", "wwww bb wwb bb wbb RR www ww", byHandler},
+	opSettingsChange:  {"settings-change", "change of the settings", "changed", "wwww wb wwb bb wbb RR www ww", byHandler},
 	opDiskChange:      {"disk-change", "change of the disks", "changed", "wwww wb www ww www RR www ww", byHandler},
 }
 

@@ -11,6 +11,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/claim"
 	"quorate/cluster/member"
 	"quorate/internal/shell"
 	"quorate/resources/vm"
@@ -31,7 +32,7 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 	if err := m.Claims.Refusal(ctx, op, name); err != nil {
 		return nil, err
 	}
-	if _, err := savedForChange(m, r.Msg); err != nil {
+	if _, err := savedForChange(ctx, m, r.Msg); err != nil {
 		return nil, err
 	}
 	at, err := locate(ctx, m, name)
@@ -53,7 +54,7 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 	}
 	res := &apipb.VmChangeResponse{}
 	err = changeHere(ctx, m, &pb.TaskBegin{Operation: op, Machine: name}, func(ctx context.Context, folder string) (err error) {
-		if res.Saved, err = savedForChange(m, r.Msg); err != nil {
+		if res.Saved, err = savedForChange(ctx, m, r.Msg); err != nil {
 			return err
 		}
 		c, trashed, err := m.TrashDisk(filepath.Base(filepath.Dir(folder)), c)
@@ -86,11 +87,16 @@ func checkDiskChange(ctx context.Context, m *member.Member, name, folder string,
 	return nil
 }
 
+// isSaved reports whether a machine is saved, or is being saved. A save that was asked for after the claim of ctx has not begun.
+func isSaved(ctx context.Context, g *pb.Group) bool {
+	return g.GetSaved() != nil || g.GetSaving() != nil && claim.ID(ctx) == 0
+}
+
 // savedForChange reports whether a machine is saved, and refuses a change that its saved state does not allow.
-func savedForChange(m *member.Member, r *apipb.VmChangeRequest) (saved bool, err error) {
+func savedForChange(ctx context.Context, m *member.Member, r *apipb.VmChangeRequest) (saved bool, err error) {
 	m.DB.View(func(s *pb.State) {
 		g := s.Groups[r.Name]
-		saved = g.GetSaved() != nil || g.GetSaving() != nil
+		saved = isSaved(ctx, g)
 		switch {
 		case g != nil && g.Type != cluster.TypeVM:
 			err = fmt.Errorf("%s is not a machine: see `clusterctl group set --help`", r.Name)

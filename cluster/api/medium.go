@@ -20,7 +20,10 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 		return nil, err
 	}
 	name, root := r.Msg.Name, agent.ByRoot(ctx, r.Msg.ByRoot)
-	m.DB.View(func(s *pb.State) { err = mediumMayChange(s, name) })
+	if err := m.Claims.Refusal(ctx, pb.Operation_OPERATION_SETTINGS_CHANGE, name); err != nil {
+		return nil, err
+	}
+	m.DB.View(func(s *pb.State) { err = mediumMayChange(ctx, s, name) })
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
@@ -49,7 +52,7 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 	}
 	res := &apipb.VmMediumResponse{Iso: iso}
 	err = changeHere(ctx, m, task, func(ctx context.Context, folder string) (err error) {
-		if m.DB.View(func(s *pb.State) { err = mediumMayChange(s, name) }); err != nil {
+		if m.DB.View(func(s *pb.State) { err = mediumMayChange(ctx, s, name) }); err != nil {
 			return connect.NewError(connect.CodeFailedPrecondition, err)
 		}
 		res.Running, err = m.ChangeMedium(ctx, name, folder, iso, r.Msg.Force)
@@ -59,12 +62,12 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 }
 
 // mediumMayChange refuses what has no drive of its own, or whose drive is in a saved state.
-func mediumMayChange(s *pb.State, name string) error {
+func mediumMayChange(ctx context.Context, s *pb.State, name string) error {
 	g := s.Groups[name]
 	switch {
 	case g != nil && g.Type != cluster.TypeVM:
 		return fmt.Errorf("%s is not a machine, and has no CD drive", name)
-	case g.GetSaved() != nil || g.GetSaving() != nil:
+	case isSaved(ctx, g):
 		return fmt.Errorf("%s is saved, and continues with the medium that is in its drive: start it first", name)
 	}
 	return nil
