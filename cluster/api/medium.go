@@ -23,7 +23,7 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 	if err := m.Claims.Refusal(ctx, pb.Operation_OPERATION_SETTINGS_CHANGE, name); err != nil {
 		return nil, err
 	}
-	m.DB.View(func(s *pb.State) { err = mediumMayChange(ctx, s, name) })
+	m.DB.View(func(s *pb.State) { err = mediumMayChange(s, name) })
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
@@ -52,7 +52,12 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 	}
 	res := &apipb.VmMediumResponse{Iso: iso}
 	err = changeHere(ctx, m, task, func(ctx context.Context, folder string) (err error) {
-		if m.DB.View(func(s *pb.State) { err = mediumMayChange(ctx, s, name) }); err != nil {
+		m.DB.View(func(s *pb.State) {
+			if isSaved(ctx, s.Groups[name]) { // while the claim waited
+				err = mediumMayChange(s, name)
+			}
+		})
+		if err != nil {
 			return connect.NewError(connect.CodeFailedPrecondition, err)
 		}
 		res.Running, err = m.ChangeMedium(ctx, name, folder, iso, r.Msg.Force)
@@ -62,12 +67,12 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 }
 
 // mediumMayChange refuses what has no drive of its own, or whose drive is in a saved state.
-func mediumMayChange(ctx context.Context, s *pb.State, name string) error {
+func mediumMayChange(s *pb.State, name string) error {
 	g := s.Groups[name]
 	switch {
 	case g != nil && g.Type != cluster.TypeVM:
 		return fmt.Errorf("%s is not a machine, and has no CD drive", name)
-	case isSaved(ctx, g):
+	case g.GetSaved() != nil || g.GetSaving() != nil:
 		return fmt.Errorf("%s is saved, and continues with the medium that is in its drive: start it first", name)
 	}
 	return nil
