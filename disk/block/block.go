@@ -230,6 +230,7 @@ func (d *device) flushing(o *opened, n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	o.flushes += n
+	o.flushed = time.Now()
 }
 
 // enter counts a command on the present path, or looks for one. session is the session to which the

@@ -61,7 +61,8 @@ func (d *device) spare(o *opened, c *call, answer <-chan struct{}) bool {
 	case d.patient(c) || c.kind == reset || !closed(answer):
 		return false
 	}
-	return o.flushes > 0 || o.reset.After(c.began)
+	// A command that waited behind a flush needs its own time after it.
+	return o.flushes > 0 || time.Since(o.flushed) < d.o.Timeout || o.reset.After(c.began)
 }
 
 func closed(c <-chan struct{}) bool {

@@ -53,6 +53,9 @@ func TestLongFlush(t *testing.T) {
 			if cdb[0] == opFlush || cdb[0] == opWrite {
 				<-free
 			}
+			if cdb[0] == opWrite {
+				time.Sleep(time.Second) // the unit executes it after the flush
+			}
 			return scsi.Result{}, nil
 		})
 		both := func() chan error {
@@ -84,6 +87,7 @@ func TestLongFlush(t *testing.T) {
 		}
 		b.set("sda", false)
 		close(free)
+		time.Sleep(time.Second) // the bubble's clock; lets the write end
 	})
 }
 

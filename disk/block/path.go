@@ -122,9 +122,10 @@ type opened struct {
 	fresh   bool // nobody was informed yet that the opening has changed; guarded
 	inside  int  // commands in the kernel; the last one to finish closes fd; guarded
 	over    bool // guarded
-	// flushes are in progress, reset is when the unit last reported a reset, and asked is closed
-	// when the path has answered a test. All three are guarded.
+	// flushes are in progress, flushed is when one last began or ended, reset is when the unit last reported
+	// a reset, and asked is closed when the path has answered a test. All four are guarded.
 	flushes int
+	flushed time.Time
 	reset   time.Time
 	asked   chan struct{}
 }
