@@ -274,6 +274,9 @@ func (h *holder) answer(m message, f *os.File) (message, *os.File) {
 		return message{Name: m.Name, Init: old.Init, Meta: old.Meta}, old.Dev
 	case m.Op == opLease:
 		h.until, h.done = m.Until, m.Until == 0
+		if h.o.Clock() < h.until {
+			h.silent = 0 // a renewal counts even if it has expired again when the holder next looks
+		}
 		h.changedLocked()
 		return message{}, nil
 	}
