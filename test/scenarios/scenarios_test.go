@@ -106,8 +106,10 @@ func play(t *testing.T, nodes int, row []scenario) {
 			sc.play(in)
 			in.Healthy()
 		})
-		if !ok {
-			return // what follows would fail by it
+		if !ok && s != nil {
+			// The next scenario gets a new cluster, because it would fail on what this one has left.
+			s.Close()
+			s = nil
 		}
 	}
 	if s != nil {

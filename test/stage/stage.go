@@ -42,6 +42,7 @@ type watched struct {
 	consoles []string // files, each what one node said while it had power
 	watching map[string]context.CancelFunc
 	wg       sync.WaitGroup
+	closed   sync.Once
 }
 
 // Raise brings a lab up; it goes down with the test.
@@ -74,25 +75,30 @@ func raise(t *testing.T, o lab.Options) *Stage {
 		t.Fatal(err)
 	}
 	s := &Stage{t: t, Lab: l, dir: dir, began: time.Now(), watched: &watched{watching: map[string]context.CancelFunc{}}}
-	t.Cleanup(func() {
-		if t.Failed() {
-			s.dump()
-		}
-		for _, stop := range s.watching {
-			stop()
-		}
-		if err := l.Down(); err != nil {
-			t.Error(err)
-		}
-		s.wg.Wait()
-		_ = os.RemoveAll(dir)
-	})
+	t.Cleanup(s.Close)
 	for _, n := range l.Nodes() {
 		s.watch(n)
 		s.Answers(n)
 	}
 	s.Tell("%d nodes and a SAN are up", o.Nodes)
 	return s
+}
+
+// Close takes the lab down before the end of the test, and logs the nodes' last lines if the test has failed.
+func (s *Stage) Close() {
+	s.closed.Do(func() {
+		if s.t.Failed() {
+			s.dump()
+		}
+		for _, stop := range s.watching {
+			stop()
+		}
+		if err := s.Lab.Down(); err != nil {
+			s.t.Errorf("take the lab down: %v", err)
+		}
+		s.wg.Wait()
+		_ = os.RemoveAll(s.dir)
+	})
 }
 
 // In is the stage as a subtest sees it.
