@@ -1729,6 +1729,7 @@ type Task struct {
 	NodeEpoch     uint64 `protobuf:"varint,16,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`
 	Waiting       bool   `protobuf:"varint,17,opt,name=waiting,proto3" json:"waiting,omitempty"`     // for other operations to end; its holder has not touched anything
 	Committed     bool   `protobuf:"varint,18,opt,name=committed,proto3" json:"committed,omitempty"` // its holder is changing the VM, so it cannot be cancelled any more
+	CommittedMs   int64  `protobuf:"varint,1500,opt,name=committed_ms,json=committedMs,proto3" json:"committed_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1887,6 +1888,13 @@ func (x *Task) GetCommitted() bool {
 		return x.Committed
 	}
 	return false
+}
+
+func (x *Task) GetCommittedMs() int64 {
+	if x != nil {
+		return x.CommittedMs
+	}
+	return 0
 }
 
 type Tasks struct {
@@ -9076,8 +9084,9 @@ type Checkpoints struct {
 	FailedWhy     string             `protobuf:"bytes,12,opt,name=failed_why,json=failedWhy,proto3" json:"failed_why,omitempty"`
 	Fault         string             `protobuf:"bytes,13,opt,name=fault,proto3" json:"fault,omitempty"` // why the latest merge has failed; empty: it did not
 	FaultMs       int64              `protobuf:"varint,14,opt,name=fault_ms,json=faultMs,proto3" json:"fault_ms,omitempty"`
-	Large         int64              `protobuf:"varint,15,opt,name=large,proto3" json:"large,omitempty"`                                  // bytes that the layers take, if that was warned of
-	PostponedMs   int64              `protobuf:"varint,1400,opt,name=postponed_ms,json=postponedMs,proto3" json:"postponed_ms,omitempty"` // when a merge was cancelled; 0: merges are not postponed
+	Large         int64              `protobuf:"varint,15,opt,name=large,proto3" json:"large,omitempty"`                                        // bytes that the layers take, if that was warned of
+	PostponedMs   int64              `protobuf:"varint,1400,opt,name=postponed_ms,json=postponedMs,proto3" json:"postponed_ms,omitempty"`       // when a merge was cancelled; 0: merges are not postponed
+	OnlyDeletions uint64             `protobuf:"varint,1500,opt,name=only_deletions,json=onlyDeletions,proto3" json:"only_deletions,omitempty"` // a revision that differs from the settled one only by deleted checkpoints
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9220,6 +9229,13 @@ func (x *Checkpoints) GetLarge() int64 {
 func (x *Checkpoints) GetPostponedMs() int64 {
 	if x != nil {
 		return x.PostponedMs
+	}
+	return 0
+}
+
+func (x *Checkpoints) GetOnlyDeletions() uint64 {
+	if x != nil {
+		return x.OnlyDeletions
 	}
 	return 0
 }
@@ -10002,10 +10018,12 @@ type Migration struct {
 	Cancel        bool                   `protobuf:"varint,7,opt,name=cancel,proto3" json:"cancel,omitempty"`
 	StartedMs     int64                  `protobuf:"varint,8,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
 	Options       *MigrationOptions      `protobuf:"bytes,150,opt,name=options,proto3" json:"options,omitempty"`
-	Priority      uint32                 `protobuf:"varint,151,opt,name=priority,proto3" json:"priority,omitempty"` // the higher goes first
-	Begun         bool                   `protobuf:"varint,152,opt,name=begun,proto3" json:"begun,omitempty"`       // out of the queue
-	Drain         bool                   `protobuf:"varint,190,opt,name=drain,proto3" json:"drain,omitempty"`       // for the drain of its source, or after that of its target
-	Failback      bool                   `protobuf:"varint,200,opt,name=failback,proto3" json:"failback,omitempty"` // back to where the group was, by its policy
+	Priority      uint32                 `protobuf:"varint,151,opt,name=priority,proto3" json:"priority,omitempty"`                     // the higher goes first
+	Begun         bool                   `protobuf:"varint,152,opt,name=begun,proto3" json:"begun,omitempty"`                           // out of the queue
+	Drain         bool                   `protobuf:"varint,190,opt,name=drain,proto3" json:"drain,omitempty"`                           // for the drain of its source, or after that of its target
+	Failback      bool                   `protobuf:"varint,200,opt,name=failback,proto3" json:"failback,omitempty"`                     // back to where the group was, by its policy
+	BegunMs       int64                  `protobuf:"varint,1500,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`       // when it last left the queue
+	YieldedTo     uint64                 `protobuf:"varint,1501,opt,name=yielded_to,json=yieldedTo,proto3" json:"yielded_to,omitempty"` // the backup job for which it last returned to the queue
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10115,6 +10133,20 @@ func (x *Migration) GetFailback() bool {
 		return x.Failback
 	}
 	return false
+}
+
+func (x *Migration) GetBegunMs() int64 {
+	if x != nil {
+		return x.BegunMs
+	}
+	return 0
+}
+
+func (x *Migration) GetYieldedTo() uint64 {
+	if x != nil {
+		return x.YieldedTo
+	}
+	return 0
 }
 
 type Event struct {
@@ -19850,6 +19882,7 @@ type MigrationEnd struct {
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	YieldsTo      uint64                 `protobuf:"varint,1500,opt,name=yields_to,json=yieldsTo,proto3" json:"yields_to,omitempty"` // only its copy has ended: it returns to the queue until this backup job is done
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19903,6 +19936,13 @@ func (x *MigrationEnd) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *MigrationEnd) GetYieldsTo() uint64 {
+	if x != nil {
+		return x.YieldsTo
+	}
+	return 0
 }
 
 type MigrationCancel struct {
@@ -21517,7 +21557,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"TasksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.quorate.cluster.v1.TasksR\x05value:\x028\x01\"\x83\x04\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.quorate.cluster.v1.TasksR\x05value:\x028\x01\"\xa7\x04\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12;\n" +
 	"\toperation\x18\x02 \x01(\x0e2\x1d.quorate.cluster.v1.OperationR\toperation\x12\x18\n" +
@@ -21538,7 +21578,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"node_epoch\x18\x10 \x01(\x04R\tnodeEpoch\x12\x18\n" +
 	"\awaiting\x18\x11 \x01(\bR\awaiting\x12\x1c\n" +
-	"\tcommitted\x18\x12 \x01(\bR\tcommitted\"5\n" +
+	"\tcommitted\x18\x12 \x01(\bR\tcommitted\x12\"\n" +
+	"\fcommitted_ms\x18\xdc\v \x01(\x03R\vcommittedMs\"5\n" +
 	"\x05Tasks\x12,\n" +
 	"\x04list\x18\x01 \x03(\v2\x18.quorate.cluster.v1.TaskR\x04list\"N\n" +
 	"\bLeftover\x12\x16\n" +
@@ -22262,7 +22303,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x02by\x18\t \x01(\v2\x1b.quorate.cluster.v1.SavedByR\x02by\x12\x12\n" +
 	"\x04move\x18\n" +
 	" \x01(\x04R\x04move\x12\x1d\n" +
-	"\x06revert\x18\xe8\a \x01(\x04B\x04\x88\xb5\x18\rR\x06revert\"\x8a\x04\n" +
+	"\x06revert\x18\xe8\a \x01(\x04B\x04\x88\xb5\x18\rR\x06revert\"\xb8\x04\n" +
 	"\vCheckpoints\x122\n" +
 	"\x04list\x18\x01 \x03(\v2\x1e.quorate.cluster.v1.CheckpointR\x04list\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\x04R\acurrent\x12\x10\n" +
@@ -22282,7 +22323,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bfault_ms\x18\x0e \x01(\x03R\afaultMs\x12\x14\n" +
 	"\x05large\x18\x0f \x01(\x03R\x05large\x12(\n" +
 	"\fpostponed_ms\x18\xf8\n" +
-	" \x01(\x03B\x04\x88\xb5\x18\x10R\vpostponedMs\"\x89\x02\n" +
+	" \x01(\x03B\x04\x88\xb5\x18\x10R\vpostponedMs\x12,\n" +
+	"\x0eonly_deletions\x18\xdc\v \x01(\x04B\x04\x88\xb5\x18\x10R\ronlyDeletions\"\x89\x02\n" +
 	"\n" +
 	"Checkpoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
@@ -22358,7 +22400,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"memory_mib\x18\xbc\x05 \x01(\x04B\x04\x90\xb5\x18\x01R\tmemoryMib\x12\x19\n" +
 	"\x04cpus\x18\xbd\x05 \x01(\rB\x04\x90\xb5\x18\x01R\x04cpus\x126\n" +
-	"\x05cards\x18\xbe\x05 \x01(\v2\x19.quorate.cluster.v1.CardsB\x04\x90\xb5\x18\x01R\x05cards\"\xc1\x02\n" +
+	"\x05cards\x18\xbe\x05 \x01(\v2\x19.quorate.cluster.v1.CardsB\x04\x90\xb5\x18\x01R\x05cards\"\x89\x03\n" +
 	"\tMigration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x0e\n" +
@@ -22371,7 +22413,10 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bpriority\x18\x97\x01 \x01(\rR\bpriority\x12\x15\n" +
 	"\x05begun\x18\x98\x01 \x01(\bR\x05begun\x12\x15\n" +
 	"\x05drain\x18\xbe\x01 \x01(\bR\x05drain\x12\x1b\n" +
-	"\bfailback\x18\xc8\x01 \x01(\bR\bfailbackJ\x04\b\x05\x10\x06J\x04\b\x06\x10\a\"\x94\x01\n" +
+	"\bfailback\x18\xc8\x01 \x01(\bR\bfailback\x12 \n" +
+	"\bbegun_ms\x18\xdc\v \x01(\x03B\x04\x88\xb5\x18\x10R\abegunMs\x12$\n" +
+	"\n" +
+	"yielded_to\x18\xdd\v \x01(\x04B\x04\x88\xb5\x18\x10R\tyieldedToJ\x04\b\x05\x10\x06J\x04\b\x06\x10\a\"\x94\x01\n" +
 	"\x05Event\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x14\n" +
@@ -23089,11 +23134,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x0fMigrationSwitch\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"L\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"p\n" +
 	"\fMigrationEnd\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"?\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\"\n" +
+	"\tyields_to\x18\xdc\v \x01(\x04B\x04\x88\xb5\x18\x10R\byieldsTo\"?\n" +
 	"\x0fMigrationCancel\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"^\n" +
