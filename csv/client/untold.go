@@ -80,7 +80,12 @@ func (c *Client) note(in *inode, h held, off, to int64) error {
 // not wait. The result is stored, or ignored: a writer without space requests it again. mu is held.
 func (c *Client) askAhead(in *inode, last uint64) {
 	end, _ := in.segs.find(last, volume.Extent.Hole)
-	if end == in.asked || end-last >= in.segs.writtenBefore(last, enoughAhead) || end >= volume.MaxFileSize/volume.BlockSize {
+	enough := in.segs.writtenBefore(last, enoughAhead)
+	if in.asked < end {
+		// The coordinator gives a small share of the free space. Asking again while that lasts would take all of it.
+		enough = min(enough, end-in.asked)
+	}
+	if end == in.asked || end-last >= enough || end >= volume.MaxFileSize/volume.BlockSize {
 		return
 	}
 	in.asked = end

@@ -29,6 +29,7 @@ func (c *Coordinator) freeProvisionalLocked() bool {
 		}
 		if !c.v.MayHaveProvisional(ino, p) { // its writer keeps the lease
 			delete(c.provisional, ino)
+			c.cond.Broadcast() // for awaitFreeing
 			continue
 		}
 		ask, ok := c.leases.Exclude(ino)

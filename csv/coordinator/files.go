@@ -267,7 +267,7 @@ func (r *request) notZeroed(ino uint64, err error) error {
 }
 
 func (r *request) statFS() (*csvpb.Response, error) {
-	if err := r.wait(func() bool { return true }); err != nil {
+	if err := r.awaitFreeing(freeingWaitForStatFS); err != nil {
 		return nil, err
 	}
 	u := r.v.Usage()

@@ -33,6 +33,11 @@ func (c *Coordinator) handle(s *session, m *csvpb.Request) {
 	}()
 	r := &request{Coordinator: c, s: s, id: m.Id, key: resultKey(m)}
 	resp, err := r.dispatch(m)
+	if errors.Is(err, syscall.ENOSPC) && needsSpace(m) {
+		if err = r.awaitFreeing(freeingWaitForSpace); err == nil {
+			resp, err = r.dispatch(m)
+		}
+	}
 	if errors.Is(err, errSilent) {
 		return
 	}

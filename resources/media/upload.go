@@ -193,7 +193,11 @@ func (u *Upload) flush() error {
 		return fmt.Errorf("write %s: %w", u.f.Name(), err)
 	}
 	_ = unix.Fadvise(int(u.f.Fd()), 0, u.size, unix.FADV_DONTNEED) // only a hint
-	return room(u.dir, 0)
+	var st unix.Stat_t
+	if err := unix.Fstat(int(u.f.Fd()), &st); err != nil {
+		return fmt.Errorf("check %s: %w", u.f.Name(), err)
+	}
+	return room(u.dir, min(0, u.size-st.Blocks*512)) // space that the file got in advance is not used yet
 }
 
 // Commit gives the medium its name when it is complete, with this size and SHA-256. It is then durable.
