@@ -2,11 +2,13 @@ package mount
 
 import (
 	"errors"
+	"slices"
 	"syscall"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
+	"quorate/csv/csvpb"
 	"quorate/internal/trash"
 )
 
@@ -18,7 +20,7 @@ const (
 )
 
 // retryWhileTrashShrinks repeats an operation that has failed with err, as long as the volume is full and
-// its trash is not empty. clusterd deletes the oldest entries as soon as it sees that little is free, but a
+// its trash holds space. clusterd deletes the oldest entries as soon as it sees that little is free, but a
 // fast writer can use up the rest before that.
 func (f *fileSystem) retryWhileTrashShrinks(err error, op func() error) error {
 	for end := time.Now().Add(trashPatience); errors.Is(err, syscall.ENOSPC) && time.Now().Before(end); {
@@ -26,7 +28,7 @@ func (f *fileSystem) retryWhileTrashShrinks(err error, op func() error) error {
 		if missing != nil || dir == nil {
 			return err
 		}
-		if entries, _ := f.c.ReadDir(dir.Ino); len(entries) == 0 {
+		if !f.trashHoldsSpace(dir.Ino) {
 			return op() // its last entry may have been deleted since the failure
 		}
 		select {
@@ -37,4 +39,15 @@ func (f *fileSystem) retryWhileTrashShrinks(err error, op func() error) error {
 		err = op()
 	}
 	return err
+}
+
+// trashHoldsSpace reports whether the trash in a directory has an entry that clusterd can delete, or is deleting.
+func (f *fileSystem) trashHoldsSpace(dir uint64) bool {
+	entries, _ := f.c.ReadDir(dir) // a trash that cannot be read frees nothing
+	return slices.ContainsFunc(entries, func(e *csvpb.Entry) bool {
+		return trash.HoldsSpace(string(e.Name), func(name string) bool {
+			_, err := f.c.Lookup(e.Ino, name)
+			return err == nil
+		})
+	})
 }

@@ -36,3 +36,24 @@ func TestWriteToAFullVolumeWaitsForTheTrash(t *testing.T) {
 		t.Errorf("a write that does not fit although the trash is empty: %v, want ENOSPC", err)
 	}
 }
+
+// TestWriteDoesNotWaitForATrashWithoutContent writes the description of an entry, as a deletion on a full volume does.
+func TestWriteDoesNotWaitForATrashWithoutContent(t *testing.T) {
+	n := newRig(t, memoryLUN(128<<20)).mount(2)
+	entry := filepath.Join(n.dir, ".trash", "0123abcd")
+	must(t, os.MkdirAll(entry, 0o700))
+	if err := n.Allocate(openSparse(t, n, "filler", 0), 0, 0, 128<<20); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("reserving the whole LUN: %v, want ENOSPC", err)
+	}
+	written := make(chan error, 1)
+	go func() { written <- os.WriteFile(filepath.Join(entry, "entry.json"), []byte("{}"), 0o600) }()
+	select {
+	case err := <-written:
+		if !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("a write to the full volume: %v, want ENOSPC", err)
+		}
+	case <-time.After(15 * time.Second):
+		t.Error("the write waits for a trash that has nothing to free")
+		<-written
+	}
+}

@@ -84,6 +84,14 @@ func (b Bin) deleting() bool {
 	})
 }
 
+// HoldsSpace reports whether a name in the directory of a trash is an entry, or one that is being deleted. has
+// reports whether a name exists below it. An entry that has no content yet has no space to give, and
+// the write that asks may be that of its own description.
+func HoldsSpace(name string, has func(name string) bool) bool {
+	id, gone := strings.CutSuffix(name, goneSuffix)
+	return validID.MatchString(id) && (gone || has(contentName) || has(contentName+goneSuffix))
+}
+
 // Delete deletes an entry for good, and returns when the volume has its space back.
 func (b Bin) Delete(id string) error {
 	if !validID.MatchString(id) {
