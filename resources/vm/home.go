@@ -15,7 +15,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/durable"
 	"quorate/internal/sparse"
 	"quorate/internal/trash"
 )
@@ -23,6 +22,9 @@ import (
 // moveMark is the file in a machine's folder that names the storage move which created the folder,
 // or which is leaving it: a folder is never removed for another move.
 const moveMark = ".storage-move"
+
+// unfinishedMark begins the name of a temporary file that a crash of an earlier version may have left. It is not copied.
+const unfinishedMark = "." + moveMark + ".new-"
 
 // Home is a new folder for a machine, to which its files are copied.
 type Home struct {
@@ -134,7 +136,7 @@ func (h *Home) Make(ctx context.Context, blank bool) error {
 			return fmt.Errorf("vm: read the folder of %s: %w", h.settings.Name, err)
 		}
 		rel, err := filepath.Rel(h.from, path)
-		if err != nil || rel == "." || rel == moveMark {
+		if err != nil || rel == "." || rel == moveMark || strings.HasPrefix(rel, unfinishedMark) {
 			return err
 		}
 		return h.take(ctx, path, rel, d, blank)
@@ -279,9 +281,19 @@ func syncTree(folder string) error {
 	}))
 }
 
-// mark writes a move's number to a folder, durably.
+// mark writes a move's number to a folder, durably. It uses no temporary file, which a crash would leave
+// behind: nothing depends on the previous mark, nor on this one before it is complete.
 func mark(folder string, move uint64) error {
-	return durable.Write(filepath.Join(folder, moveMark), fmt.Appendf(nil, "%d\n", move), 0o640)
+	path := filepath.Join(folder, moveMark)
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "%d\n", move)
+	return errors.Join(err, f.Sync(), f.Close(), syncPath(folder))
 }
 
 // RemoveHome removes the folder that a move created or has left, with its contents. A folder

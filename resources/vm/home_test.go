@@ -196,3 +196,27 @@ func TestFilesBesideAMachineAreNamed(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 }
+
+// TestMoveLeavesNoTemporaryMark watches the names that appear in the old directory: a crash could leave any of them.
+func TestMoveLeavesNoTemporaryMark(t *testing.T) {
+	s, from, to := housed(t)
+	const leftover = "..storage-move.new-123"
+	h, err := NewHome(s, from, to, 3, false)
+	watch, watchErr := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
+	if err := errors.Join(err, watchErr, os.WriteFile(filepath.Join(from, leftover), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(watch)
+	_, err = unix.InotifyAddWatch(watch, from, unix.IN_CREATE)
+	if err := errors.Join(err, h.Make(t.Context(), false), h.Settle()); err != nil {
+		t.Fatal(err)
+	}
+	events := make([]byte, 4096)
+	n, _ := unix.Read(watch, events)
+	if created := string(events[:max(n, 0)]); !strings.Contains(created, moveMark) || strings.Contains(created, ".new-") {
+		t.Errorf("the move has created %q in the old directory, want only %s", created, moveMark)
+	}
+	if got := entries(t, to); slices.Contains(got, leftover) {
+		t.Errorf("the new directory has %v, want it without %s", got, leftover)
+	}
+}

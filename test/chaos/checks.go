@@ -202,8 +202,7 @@ func (r *run) checkFiles(ctx context.Context) error {
 			required = append(required, dir+"/"+d.Disk)
 		}
 		// The mark of the last storage move stays, and so does the index after the last checkpoint.
-		// A crash while the mark is written leaves its temporary file of a few bytes.
-		allowed = append(allowed, dir+"/.storage-move", dir+"/..storage-move.new-", dir+"/checkpoints/index.json")
+		allowed = append(allowed, dir+"/.storage-move", dir+"/checkpoints/index.json")
 		if len(list.Checkpoints) > 0 {
 			allowed = append(allowed, dir+"/checkpoints/")
 		}
