@@ -67,6 +67,10 @@ func (d Disks) ImportLayer(ctx context.Context, dir string, layer, below uint64)
 	if err := errors.Join(os.MkdirAll(tpm, 0o700), copyTPM(filepath.Join(dir, exportedTPM), tpm), d.Rebase(ctx, layer, below)); err != nil {
 		return err
 	}
+	// copyTPM takes a state that was deleted meanwhile for that of a machine without a TPM.
+	if _, err := os.Lstat(dir); err != nil {
+		return fmt.Errorf("the discarded state was deleted while it was copied: %w", err)
+	}
 	return durable.SyncDir(filepath.Join(d.Folder, vm.CheckpointFolder))
 }
 
