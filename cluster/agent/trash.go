@@ -63,7 +63,7 @@ func (a *Agent) Discard(volume string, e trash.Entry, fill func(content string) 
 	}
 	e.Time = time.UnixMilli(a.wallMS()).UTC()
 	if id, err = a.Bin(volume).Put(e, fill); id == "" && isFull(err) {
-		a.TendTrash(volume)
+		a.tendTrash(volume)
 		id, err = a.Bin(volume).Put(e, fill)
 	}
 	if id == "" && isFull(err) {
@@ -79,7 +79,7 @@ func (a *Agent) KeptInTrash(volume, id string) string {
 	if id == "" {
 		return ""
 	}
-	if a.TendTrash(volume); !a.Bin(volume).Has(id) {
+	if a.tendTrash(volume); !a.Bin(volume).Has(id) {
 		return ""
 	}
 	return id
@@ -92,9 +92,9 @@ func (a *Agent) noteTrash(level, kind, volume, format string, args ...any) {
 	a.beside(func() { a.Moves.TellEvent(level, kind, volume, text) })
 }
 
-// TendTrash deletes the entries of a volume's trash that have expired or must give way. It returns the
+// tendTrash deletes the entries of a volume's trash that have expired or must give way. It returns the
 // entries that stay.
-func (a *Agent) TendTrash(volume string) []trash.Entry {
+func (a *Agent) tendTrash(volume string) []trash.Entry {
 	t := a.trash.of(volume)
 	t.tending.Lock()
 	defer t.tending.Unlock()
@@ -252,7 +252,7 @@ func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
 	}
 	if !mine {
 		if t.read = (time.Time{}); !t.fullSince.IsZero() && now.Sub(t.fullSince) >= trashStandIn {
-			a.TendTrash(volume)
+			a.tendTrash(volume)
 		}
 		return
 	}
@@ -266,7 +266,7 @@ func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
 		due = due || expired+evicted > 0 || missing > 0 && now.Sub(t.read) >= time.Second
 	})
 	if due {
-		t.entries, t.read = a.TendTrash(volume), now
+		t.entries, t.read = a.tendTrash(volume), now
 		if _, free, err = bin.Space(); err != nil {
 			return
 		}
