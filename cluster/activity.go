@@ -26,12 +26,17 @@ type activity struct {
 	silent bool
 	// finishing: it is a storage move in its last step, which copies the settings. unshared: it does not let a backup run yet.
 	finishing, unshared bool
+	// yields: it is a queued move that lets backups and changes pass.
+	yields bool
 	// task is its record; nil if it is silent, or if the format of the database has no tasks.
 	task *pb.Task
 }
 
 // overlap returns what happens to the operation next because of an activity.
 func (a activity) overlap(next pb.Operation) Overlap {
+	if a.yields && passesQueuedMove(next) {
+		return Beside
+	}
 	if a.finishing && next == opSettingsChange || a.unshared && (next == opBackup || next == opReplication) {
 		return Waits
 	}
@@ -73,7 +78,7 @@ func addMoves(s *pb.State, g *pb.Group, add func(activity)) {
 		return "to " + nodeNamed(s, id)
 	}
 	if m := g.Migration; m != nil {
-		add(activity{op: opMigration, ref: m.Id, detail: toNode(m.To), queued: !m.Begun})
+		add(activity{op: opMigration, ref: m.Id, detail: toNode(m.To), queued: !m.Begun, yields: yieldsInQueue(s, m.Begun)})
 	}
 	if g.Saving != nil {
 		add(activity{op: opSave, ref: g.Saving.Id, detail: toNode(g.Saving.To)})
@@ -81,7 +86,10 @@ func addMoves(s *pb.State, g *pb.Group, add func(activity)) {
 		add(activity{op: opSave, ref: g.Saved.Id, detail: toNode(g.Saved.To)})
 	}
 	if m := g.StorageMove; copyingStorage(g) {
-		add(activity{op: opStorageMove, ref: m.Id, detail: "to " + m.To, queued: !m.Begun, finishing: m.Finishing, unshared: !sharesDisks(g)})
+		add(activity{
+			op: opStorageMove, ref: m.Id, detail: "to " + m.To, queued: !m.Begun, yields: yieldsInQueue(s, m.Begun),
+			finishing: m.Finishing, unshared: !sharesDisks(g),
+		})
 	} else if StorageLeft(g) {
 		add(activity{op: opStorageCleanup, ref: m.Id, detail: "on " + leftoverVolume(m)})
 	}
@@ -205,7 +213,7 @@ func claimHolding(s *pb.State, name string, op pb.Operation) (activity, bool) {
 	return activity{}, false
 }
 
-// heldUp reports whether a migration, a save or a storage move that was asked for must not begin yet.
+// heldUp reports whether a migration or a save must not touch its VM yet.
 func heldUp(s *pb.State, g *pb.Group, op pb.Operation) bool {
 	_, claimed := claimHolding(s, g.Name, op)
 	return claimed || CaptureOpen(g)

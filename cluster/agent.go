@@ -248,8 +248,13 @@ type (
 		To    uint64
 		Why   string
 	}
-	// CancelMove cancels a migration.
-	CancelMove struct{ Group string }
+	// CancelMove cancels a migration. With Yield it only ends the present attempt, and the migration waits in the queue: for the
+	// job Backup if it was copying, and with 0 if only its target was prepared.
+	CancelMove struct {
+		Group  string
+		Yield  bool
+		Backup uint64
+	}
 	// Report proposes what the node observed.
 	Report struct {
 		What    string
@@ -671,24 +676,29 @@ type moving struct {
 // migration in the queue runs too: its target is prepared, so that its copy can begin at once.
 func (v *moving) move(g *pb.Group) []Action {
 	mig := g.Migration
-	if heldUp(v.s, g, opMigration) {
-		return nil
-	}
 	if !mig.Begun {
 		if out := v.turn(g); out != nil || v.next != g.Name {
 			return out
 		}
 	}
+	if heldUp(v.s, g, opMigration) {
+		return nil
+	}
 	return []Action{MoveMachine{Group: g.Name, Migration: mig.Id, From: mig.From, To: mig.To, Epoch: mig.Epoch}}
 }
 
 // prepared is for a machine with an operation in progress: if that is the preparation of a
-// migration, it begins when it is first in the queue.
+// migration, it begins when it is first in the queue. A migration may also have to yield.
 func (v *moving) prepared(g *pb.Group) []Action {
-	if g.Migration == nil || g.Migration.From != v.l.Node || g.Migration.Begun {
+	if g.Migration == nil || g.Migration.From != v.l.Node {
 		return nil
 	}
-	return v.turn(g)
+	if !g.Migration.Begun {
+		if out := v.turn(g); out != nil {
+			return out
+		}
+	}
+	return migrationYields(v.s, v.holdings, v.l, g)
 }
 
 // turn begins a migration that is first in the queue.

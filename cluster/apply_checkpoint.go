@@ -190,6 +190,9 @@ func (d *Database) checkpointDelete(c *pb.Command, k *pb.CheckpointDelete) *pb.R
 		}
 	}
 	prune(cp)
+	if FormatOf(d.s) >= TaskFormat && (cp.Settled == cp.Revision || cp.OnlyDeletions == cp.Revision) {
+		cp.OnlyDeletions = cp.Revision + 1
+	}
 	cp.Revision++
 	cp.FaultMs, cp.PostponedMs = 0, 0 // a merge that has failed or was cancelled is retried at once
 	return ok()

@@ -80,6 +80,12 @@ func (d *Database) migrationBegin(c *pb.Command, k *pb.MigrationBegin) *pb.Resul
 	if why := newQueue(d.s, d.holdings).blocked(g.Migration); why != "" {
 		return refuse(pb.Code_CODE_REFUSED, "%s waits: %s", g.Name, why)
 	}
+	if FormatOf(d.s) >= TaskFormat {
+		if a, kept := keepsInQueue(d.s, g, opMigration); kept {
+			return refuse(pb.Code_CODE_REFUSED, "%s waits: %s", g.Name, a.describe())
+		}
+		g.Migration.BegunMs = c.AtMs
+	}
 	g.Migration.Begun = true
 	d.event(c, Info, "migration-begun", g.Name, "%s moves from %s to %s", g.Name, d.nodeName(g.Migration.From), d.nodeName(g.Migration.To))
 	return ok()
@@ -112,6 +118,8 @@ func (d *Database) migrationSwitch(c *pb.Command, k *pb.MigrationSwitch) *pb.Res
 		return stale("group "+g.Name, g.Epoch, k.Epoch)
 	case g.Migration == nil || g.Migration.Id != k.Id:
 		return refuse(pb.Code_CODE_REFUSED, "migration %d of %s has ended", k.Id, g.Name)
+	case g.Migration.YieldedTo != 0 && !g.Migration.Begun:
+		return refuse(pb.Code_CODE_REFUSED, "migration %d of %s has returned to the queue", k.Id, g.Name)
 	case !d.up(g.Migration.To):
 		return refuse(pb.Code_CODE_REFUSED, "%s is down", d.nodeName(g.Migration.To))
 	case !d.up(g.Owner):
@@ -147,7 +155,11 @@ func (d *Database) migrationEnd(c *pb.Command, k *pb.MigrationEnd) *pb.Result {
 	if g == nil {
 		return notFound("group", k.Group)
 	}
-	if g.Migration != nil && g.Migration.Id == k.Id {
+	switch {
+	case g.Migration == nil || g.Migration.Id != k.Id:
+	case k.YieldsTo != 0:
+		d.requeueMigration(c, g, k.YieldsTo)
+	default:
 		d.endMigration(c, g, Warning, k.Reason)
 	}
 	return ok()

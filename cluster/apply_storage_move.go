@@ -121,6 +121,9 @@ func (d *Database) storageMoveBegin(k *pb.StorageMoveBegin) *pb.Result {
 	case k.Finishing && len(claimsOn(d.s, g.Name)) > 0:
 		return refuse(pb.Code_CODE_REFUSED, "the settings of %s are being changed", g.Name)
 	}
+	if a, kept := keepsInQueue(d.s, g, opStorageMove); kept && !m.Begun {
+		return refuse(pb.Code_CODE_REFUSED, "%s waits: %s", g.Name, a.describe())
+	}
 	m.Begun, m.Finishing, m.Shared = true, m.Finishing || k.Finishing, m.Shared || k.Shared
 	return ok()
 }

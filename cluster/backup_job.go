@@ -49,13 +49,13 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 	switch v := s.Volumes[g.Volume]; {
 	case s.Nodes[g.Owner].GetState() != pb.NodeState_NODE_STATE_UP:
 		return "its node is down"
-	case g.Migration != nil, g.Saved.GetTo() != 0:
+	case g.Migration != nil && !yieldsInQueue(s, g.Migration.Begun), g.Saved.GetTo() != 0:
 		return "it is being moved to another node"
 	case g.Saving != nil:
 		return "it is being saved"
-	case activeStorageMove(g) != nil && !sharesDisks(g):
+	case activeStorageMove(g) != nil && !sharesDisks(g) && !yieldsInQueue(s, g.StorageMove.Begun):
 		return "it is being moved to another volume"
-	case checkpointsBusy(g), CheckpointsUnsettled(g):
+	case checkpointsBusy(g), CheckpointsUnsettled(g) && !deletionWaitsForMove(g):
 		return "its checkpoints are being changed"
 	case v == nil || wantsClosed(v):
 		return "its volume is in maintenance"
@@ -69,6 +69,12 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 		return "it is being started"
 	}
 	return ""
+}
+
+// deletionWaitsForMove reports whether the directory of a VM lacks only the deletion of checkpoints, which is written after a move that
+// may take days. The layers that a backup reads are the same with and without it.
+func deletionWaitsForMove(g *pb.Group) bool {
+	return g.Checkpoints.OnlyDeletions == g.Checkpoints.Revision && (g.Migration != nil || copyingStorage(g))
 }
 
 // staysOff reports whether a VM is backed up from its files: it is off, or its start is stuck and may be so for days. A replicated VM

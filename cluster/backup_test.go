@@ -44,6 +44,9 @@ func TestWhatIsAskedForInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
 		"its checkpoints are being changed":   {Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: "sql"}}},
 	} {
 		d := withTarget(t)
+		if ask.GetMigrationStart() != nil || ask.GetStorageMoveStart() != nil {
+			d.s.Cluster.Format = TaskFormat - 1 // later, a move interrupts a backup only when it leaves its queue
+		}
 		begins := func() (n int) {
 			l := Local{
 				Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Machines: map[string]LocalMachine{"sql": *running},

@@ -81,11 +81,12 @@ func migrationQueue(s *pb.State, h *Holdings) []Queued {
 		return cmp.Or(cmp.Compare(b.Migration.Priority, a.Migration.Priority), cmp.Compare(urgent(a), urgent(b)), cmp.Compare(a.Migration.Id, b.Migration.Id))
 	})
 	for i := range out {
-		if m := out[i].Migration; !m.Begun {
-			if CaptureOpen(s.Groups[out[i].Group]) {
-				out[i].Waits = "its backup is being interrupted"
-			} else if claim, held := claimHolding(s, out[i].Group, opMigration); held {
-				out[i].Waits = claim.describe()
+		g := s.Groups[out[i].Group]
+		if m := g.Migration; CaptureOpen(g) && !yieldsInQueue(s, m.Begun) {
+			out[i].Waits = "its backup is being interrupted"
+		} else if !m.Begun {
+			if a, kept := keepsInQueue(s, g, opMigration); kept {
+				out[i].Waits = a.describe()
 			} else if out[i].Waits = q.blocked(m); out[i].Waits == "" {
 				q.take(m)
 			}
@@ -135,9 +136,10 @@ func turns(s *pb.State, h *Holdings, l Local) (begin map[string]*pb.Migration, n
 	prepared := false
 	for _, w := range migrationQueue(s, h) {
 		switch {
-		case w.Migration.From != l.Node || w.Migration.Begun || heldUp(s, s.Groups[w.Group], opMigration):
+		case w.Migration.From != l.Node || w.Migration.Begun || staysQueued(s, s.Groups[w.Group], opMigration):
 		case w.Waits == "":
 			begin[w.Group] = w.Migration
+		case !mayPrepare(s, s.Groups[w.Group]):
 		case l.Moving[w.Group]:
 			prepared = true
 		case next == "":
@@ -155,5 +157,5 @@ func turns(s *pb.State, h *Holdings, l Local) (begin map[string]*pb.Migration, n
 func MigrationTurn(s *pb.State, group string, id uint64) (begun, there bool) {
 	m := s.GetGroups()[group].GetMigration()
 	there = m != nil && m.Id == id
-	return there && m.Begun, there
+	return there && m.Begun && !CaptureOpen(s.Groups[group]), there
 }

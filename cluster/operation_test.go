@@ -78,6 +78,14 @@ func beginAttempt(d *db) {
 	d.must(beginBackup(RunBackup{Group: "sql", Job: g.Backups.Jobs[0].Id, Epoch: 1, Off: isStopped(g)}))
 }
 
+// leaveQueue returns the command with which the migration or the storage move of sql gets its turn.
+func leaveQueue(d *db) *pb.Command {
+	if m := d.s.Groups["sql"].Migration; m != nil {
+		return &pb.Command{AtMs: 1, Kind: &pb.Command_MigrationBegin{MigrationBegin: &pb.MigrationBegin{Group: "sql", Id: m.Id}}}
+	}
+	return storageBegin(d.s.Groups["sql"].StorageMove.Id)
+}
+
 func asks(c *pb.Command) func(*db) *pb.Command {
 	return func(*db) *pb.Command { return proto.CloneOf(c) }
 }
@@ -90,7 +98,7 @@ var players = map[pb.Operation]player{
 	opStop: {running: true, ask: asks(desire("sql", pb.Desire_DESIRE_STOPPED)), begin: func(*db) {}, begins: is[StopMachine]},
 	opSave: {running: true, ask: asks(saveOf(0)), begin: func(*db) {}, begins: is[SaveMachine]},
 	opMigration: {
-		running: true, begin: func(*db) {},
+		running: true, begin: func(d *db) { d.must(leaveQueue(d)) },
 		ask:    asks(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}),
 		begins: func(a Action) bool { r, _ := a.(Report); return r.Command.GetMigrationBegin() != nil },
 	},
@@ -230,6 +238,10 @@ func checkPair(t *testing.T, first, second pb.Operation, runs bool) {
 
 // checkOrder checks that an operation that was accepted begins only if the table lets it run beside the first one.
 func checkOrder(t *testing.T, d *db, first, second pb.Operation, runs bool) {
+	takesTurn := (first == opBackup || first == opReplication) && (second == opMigration || second == opStorageMove)
+	if takesTurn {
+		d.must(leaveQueue(d))
+	}
 	answer, g, acts := OverlapOf(first, second), d.s.Groups["sql"], d.ownerActs(runs)
 	begins := false
 	switch next := players[second]; {
@@ -237,6 +249,8 @@ func checkOrder(t *testing.T, d *db, first, second pb.Operation, runs bool) {
 		begins = !d.taskOf(second).Waiting
 	case next.begins == nil, second == opStart && first != opCheckpoint && operations[first].kind == byOwner, second == opStop:
 		begins = answer == Beside // they share the VM's lane on its owner, or have no action of their own
+	case takesTurn: // the agent's storage move waits for the end of the attempt, which the simulator checks
+		begins = slices.ContainsFunc(acts, is[MoveMachine])
 	case first == opMerge && (second == opCheckpoint || second == opMigration):
 		// The action for checkpoints is that of the merge until that has yielded, and a migration may leave its queue meanwhile.
 	default:

@@ -22,12 +22,7 @@ func replicaYields(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 		if ran.Abs() < replicaYieldsAfter || s.Replicas[g.Name].GetRole() == leaving || OverlapOf(opReplication, opBackup) != Interrupts {
 			continue
 		}
-		running := attemptsOn(l.Node, groups)
-		ready := findJob(g, func(j *pb.BackupJob) bool {
-			return !IsReplicaTarget(j.Target) && firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) &&
-				running[j.Target] < BackupsAtOnce(s.BackupTargets[j.Target])
-		})
-		if ready != nil {
+		if readyBackup(s, l, g, groups, func(*pb.BackupJob) bool { return true }) != nil {
 			yield := &pb.Command_ReplicaYield{ReplicaYield: &pb.ReplicaYield{Machine: g.Name, Attempt: a.Id}}
 			out = append(out, Report{What: "yield/" + g.Name, Command: &pb.Command{Kind: yield}})
 		}

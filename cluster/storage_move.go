@@ -44,7 +44,7 @@ func storage(s *pb.State, l Local, g *pb.Group, m LocalMachine, here bool) []Act
 	if mv.Step == pb.StorageStep_STORAGE_STEP_COPYING {
 		return copyStorage(s, l, g, mv, here && m.Running, !here && isStopped(g))
 	}
-	if CaptureOpen(g) && mv.Shared {
+	if CaptureOpen(g) && FormatOf(s) >= TaskFormat {
 		return nil // it is being interrupted
 	}
 	left := leftoverVolume(mv)
@@ -59,7 +59,7 @@ func copyStorage(s *pb.State, l Local, g *pb.Group, mv *pb.StorageMove, running,
 	switch {
 	case mv.Begun:
 		return []Action{Report{What: storageReport(g.Name), Command: StorageFailed(g.Name, mv.Id, "clusterd on its node was stopped or killed during the copy")}}
-	case !running && !off, !l.Lease, !Usable(l, mv.From), !Usable(l, mv.To), heldUp(s, g, opStorageMove):
+	case !running && !off, !l.Lease, !Usable(l, mv.From), !Usable(l, mv.To), staysQueued(s, g, opStorageMove):
 		return nil // this may change
 	}
 	return []Action{move}

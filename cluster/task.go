@@ -80,7 +80,7 @@ func (d *Database) followTasksOf(c *pb.Command, name string) {
 				}
 			}
 		}
-		if a.task.Node = g.Owner; a.idle {
+		if a.task.Node = g.Owner; a.idle || a.yields {
 			a.task.Done, a.task.Total = 0, 0
 		}
 		open = append(open, a.task)
@@ -225,6 +225,8 @@ func TaskWaits(s *pb.State, t *pb.Task) string {
 	}
 	why := WaitsFor(s, t.Machine, t.Operation, t.Id)
 	switch g := s.Groups[t.Machine]; {
+	case all[i].yields:
+		why = cmp.Or(queuedBehind(s, g, t.Operation), why)
 	case why != "":
 	case t.Operation == opStart && g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED:
 		why = "it is retried after a failure" + withReason(g.Status.Detail)

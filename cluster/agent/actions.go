@@ -119,6 +119,9 @@ func (a *Agent) doForMachine(ctx context.Context, act cluster.Action) error {
 	case cluster.AnswerWatch:
 		return a.answerWatch(ctx, act)
 	case cluster.CancelMove:
+		if act.Yield {
+			return a.Moves.yield(ctx, act)
+		}
 		return a.Moves.cancel(ctx, act.Group)
 	}
 	return fmt.Errorf("nothing knows how to %T", act)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
@@ -40,10 +41,15 @@ type moves struct {
 	coming  map[string]int64    // the memory of machines that come, in MiB
 	updates map[uint64]*apipb.MigrationUpdate
 	order   []uint64
+	// yieldedAt has, by VM, when an attempt has ended that is to be repeated.
+	yieldedAt map[string]time.Time
 }
 
 func newMoves(a *Agent) *moves {
-	return &moves{a: a, parted: make(chan struct{}, 1), sources: map[string]*sending{}, coming: map[string]int64{}, updates: map[uint64]*apipb.MigrationUpdate{}}
+	return &moves{
+		a: a, parted: make(chan struct{}, 1), sources: map[string]*sending{}, coming: map[string]int64{},
+		updates: map[uint64]*apipb.MigrationUpdate{}, yieldedAt: map[string]time.Time{},
+	}
 }
 
 // moving names the machines that are in a migration's hands.
@@ -184,18 +190,30 @@ func (v *moves) run(ctx context.Context, act cluster.MoveMachine) error {
 	if _, err := v.a.Storage.settle(ctx, act.Group); err != nil {
 		return v.end(ctx, act, err.Error())
 	}
+	if err := v.awaitFormerTarget(ctx, act.Group); err != nil {
+		return err
+	}
 	ready := v.first.begin(ctx, v.copying(), v.a.clock().Wait)
 	defer ready()
 	src, err := v.a.World.Transfers.Send(ctx, act, mc, SendHooks{Switch: v.switcher(act), Turn: func(ctx context.Context) error {
 		ready()
+		v.sending(func() {
+			if s := v.sources[act.Group]; s != nil {
+				s.prepared = true
+			}
+		})
 		return v.turn(ctx, act)
 	}})
 	if err != nil {
 		return v.end(ctx, act, err.Error())
 	}
-	res, ran := v.drive(ctx, act, src)
+	attempt := &sending{Transfer: src}
+	res, ran := v.drive(ctx, act, attempt)
 	if !ran {
 		return v.end(ctx, act, "cancelled: by the administrator")
+	}
+	if attempt.yields != nil && res.Outcome == migration.Stayed {
+		return v.requeue(ctx, act, attempt.yields.Backup)
 	}
 	v.a.Log.Info("migration ended", zap.String("machine", act.Group), zap.String("to", src.To()), zap.Stringer("outcome", res.Outcome),
 		zap.String("reason", res.Reason), zap.Duration("total", res.Total), zap.Duration("pause", res.Pause), zap.Stringer("carriage", res.Carriage))
@@ -210,7 +228,7 @@ func (v *moves) run(ctx context.Context, act cluster.MoveMachine) error {
 }
 
 // drive runs a migration, unless it was cancelled while it was planned.
-func (v *moves) drive(ctx context.Context, act cluster.MoveMachine, src Transfer) (res migrator.Result, ran bool) {
+func (v *moves) drive(ctx context.Context, act cluster.MoveMachine, src *sending) (res migrator.Result, ran bool) {
 	over := false
 	v.a.DB.View(func(s *pb.State) {
 		mig := s.Groups[act.Group].GetMigration()
@@ -219,7 +237,7 @@ func (v *moves) drive(ctx context.Context, act cluster.MoveMachine, src Transfer
 	if over {
 		return res, false
 	}
-	v.sending(func() { v.sources[act.Group] = &sending{Transfer: src} })
+	v.sending(func() { v.sources[act.Group] = src })
 	res = src.Run(ctx)
 	v.sending(func() { delete(v.sources, act.Group) })
 	return res, true
@@ -276,7 +294,10 @@ func (v *moves) sending(change func()) {
 // sending is a migration from this node.
 type sending struct {
 	Transfer
-	copies bool // it is its turn, and its target was ready
+	prepared bool // its target is ready
+	copies   bool // it is its turn, and its target was ready
+	// yields is set if it was cancelled for another operation, after which it is repeated.
+	yields *cluster.CancelMove
 }
 
 // share parts what may leave this node among the migrations from it, whenever one begins

@@ -154,6 +154,9 @@ func (v *storageMoves) wanted(ctx context.Context, act cluster.MoveStorage) (con
 }
 
 func (v *storageMoves) carry(ctx, wanted context.Context, act cluster.MoveStorage) error {
+	if err := v.awaitBackupEnd(wanted, act.Group); err != nil {
+		return because(wanted, err)
+	}
 	from, to := v.home(act.From, act.Folder), v.home(act.To, act.Folder)
 	mc := v.a.Machine(act.Group)
 	home, err := v.a.World.Machines.NewHome(wanted, from, to, act, mc, func(n int64) { v.copiedIs(act.Group, func(c *copied) { c.done += n }) })
@@ -192,6 +195,19 @@ func (v *storageMoves) carry(ctx, wanted context.Context, act cluster.MoveStorag
 		return errors.Join(because(wanted, err), v.endMirror(ctx, mc, act.Move, ""))
 	}
 	return v.goOver(ctx, act, mc, to)
+}
+
+// awaitBackupEnd waits until nothing is left of a backup that the beginning of a move has interrupted.
+func (v *storageMoves) awaitBackupEnd(ctx context.Context, name string) error {
+	for {
+		next, open := v.a.DB.Next(), false
+		if v.a.DB.View(func(s *pb.State) { open = cluster.CaptureOpen(s.Groups[name]) }); !open {
+			return nil
+		}
+		if err := v.a.until(ctx, next); err != nil {
+			return err
+		}
+	}
 }
 
 // share lets backups run beside a move, which may take days. If that is not committed, they wait.

@@ -18,7 +18,7 @@ var Kinds = []string{
 	"machine-files-found", "machine-files-lost",
 	"migration-begun",
 	"migration-cancelled", "migration-ended", "migration-path", "migration-set", "migration-started",
-	"migration-switched", "network-found", "network-path-lost", "network-path-restored", "network-removed", "network-set",
+	"migration-switched", "migration-yielded", "network-found", "network-path-lost", "network-path-restored", "network-removed", "network-set",
 	"node-added", "node-classes", "node-disk-failed", "node-disk-restored", "node-down",
 	"node-drain", "node-drain-goes-on", "node-drain-waits", "node-drained",
 	"node-fenced", "node-held", "node-kvm-lost", "node-kvm-restored",
