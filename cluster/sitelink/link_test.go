@@ -123,6 +123,29 @@ func TestDiskArrivesWhole(t *testing.T) {
 	})
 }
 
+// At this rate the chunk that exceeds the limiter's burst would wait for days.
+func TestTransferUnderALowLimitIsCancelled(t *testing.T) {
+	result := make(chan error, 1)
+	peer := listen(t, func(c *Conn) { _, err := receive(t.Context(), c, nil); result <- err })
+	peer.Id, peer.Bandwidth = "slow", 1
+	d := memoryDisk{data: make([]byte, maxMessage+chunkSize), extents: []protection.Extent{{Length: maxMessage + chunkSize}}}
+	_, _ = rand.NewChaCha8([32]byte{}).Read(d.data)
+	limiters.Delete(peer.Id)
+	cancelled := errors.New("it was cancelled")
+	ctx, cancel := context.WithCancelCause(t.Context())
+	s := Sending{Peer: peer, Offer: &sitepb.Offer{}, Confirm: func(context.Context) error { return nil }, Progress: func(protection.Progress) {}}
+	go func() {
+		for limiterOf(peer).Tokens() >= 0 && t.Context().Err() == nil { // until the sender waits for the limiter
+			<-time.After(time.Millisecond)
+		}
+		cancel(cancelled)
+	}()
+	_, err := s.Send(ctx, func(context.Context, protection.Base) (protection.Snapshot, error) { return d, nil })
+	if received := <-result; !errors.Is(err, cancelled) || received == nil {
+		t.Errorf("the sender ended with %v and the receiver with %v, want the cancellation and an error", err, received)
+	}
+}
+
 // TestPointThatIsNotConfirmedIsDiscarded: the machine may have run elsewhere while it was read.
 func TestPointThatIsNotConfirmedIsDiscarded(t *testing.T) {
 	result := make(chan error, 1)

@@ -208,6 +208,18 @@ func TestRateAndProgress(t *testing.T) {
 	}
 }
 
+// At this rate the first read would wait for hours.
+func TestWriteUnderALowLimitIsCancelled(t *testing.T) {
+	g, cancelled := newTarget(t), errors.New("it was cancelled")
+	ctx, cancel := context.WithTimeoutCause(t.Context(), 100*time.Millisecond, cancelled)
+	defer cancel()
+	r := g.request("one")
+	r.Pace = store.Pace{Rate: 1}
+	if _, err := g.Write(ctx, r, g.source("one")); !errors.Is(err, cancelled) {
+		t.Errorf("a write at 1 byte per second ended with %v, want %v", err, cancelled)
+	}
+}
+
 func TestBadNamesAndTargetsAreRefused(t *testing.T) {
 	g := newTarget(t)
 	for _, r := range []store.Request{{Machine: "..", ID: "a"}, {Machine: "a/b", ID: "a"}, {ID: "a"}, {Machine: "a", ID: "../a"}, {Machine: "a", ID: "12:00"}, {Machine: "a"}} {
