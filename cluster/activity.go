@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/mutant"
@@ -28,6 +30,8 @@ type activity struct {
 	finishing, unshared bool
 	// yields: it is a queued move that lets backups and changes pass.
 	yields bool
+	// node is the name of the node that holds it, if it is a claim.
+	node string
 	// task is its record; nil if it is silent, or if the format of the database has no tasks.
 	task *pb.Task
 }
@@ -134,7 +138,7 @@ func addBackups(s *pb.State, g *pb.Group, add func(activity)) {
 // claimsOn returns the claims on a name, oldest first. A name that a clone or a rename reserves is claimed as by a creation.
 func claimsOn(s *pb.State, name string) (out []activity) {
 	for _, t := range s.Claims {
-		a := activity{op: t.Operation, machine: t.Machine, detail: t.Detail, queued: t.Waiting, task: t}
+		a := activity{op: t.Operation, machine: t.Machine, detail: t.Detail, queued: t.Waiting, node: nodeNamed(s, t.Node), task: t}
 		if resources.SameLabel(t.Machine, name) {
 			out = append(out, a)
 		} else if resources.SameLabel(t.NewName, name) {
@@ -227,6 +231,16 @@ func WaitsFor(s *pb.State, name string, op pb.Operation, own uint64) string {
 	return ""
 }
 
+// describeFirst describes the first of some operations that a VM has, or returns the fallback.
+func describeFirst(s *pb.State, g *pb.Group, fallback string, ops ...pb.Operation) string {
+	for _, a := range activitiesOf(s, g) {
+		if a.task != nil && slices.Contains(ops, a.op) {
+			return a.describe()
+		}
+	}
+	return fallback
+}
+
 // title names an activity, as in "the migration of web to s2".
 func (a activity) title() string {
 	op := a.op
@@ -245,13 +259,27 @@ func (a activity) describe() string {
 	if cancel := a.cancelCommand(); cancel != "" {
 		return fmt.Sprintf("%s. Wait for it, or cancel it with `%s`", text, cancel)
 	}
-	return text + ". Wait for it: it ends in a moment"
+	switch {
+	case a.task.GetCommitted():
+		return text + ". That step cannot be cancelled. " + lastStepRemedy(a.node)
+	case a.op == opStorageCleanup:
+		return text + ". Wait for it: it ends within a minute, while its node works"
+	}
+	return text + ". Wait for it"
+}
+
+// lastStepRemedy says what ends a committed claim. No timeout does: a holder that hangs may wake, and then changes the VM's files.
+func lastStepRemedy(node string) string {
+	return fmt.Sprintf("It takes seconds, unless clusterd on %s or the volume hangs: then run `systemctl restart clusterd` there, or switch %s off",
+		node, node)
 }
 
 func (a activity) progress() string {
 	switch t := a.task; {
 	case t.CancelledBy != "":
 		return "being cancelled"
+	case t.Committed:
+		return "in its last step since " + time.UnixMilli(t.CommittedMs).UTC().Format("2006-01-02 15:04:05 MST")
 	case t.Total > 0:
 		return fmt.Sprintf("%d %% of %s done", TaskPercent(t), quantity.Text(t.Total))
 	case a.queued:

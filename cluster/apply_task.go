@@ -19,7 +19,7 @@ func (d *Database) applyTask(c *pb.Command) *pb.Result {
 	case *pb.Command_TaskBegin:
 		return d.taskBegin(c, k.TaskBegin)
 	case *pb.Command_TaskCommit:
-		return d.taskCommit(k.TaskCommit)
+		return d.taskCommit(c, k.TaskCommit)
 	case *pb.Command_TaskEnd:
 		return d.taskEnd(c, k.TaskEnd)
 	case *pb.Command_TaskCancel:
@@ -54,7 +54,9 @@ func (d *Database) taskCancel(c *pb.Command, k *pb.TaskCancel) *pb.Result {
 	case t.Outcome != pb.TaskOutcome_TASK_OUTCOME_NONE:
 		return refuse(pb.Code_CODE_REFUSED, "%s has already ended: see `clusterctl task show %d`", TaskTitle(t), t.Id)
 	case t.Committed:
-		return refuse(pb.Code_CODE_REFUSED, "%s is in its last step on %s, and can no longer be cancelled", TaskTitle(t), d.nodeName(t.Node))
+		lasted := (time.Duration(max(c.AtMs-t.CommittedMs, 0)) * time.Millisecond).Round(time.Second)
+		return refuse(pb.Code_CODE_REFUSED, "%s has been in its last step for %v, and can no longer be cancelled. %s",
+			TaskTitle(t), lasted, lastStepRemedy(d.nodeName(t.Node)))
 	}
 	why := "it was cancelled by " + canceller(c)
 	if operations[t.Operation].kind == byOwner {

@@ -90,7 +90,7 @@ func (d *Database) taskBegin(c *pb.Command, k *pb.TaskBegin) *pb.Result {
 	return &pb.Result{Number: d.s.NextTask}
 }
 
-func (d *Database) taskCommit(k *pb.TaskCommit) *pb.Result {
+func (d *Database) taskCommit(c *pb.Command, k *pb.TaskCommit) *pb.Result {
 	t := claimByID(d.s, k.Id)
 	switch {
 	case t == nil || t.CancelledBy != "":
@@ -100,7 +100,7 @@ func (d *Database) taskCommit(k *pb.TaskCommit) *pb.Result {
 	case !d.up(t.Node):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which runs %s, is down", d.nodeName(t.Node), TaskTitle(t))
 	}
-	t.Committed = true
+	t.Committed, t.CommittedMs = true, cmp.Or(t.CommittedMs, c.AtMs)
 	return ok()
 }
 

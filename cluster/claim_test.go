@@ -146,3 +146,21 @@ func TestVMWhoseStartKeepsFailingIsBackedUp(t *testing.T) {
 		t.Error("a start by an administrator does not interrupt the backup")
 	}
 }
+
+func TestStuckLastStepSaysHowLongItLastsAndWhatEndsIt(t *testing.T) {
+	d, task := during(t, opRestore, false)
+	commit := commitTask(task.Id)
+	commit.AtMs = 60_000
+	d.must(commit)
+	const remedy = "unless clusterd on s1 or the volume hangs: then run `systemctl restart clusterd` there"
+	cancel := cancelTask(task.Id, true)
+	cancel.AtMs = 660_000
+	d.refused(cancel, "has been in its last step for 10m0s")
+	d.refused(cancel, remedy)
+	d.refused(claimOf(opDelete, "sql"), "in its last step since 1970-01-01 00:01:00 UTC")
+	d.refused(claimOf(opDelete, "sql"), remedy)
+	restarted := Local{Node: 1, Keeper: true, KeeperEpoch: 1, Lease: true}
+	if release, found := find[ReleaseClaim](Act(d.s, restarted)); !found || release.Task != task.Id {
+		t.Errorf("a restarted clusterd releases %+v, want task %d", release, task.Id)
+	}
+}

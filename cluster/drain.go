@@ -123,6 +123,17 @@ func (p *planner) take(node uint64, n resources.Need) {
 	}
 }
 
+// storageMoveHint names the task of a VM's storage move, which may hold up a drain for days. It has no progress, because a drain
+// commits each change of its reason.
+func storageMoveHint(s *pb.State, g *pb.Group) string {
+	for _, t := range s.Tasks[g.Name].GetList() {
+		if t.Operation == opStorageMove {
+			return fmt.Sprintf(" (task %d, begun by %s; `clusterctl task cancel %d` cancels it)", t.Id, cmp.Or(t.By, "the cluster"), t.Id)
+		}
+	}
+	return ""
+}
+
 // leave returns how a machine leaves its owner.
 func (p *planner) leave(g *pb.Group) Leave {
 	l := Leave{Name: g.Name, Kind: kindMachine}
@@ -136,7 +147,7 @@ func (p *planner) leave(g *pb.Group) Leave {
 	case g.Saving != nil || g.Saved.GetTo() != 0:
 		l.How, l.Why = LeaveWaits, "it is being saved"
 	case activeStorageMove(g) != nil:
-		l.How, l.Why = LeaveWaits, "its files move to another volume"
+		l.How, l.Why = LeaveWaits, "its files move to another volume"+storageMoveHint(p.s, g)
 	case g.Checkpoints.GetRequest() != nil, isStopped(g) && checkpointsBusy(g):
 		l.How, l.Why = LeaveWaits, "its checkpoints are being changed"
 	case isStopped(g):

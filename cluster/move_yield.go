@@ -126,10 +126,5 @@ func queuedBehind(s *pb.State, g *pb.Group, op pb.Operation) string {
 			first = other
 		}
 	}
-	for _, a := range activitiesOf(s, first) {
-		if a.op == op {
-			return a.describe()
-		}
-	}
-	return ""
+	return describeFirst(s, first, "", op)
 }

@@ -249,7 +249,7 @@ func TestMaintenanceSavesMachinesFirst(t *testing.T) {
 	if s, ok := find[StartMachine](Act(d.State(), at(d, 2))); !ok || s.Saved != id {
 		t.Fatalf("after it: %+v", s)
 	}
-	d.refused(save(false), "being moved or saved")
+	d.refused(save(false), "the start of sql is in progress (task ")
 	// It cannot be saved as it is; or it is tried in vain.
 	d = newDB(t)
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_PAUSED))

@@ -111,6 +111,9 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 		return g.Migration != nil || g.Saving != nil || g.Saved != nil && g.Desire == pb.Desire_DESIRE_STARTED
 	}
 	if moving := machinesOn(d.s, v.Name, moves); len(moving) > 0 {
+		if why := describeFirst(d.s, d.s.Groups[moving[0]], "", opMigration, opSave, opStart); why != "" {
+			return refuse(pb.Code_CODE_REFUSED, "%s cannot be closed now: %s", v.Name, why)
+		}
 		return refuse(pb.Code_CODE_REFUSED, "%s is being moved or saved: wait until that has finished, or cancel it with `clusterctl migration cancel`", strings.Join(moving, ", "))
 	}
 	if k.Save && !k.Stop {

@@ -69,12 +69,10 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 func (m *Member) takeLanes(ctx context.Context, name string) (release func(), err error) {
 	machine, storage := cluster.StartMachine{Group: name}.Lane(), cluster.MoveStorage{Group: name}.Lane()
 	backup := cluster.RunBackup{Group: name}.Lane()
-	busy := connect.NewError(connect.CodeFailedPrecondition,
-		fmt.Errorf("%s is being started, stopped, moved or backed up: run the command again when that has finished", name))
 	claimed := claim.ID(ctx) != 0
 	for deadline := time.Now().Add(laneTimeout); !m.Busy.Begin(machine); time.Sleep(lanePoll) {
 		if !claimed || time.Now().After(deadline) {
-			return nil, busy
+			return nil, m.errBusy(ctx, name)
 		}
 	}
 	if claimed {
@@ -82,14 +80,28 @@ func (m *Member) takeLanes(ctx context.Context, name string) (release func(), er
 	}
 	if !m.Busy.Begin(storage) {
 		m.Busy.End(machine)
-		return nil, busy
+		return nil, m.errBusy(ctx, name)
 	}
 	if !m.Busy.Begin(backup) {
 		m.Busy.End(storage)
 		m.Busy.End(machine)
-		return nil, busy
+		return nil, m.errBusy(ctx, name)
 	}
 	return func() { m.Busy.End(backup); m.Busy.End(storage); m.Busy.End(machine) }, nil
+}
+
+// errBusy refuses a change of a VM on which this node's agent works. It names the operation, if the database has one.
+func (m *Member) errBusy(ctx context.Context, name string) error {
+	why := ""
+	m.DB.View(func(s *pb.State) {
+		// A rename can run beside no operation, so each one that holds the VM is in its way.
+		why = cluster.WaitsFor(s, name, pb.Operation_OPERATION_RENAME, claim.ID(ctx))
+	})
+	if why == "" {
+		why = fmt.Sprintf("its node is still working on its process, which may not answer. Check `clusterctl vm show %s`, and repeat the command",
+			shell.Quote(name))
+	}
+	return refusal("%s cannot be changed now: %s", name, why)
 }
 
 // mayChange refuses new settings that nodes of an older version could not read, and cards with the

@@ -229,7 +229,8 @@ func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name stri
 	if name == "" {
 		cp, err := m.Checkpoints.Folders.Index(ctx, c.From)
 		if g, _ := m.machineNamed(machine); g != nil && cluster.CheckpointsUnsettled(g) {
-			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the checkpoints of %s are being changed: try again when that has finished", machine))
+			return refusal("the list of checkpoints of %s is not yet written to its folder: see `clusterctl task list %s`, and repeat the command",
+				machine, shell.Quote(machine))
 		}
 		if len(cp.GetList()) > 0 {
 			c.Flatten = func(ctx context.Context, to string, copied func(done, total int64)) error {
