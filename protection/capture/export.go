@@ -13,6 +13,8 @@ import (
 	"quorate/internal/tempdir"
 	"quorate/protection"
 	"quorate/protection/capture/nbd"
+
+	"golang.org/x/sys/unix"
 )
 
 // Limits of reading a disk.
@@ -39,6 +41,8 @@ type disk struct {
 	// scratch is the node in which QEMU preserves blocks that the guest overwrites; empty: the machine
 	// is off.
 	scratch string
+	// raw is the only image of a disk that is off, if that is a raw file: its holes are the disk's.
+	raw *os.File
 	// check adds what has gone wrong with the snapshot to the result of a request.
 	check func(error) error
 	// verifyJobs is set if a backup job preserves the disk; node is then the scratch node. It returns an error
@@ -203,14 +207,35 @@ func (d *disk) scan(ctx context.Context, changed bool) (list []protection.Extent
 		}
 	}
 	most := map[bool]int64{true: nbd.MaxRequest, false: statusSize}[changed]
-	for at := int64(0); at < d.size && err == nil; {
+	for at := d.nextData(0); at < d.size && err == nil; {
 		if len(list) >= maxExtents {
 			add(at, d.size-at, nbd.Dirty)
 			break
 		}
 		at, err = d.client.Status(ctx, at, min(most, d.size-at), add)
+		if d.scratch != "" {
+			continue
+		}
+		// No guest waits for this QEMU, so an empty part is crossed in long steps.
+		if most = statusSize; len(list) == 0 || list[len(list)-1].End() <= at-statusSize {
+			most, at = nbd.MaxRequest, d.nextData(at)
+		}
 	}
 	return list, err
+}
+
+// nextData returns an offset before which the disk has no data from at on (lseek(2), "Seeking file data and holes").
+func (d *disk) nextData(at int64) int64 {
+	if d.raw == nil {
+		return at
+	}
+	next, err := d.raw.Seek(at, unix.SEEK_DATA) // QEMU shares the file's offset, but does not use it
+	if errors.Is(err, unix.ENXIO) {
+		return d.size
+	} else if err != nil { // QEMU is asked instead
+		return at
+	}
+	return max(at, next/protection.BlockSize*protection.BlockSize)
 }
 
 // Read implements protection.Disk.

@@ -99,6 +99,9 @@ func (s *off) open(ctx context.Context, disks []OffDisk) error {
 			return fmt.Errorf("the disk %s has no image", of.Name)
 		}
 		d := &disk{name: of.Name}
+		if len(of.Layers) == 1 && of.Layers[0].Format == "raw" {
+			d.raw = of.Layers[0].File
+		}
 		var check func(error) error
 		_, err := patiently(ctx, func() (_ *os.File, err error) {
 			check, err = untouched(of.Layers[len(of.Layers)-1].File)

@@ -2,10 +2,13 @@ package capture_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"quorate/protection"
 	"quorate/protection/capture"
@@ -77,5 +80,32 @@ func TestImageOpensNoOtherFile(t *testing.T) {
 	run(t, "qemu-img", "create", "-f", "qcow2", "-b", secret, "-F", "raw", image)
 	if p := l.backUp(source(), protection.Full); p.Disks[0].Read != 0 {
 		t.Errorf("with a backing file: %+v", p.Disks)
+	}
+}
+
+// TestThinDiskThatIsOff has data at the edges of the steps in which holes are crossed.
+func TestThinDiskThatIsOff(t *testing.T) {
+	const size, block = 1 << 40, protection.BlockSize
+	l := newLab(t, t.TempDir(), vm.Hardware{})
+	offsets := []int64{0, 128<<20 - block, 256 << 20, 1<<30 + 384<<20, 9<<30 - block, size - block} // qemu-img allocates the first block of a raw file
+	for _, format := range []string{"raw", "qcow2"} {
+		image := filepath.Join(l.folder, "thin."+format)
+		run(t, "qemu-img", "create", "-f", format, image, fmt.Sprint(size))
+		var want []protection.Extent
+		for _, at := range offsets {
+			run(t, "qemu-io", "-f", format, "-c", fmt.Sprintf("write -P 7 %d 512", at+block/2), image)
+			want = append(want, protection.Extent{Offset: at, Length: block})
+		}
+		f, err := os.Open(image)
+		must(t, err)
+		disks := []capture.OffDisk{{Name: "thin", Layers: []capture.Layer{{File: f, Format: format}}}}
+		s, err := capture.OffBy("qemu-system-x86_64", disks, nil)(t.Context(), protection.Base{})
+		must(t, err)
+		began := time.Now()
+		got, _, err := s.Disks()[0].Extents(t.Context())
+		t.Logf("%s: the data was found in %v", format, time.Since(began))
+		if must(t, errors.Join(err, s.Close(t.Context(), false), f.Close())); !slices.Equal(got, want) {
+			t.Errorf("%s: got the extents %v, want %v", format, got, want)
+		}
 	}
 }
