@@ -1449,6 +1449,7 @@ type State struct {
 	EndedTasks      []*Task                    `protobuf:"bytes,1402,rep,name=ended_tasks,json=endedTasks,proto3" json:"ended_tasks,omitempty"`                                                                                          // the newest, oldest first
 	NextTask        uint64                     `protobuf:"varint,1403,opt,name=next_task,json=nextTask,proto3" json:"next_task,omitempty"`                                                                                               // the last ID that a task has got
 	Leftovers       []*Leftover                `protobuf:"bytes,1404,rep,name=leftovers,proto3" json:"leftovers,omitempty"`
+	Directories     []*KnownDirectory          `protobuf:"bytes,1480,rep,name=directories,proto3" json:"directories,omitempty"` // the most recently reported last
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1703,6 +1704,13 @@ func (x *State) GetNextTask() uint64 {
 func (x *State) GetLeftovers() []*Leftover {
 	if x != nil {
 		return x.Leftovers
+	}
+	return nil
+}
+
+func (x *State) GetDirectories() []*KnownDirectory {
+	if x != nil {
+		return x.Directories
 	}
 	return nil
 }
@@ -2763,6 +2771,7 @@ type Backups struct {
 	Failed        map[string]string       `protobuf:"bytes,4,rep,name=failed,proto3" json:"failed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by target: why the last job made no point
 	AddedMs       int64                   `protobuf:"varint,5,opt,name=added_ms,json=addedMs,proto3" json:"added_ms,omitempty"`                                                         // when the machine was added, if there were schedules then
 	Damaged       []string                `protobuf:"bytes,6,rep,name=damaged,proto3" json:"damaged,omitempty"`                                                                         // targets in which its next point must be full
+	NamedMs       int64                   `protobuf:"varint,1480,opt,name=named_ms,json=namedMs,proto3" json:"named_ms,omitempty"`                                                      // when the machine got its name, if there were targets then
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2837,6 +2846,13 @@ func (x *Backups) GetDamaged() []string {
 		return x.Damaged
 	}
 	return nil
+}
+
+func (x *Backups) GetNamedMs() int64 {
+	if x != nil {
+		return x.NamedMs
+	}
+	return 0
 }
 
 // BackupJob is to make one point of one machine.
@@ -10157,7 +10173,8 @@ type Event struct {
 	Kind          string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`   // "node-down", "group-moved", ...
 	Subject       string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`
 	Text          string                 `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
-	By            string                 `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"` // who asked for it; empty: the cluster did it by itself
+	By            string                 `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"`        // who asked for it; empty: the cluster did it by itself
+	Uuid          string                 `protobuf:"bytes,1480,opt,name=uuid,proto3" json:"uuid,omitempty"` // of the machine that was added or removed; empty: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10237,6 +10254,13 @@ func (x *Event) GetText() string {
 func (x *Event) GetBy() string {
 	if x != nil {
 		return x.By
+	}
+	return ""
+}
+
+func (x *Event) GetUuid() string {
+	if x != nil {
+		return x.Uuid
 	}
 	return ""
 }
@@ -10504,6 +10528,7 @@ type Command struct {
 	//	*Command_TaskProgress
 	//	*Command_ReplicaYield
 	//	*Command_LeftoverRemoved
+	//	*Command_DirectorySeen
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11848,6 +11873,15 @@ func (x *Command) GetLeftoverRemoved() *LeftoverRemoved {
 	return nil
 }
 
+func (x *Command) GetDirectorySeen() *KnownDirectory {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_DirectorySeen); ok {
+			return x.DirectorySeen
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -12412,6 +12446,10 @@ type Command_LeftoverRemoved struct {
 	LeftoverRemoved *LeftoverRemoved `protobuf:"bytes,1407,opt,name=leftover_removed,json=leftoverRemoved,proto3,oneof"`
 }
 
+type Command_DirectorySeen struct {
+	DirectorySeen *KnownDirectory `protobuf:"bytes,1480,opt,name=directory_seen,json=directorySeen,proto3,oneof"`
+}
+
 func (*Command_NodeAdd) isCommand_Kind() {}
 
 func (*Command_NodeDown) isCommand_Kind() {}
@@ -12691,6 +12729,8 @@ func (*Command_TaskProgress) isCommand_Kind() {}
 func (*Command_ReplicaYield) isCommand_Kind() {}
 
 func (*Command_LeftoverRemoved) isCommand_Kind() {}
+
+func (*Command_DirectorySeen) isCommand_Kind() {}
 
 // TaskBegin claims a VM, or a name for a new one. The result has the ID of the task.
 type TaskBegin struct {
@@ -16845,6 +16885,7 @@ func (x *VolumeGrown) GetLun() int64 {
 type GroupAdd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         *Group                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Uuid          string                 `protobuf:"bytes,1480,opt,name=uuid,proto3" json:"uuid,omitempty"` // of a machine, for its event
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16884,6 +16925,13 @@ func (x *GroupAdd) GetGroup() *Group {
 		return x.Group
 	}
 	return nil
+}
+
+func (x *GroupAdd) GetUuid() string {
+	if x != nil {
+		return x.Uuid
+	}
+	return ""
 }
 
 // GroupPolicySet sets the fields of a group's policy that are named, by their names here.
@@ -17942,6 +17990,7 @@ type GroupRemove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	DiscardState  bool                   `protobuf:"varint,160,opt,name=discard_state,json=discardState,proto3" json:"discard_state,omitempty"` // where it is saved
+	Uuid          string                 `protobuf:"bytes,1480,opt,name=uuid,proto3" json:"uuid,omitempty"`                                     // of a machine, for its event; empty: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17988,6 +18037,13 @@ func (x *GroupRemove) GetDiscardState() bool {
 		return x.DiscardState
 	}
 	return false
+}
+
+func (x *GroupRemove) GetUuid() string {
+	if x != nil {
+		return x.Uuid
+	}
+	return ""
 }
 
 type GroupDesire struct {
@@ -20493,6 +20549,91 @@ func (x *VlanList) GetIds() []uint32 {
 	return nil
 }
 
+// KnownDirectory is what a node has found at a path of its configuration, such as that of media.
+type KnownDirectory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // its name, which a reinstalled node has again
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`                                   // in its marker file
+	MountPoint    string                 `protobuf:"bytes,4,opt,name=mount_point,json=mountPoint,proto3" json:"mount_point,omitempty"` // of its file system
+	Source        string                 `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`                           // what is mounted there
+	Remote        bool                   `protobuf:"varint,6,opt,name=remote,proto3" json:"remote,omitempty"`                          // the file system is of a kind that several servers mount
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KnownDirectory) Reset() {
+	*x = KnownDirectory{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KnownDirectory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KnownDirectory) ProtoMessage() {}
+
+func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KnownDirectory.ProtoReflect.Descriptor instead.
+func (*KnownDirectory) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
+}
+
+func (x *KnownDirectory) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *KnownDirectory) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *KnownDirectory) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *KnownDirectory) GetMountPoint() string {
+	if x != nil {
+		return x.MountPoint
+	}
+	return ""
+}
+
+func (x *KnownDirectory) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *KnownDirectory) GetRemote() bool {
+	if x != nil {
+		return x.Remote
+	}
+	return false
+}
+
 // NodeDisk records whether a node can write to its system disk.
 type NodeDisk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -20504,7 +20645,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20516,7 +20657,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20529,7 +20670,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *NodeDisk) GetNode() uint64 {
@@ -20555,7 +20696,7 @@ type VirtualNetworkRemove struct {
 
 func (x *VirtualNetworkRemove) Reset() {
 	*x = VirtualNetworkRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20567,7 +20708,7 @@ func (x *VirtualNetworkRemove) String() string {
 func (*VirtualNetworkRemove) ProtoMessage() {}
 
 func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20580,7 +20721,7 @@ func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemove.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *VirtualNetworkRemove) GetName() string {
@@ -20603,7 +20744,7 @@ type NodeDrain struct {
 
 func (x *NodeDrain) Reset() {
 	*x = NodeDrain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20615,7 +20756,7 @@ func (x *NodeDrain) String() string {
 func (*NodeDrain) ProtoMessage() {}
 
 func (x *NodeDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20628,7 +20769,7 @@ func (x *NodeDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrain.ProtoReflect.Descriptor instead.
 func (*NodeDrain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *NodeDrain) GetNode() uint64 {
@@ -20671,7 +20812,7 @@ type NodeDrained struct {
 
 func (x *NodeDrained) Reset() {
 	*x = NodeDrained{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20683,7 +20824,7 @@ func (x *NodeDrained) String() string {
 func (*NodeDrained) ProtoMessage() {}
 
 func (x *NodeDrained) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20696,7 +20837,7 @@ func (x *NodeDrained) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrained.ProtoReflect.Descriptor instead.
 func (*NodeDrained) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *NodeDrained) GetNode() uint64 {
@@ -20724,7 +20865,7 @@ type NodeResume struct {
 
 func (x *NodeResume) Reset() {
 	*x = NodeResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20736,7 +20877,7 @@ func (x *NodeResume) String() string {
 func (*NodeResume) ProtoMessage() {}
 
 func (x *NodeResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20749,7 +20890,7 @@ func (x *NodeResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResume.ProtoReflect.Descriptor instead.
 func (*NodeResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *NodeResume) GetNode() uint64 {
@@ -20780,7 +20921,7 @@ type DrainHold struct {
 
 func (x *DrainHold) Reset() {
 	*x = DrainHold{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20792,7 +20933,7 @@ func (x *DrainHold) String() string {
 func (*DrainHold) ProtoMessage() {}
 
 func (x *DrainHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20805,7 +20946,7 @@ func (x *DrainHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainHold.ProtoReflect.Descriptor instead.
 func (*DrainHold) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *DrainHold) GetNode() uint64 {
@@ -20847,7 +20988,7 @@ type DrainWaits struct {
 
 func (x *DrainWaits) Reset() {
 	*x = DrainWaits{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20859,7 +21000,7 @@ func (x *DrainWaits) String() string {
 func (*DrainWaits) ProtoMessage() {}
 
 func (x *DrainWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20872,7 +21013,7 @@ func (x *DrainWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWaits.ProtoReflect.Descriptor instead.
 func (*DrainWaits) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *DrainWaits) GetNode() uint64 {
@@ -20900,7 +21041,7 @@ type NodeReturned struct {
 
 func (x *NodeReturned) Reset() {
 	*x = NodeReturned{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20912,7 +21053,7 @@ func (x *NodeReturned) String() string {
 func (*NodeReturned) ProtoMessage() {}
 
 func (x *NodeReturned) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20925,7 +21066,7 @@ func (x *NodeReturned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReturned.ProtoReflect.Descriptor instead.
 func (*NodeReturned) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *NodeReturned) GetNode() uint64 {
@@ -20953,7 +21094,7 @@ type Disarm struct {
 
 func (x *Disarm) Reset() {
 	*x = Disarm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20965,7 +21106,7 @@ func (x *Disarm) String() string {
 func (*Disarm) ProtoMessage() {}
 
 func (x *Disarm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20978,7 +21119,7 @@ func (x *Disarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disarm.ProtoReflect.Descriptor instead.
 func (*Disarm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *Disarm) GetForMs() int64 {
@@ -21006,7 +21147,7 @@ type DisarmLeft struct {
 
 func (x *DisarmLeft) Reset() {
 	*x = DisarmLeft{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21018,7 +21159,7 @@ func (x *DisarmLeft) String() string {
 func (*DisarmLeft) ProtoMessage() {}
 
 func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21031,7 +21172,7 @@ func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmLeft.ProtoReflect.Descriptor instead.
 func (*DisarmLeft) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *DisarmLeft) GetId() uint64 {
@@ -21058,7 +21199,7 @@ type Arm struct {
 
 func (x *Arm) Reset() {
 	*x = Arm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21070,7 +21211,7 @@ func (x *Arm) String() string {
 func (*Arm) ProtoMessage() {}
 
 func (x *Arm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21083,7 +21224,7 @@ func (x *Arm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Arm.ProtoReflect.Descriptor instead.
 func (*Arm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *Arm) GetId() uint64 {
@@ -21106,7 +21247,7 @@ type NodeHeld struct {
 
 func (x *NodeHeld) Reset() {
 	*x = NodeHeld{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21118,7 +21259,7 @@ func (x *NodeHeld) String() string {
 func (*NodeHeld) ProtoMessage() {}
 
 func (x *NodeHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21131,7 +21272,7 @@ func (x *NodeHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHeld.ProtoReflect.Descriptor instead.
 func (*NodeHeld) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *NodeHeld) GetNode() uint64 {
@@ -21165,7 +21306,7 @@ type TrashSet struct {
 
 func (x *TrashSet) Reset() {
 	*x = TrashSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21177,7 +21318,7 @@ func (x *TrashSet) String() string {
 func (*TrashSet) ProtoMessage() {}
 
 func (x *TrashSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21190,7 +21331,7 @@ func (x *TrashSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSet.ProtoReflect.Descriptor instead.
 func (*TrashSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *TrashSet) GetKeepMs() int64 {
@@ -21211,7 +21352,7 @@ type MachineIdentity struct {
 
 func (x *MachineIdentity) Reset() {
 	*x = MachineIdentity{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21223,7 +21364,7 @@ func (x *MachineIdentity) String() string {
 func (*MachineIdentity) ProtoMessage() {}
 
 func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21236,7 +21377,7 @@ func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineIdentity.ProtoReflect.Descriptor instead.
 func (*MachineIdentity) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *MachineIdentity) GetUuid() string {
@@ -21266,7 +21407,7 @@ type GroupIdentify struct {
 
 func (x *GroupIdentify) Reset() {
 	*x = GroupIdentify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21278,7 +21419,7 @@ func (x *GroupIdentify) String() string {
 func (*GroupIdentify) ProtoMessage() {}
 
 func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21291,7 +21432,7 @@ func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupIdentify.ProtoReflect.Descriptor instead.
 func (*GroupIdentify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *GroupIdentify) GetName() string {
@@ -21327,7 +21468,7 @@ type GroupFiles struct {
 
 func (x *GroupFiles) Reset() {
 	*x = GroupFiles{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21339,7 +21480,7 @@ func (x *GroupFiles) String() string {
 func (*GroupFiles) ProtoMessage() {}
 
 func (x *GroupFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21352,7 +21493,7 @@ func (x *GroupFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFiles.ProtoReflect.Descriptor instead.
 func (*GroupFiles) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *GroupFiles) GetName() string {
@@ -21468,7 +21609,7 @@ var File_cluster_clusterpb_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\"\xbb\x17\n" +
+	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\"\x82\x18\n" +
 	"\x05State\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.ClusterR\acluster\x12:\n" +
 	"\x05nodes\x18\x02 \x03(\v2$.quorate.cluster.v1.State.NodesEntryR\x05nodes\x122\n" +
@@ -21514,7 +21655,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\tnext_task\x18\xfb\n" +
 	" \x01(\x04R\bnextTask\x12;\n" +
 	"\tleftovers\x18\xfc\n" +
-	" \x03(\v2\x1c.quorate.cluster.v1.LeftoverR\tleftovers\x1aR\n" +
+	" \x03(\v2\x1c.quorate.cluster.v1.LeftoverR\tleftovers\x12E\n" +
+	"\vdirectories\x18\xc8\v \x03(\v2\".quorate.cluster.v1.KnownDirectoryR\vdirectories\x1aR\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12.\n" +
@@ -21658,14 +21800,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04days\x18\x03 \x01(\rR\x04days\x12\x14\n" +
 	"\x05weeks\x18\x04 \x01(\rR\x05weeks\x12\x16\n" +
 	"\x06months\x18\x05 \x01(\rR\x06months\x12\x14\n" +
-	"\x05years\x18\x06 \x01(\rR\x05years\"\xc7\x03\n" +
+	"\x05years\x18\x06 \x01(\rR\x05years\"\xe9\x03\n" +
 	"\aBackups\x121\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1d.quorate.cluster.v1.BackupJobR\x04jobs\x12;\n" +
 	"\aattempt\x18\x02 \x01(\v2!.quorate.cluster.v1.BackupAttemptR\aattempt\x12?\n" +
 	"\x06latest\x18\x03 \x03(\v2'.quorate.cluster.v1.Backups.LatestEntryR\x06latest\x12?\n" +
 	"\x06failed\x18\x04 \x03(\v2'.quorate.cluster.v1.Backups.FailedEntryR\x06failed\x12\x19\n" +
 	"\badded_ms\x18\x05 \x01(\x03R\aaddedMs\x12\x18\n" +
-	"\adamaged\x18\x06 \x03(\tR\adamaged\x1aZ\n" +
+	"\adamaged\x18\x06 \x03(\tR\adamaged\x12 \n" +
+	"\bnamed_ms\x18\xc8\v \x01(\x03B\x04\x88\xb5\x18\x10R\anamedMs\x1aZ\n" +
 	"\vLatestEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x125\n" +
 	"\x05value\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.BackupPointR\x05value:\x028\x01\x1a9\n" +
@@ -22416,7 +22559,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bfailback\x18\xc8\x01 \x01(\bR\bfailback\x12 \n" +
 	"\bbegun_ms\x18\xdc\v \x01(\x03B\x04\x88\xb5\x18\x10R\abegunMs\x12$\n" +
 	"\n" +
-	"yielded_to\x18\xdd\v \x01(\x04B\x04\x88\xb5\x18\x10R\tyieldedToJ\x04\b\x05\x10\x06J\x04\b\x06\x10\a\"\x94\x01\n" +
+	"yielded_to\x18\xdd\v \x01(\x04B\x04\x88\xb5\x18\x10R\tyieldedToJ\x04\b\x05\x10\x06J\x04\b\x06\x10\a\"\xaf\x01\n" +
 	"\x05Event\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x14\n" +
@@ -22424,14 +22567,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x12\n" +
 	"\x04text\x18\x06 \x01(\tR\x04text\x12\x0e\n" +
-	"\x02by\x18\a \x01(\tR\x02by\"M\n" +
+	"\x02by\x18\a \x01(\tR\x02by\x12\x19\n" +
+	"\x04uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\x04uuid\"M\n" +
 	"\aApplied\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x122\n" +
 	"\x06result\x18\x02 \x01(\v2\x1a.quorate.cluster.v1.ResultR\x06result\"h\n" +
 	"\x06Result\x12,\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xfaR\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xceS\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x0e\n" +
@@ -22633,7 +22777,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\rreplica_yield\x18\xfe\n" +
 	" \x01(\v2 .quorate.cluster.v1.ReplicaYieldB\x04\x88\xb5\x18\x10H\x00R\freplicaYield\x12W\n" +
 	"\x10leftover_removed\x18\xff\n" +
-	" \x01(\v2#.quorate.cluster.v1.LeftoverRemovedB\x04\x88\xb5\x18\x10H\x00R\x0fleftoverRemovedB\x06\n" +
+	" \x01(\v2#.quorate.cluster.v1.LeftoverRemovedB\x04\x88\xb5\x18\x10H\x00R\x0fleftoverRemoved\x12R\n" +
+	"\x0edirectory_seen\x18\xc8\v \x01(\v2\".quorate.cluster.v1.KnownDirectoryB\x04\x88\xb5\x18\x10H\x00R\rdirectorySeenB\x06\n" +
 	"\x04kindJ\x04\b3\x104\"\xde\x01\n" +
 	"\tTaskBegin\x12;\n" +
 	"\toperation\x18\x01 \x01(\x0e2\x1d.quorate.cluster.v1.OperationR\toperation\x12\x18\n" +
@@ -22926,9 +23071,10 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x03R\x02to\x12\x10\n" +
-	"\x03lun\x18\x04 \x01(\x03R\x03lun\";\n" +
+	"\x03lun\x18\x04 \x01(\x03R\x03lun\"V\n" +
 	"\bGroupAdd\x12/\n" +
-	"\x05group\x18\x01 \x01(\v2\x19.quorate.cluster.v1.GroupR\x05group\"u\n" +
+	"\x05group\x18\x01 \x01(\v2\x19.quorate.cluster.v1.GroupR\x05group\x12\x19\n" +
+	"\x04uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\x04uuid\"u\n" +
 	"\x0eGroupPolicySet\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06policy\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.GroupPolicyR\x06policy\x12\x16\n" +
@@ -22996,10 +23142,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05fault\x18\x06 \x01(\tR\x05fault\"H\n" +
 	"\n" +
 	"RoomReport\x12:\n" +
-	"\tshortages\x18\x01 \x03(\v2\x1c.quorate.cluster.v1.ShortageR\tshortages\"G\n" +
+	"\tshortages\x18\x01 \x03(\v2\x1c.quorate.cluster.v1.ShortageR\tshortages\"b\n" +
 	"\vGroupRemove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12$\n" +
-	"\rdiscard_state\x18\xa0\x01 \x01(\bR\fdiscardState\"\xd4\x01\n" +
+	"\rdiscard_state\x18\xa0\x01 \x01(\bR\fdiscardState\x12\x19\n" +
+	"\x04uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\x04uuid\"\xd4\x01\n" +
 	"\vGroupDesire\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x122\n" +
 	"\x06desire\x18\x02 \x01(\x0e2\x1a.quorate.cluster.v1.DesireR\x06desire\x12\x12\n" +
@@ -23190,7 +23337,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\a_bridgeB\a\n" +
 	"\x05_vlan\"\x1c\n" +
 	"\bVlanList\x12\x10\n" +
-	"\x03ids\x18\x01 \x03(\rR\x03ids\"4\n" +
+	"\x03ids\x18\x01 \x03(\rR\x03ids\"\x99\x01\n" +
+	"\x0eKnownDirectory\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1f\n" +
+	"\vmount_point\x18\x04 \x01(\tR\n" +
+	"mountPoint\x12\x16\n" +
+	"\x06source\x18\x05 \x01(\tR\x06source\x12\x16\n" +
+	"\x06remote\x18\x06 \x01(\bR\x06remote\"4\n" +
 	"\bNodeDisk\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x14\n" +
 	"\x05fault\x18\x02 \x01(\tR\x05fault\"*\n" +
@@ -23425,7 +23580,7 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 25)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 263)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 264)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -23675,421 +23830,424 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*ProfileReport)(nil),                 // 245: quorate.cluster.v1.ProfileReport
 	(*VirtualNetworkSet)(nil),             // 246: quorate.cluster.v1.VirtualNetworkSet
 	(*VlanList)(nil),                      // 247: quorate.cluster.v1.VlanList
-	(*NodeDisk)(nil),                      // 248: quorate.cluster.v1.NodeDisk
-	(*VirtualNetworkRemove)(nil),          // 249: quorate.cluster.v1.VirtualNetworkRemove
-	(*NodeDrain)(nil),                     // 250: quorate.cluster.v1.NodeDrain
-	(*NodeDrained)(nil),                   // 251: quorate.cluster.v1.NodeDrained
-	(*NodeResume)(nil),                    // 252: quorate.cluster.v1.NodeResume
-	(*DrainHold)(nil),                     // 253: quorate.cluster.v1.DrainHold
-	(*DrainWaits)(nil),                    // 254: quorate.cluster.v1.DrainWaits
-	(*NodeReturned)(nil),                  // 255: quorate.cluster.v1.NodeReturned
-	(*Disarm)(nil),                        // 256: quorate.cluster.v1.Disarm
-	(*DisarmLeft)(nil),                    // 257: quorate.cluster.v1.DisarmLeft
-	(*Arm)(nil),                           // 258: quorate.cluster.v1.Arm
-	(*NodeHeld)(nil),                      // 259: quorate.cluster.v1.NodeHeld
-	(*TrashSet)(nil),                      // 260: quorate.cluster.v1.TrashSet
-	(*MachineIdentity)(nil),               // 261: quorate.cluster.v1.MachineIdentity
-	(*GroupIdentify)(nil),                 // 262: quorate.cluster.v1.GroupIdentify
-	(*GroupFiles)(nil),                    // 263: quorate.cluster.v1.GroupFiles
-	nil,                                   // 264: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 265: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 266: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 267: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 268: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 269: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 270: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 271: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 272: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 273: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 274: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 275: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 276: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 277: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 278: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 279: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 280: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 281: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 282: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 283: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 284: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 285: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 286: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 287: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*descriptorpb.FieldOptions)(nil),     // 288: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 289: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 290: google.protobuf.MessageOptions
+	(*KnownDirectory)(nil),                // 248: quorate.cluster.v1.KnownDirectory
+	(*NodeDisk)(nil),                      // 249: quorate.cluster.v1.NodeDisk
+	(*VirtualNetworkRemove)(nil),          // 250: quorate.cluster.v1.VirtualNetworkRemove
+	(*NodeDrain)(nil),                     // 251: quorate.cluster.v1.NodeDrain
+	(*NodeDrained)(nil),                   // 252: quorate.cluster.v1.NodeDrained
+	(*NodeResume)(nil),                    // 253: quorate.cluster.v1.NodeResume
+	(*DrainHold)(nil),                     // 254: quorate.cluster.v1.DrainHold
+	(*DrainWaits)(nil),                    // 255: quorate.cluster.v1.DrainWaits
+	(*NodeReturned)(nil),                  // 256: quorate.cluster.v1.NodeReturned
+	(*Disarm)(nil),                        // 257: quorate.cluster.v1.Disarm
+	(*DisarmLeft)(nil),                    // 258: quorate.cluster.v1.DisarmLeft
+	(*Arm)(nil),                           // 259: quorate.cluster.v1.Arm
+	(*NodeHeld)(nil),                      // 260: quorate.cluster.v1.NodeHeld
+	(*TrashSet)(nil),                      // 261: quorate.cluster.v1.TrashSet
+	(*MachineIdentity)(nil),               // 262: quorate.cluster.v1.MachineIdentity
+	(*GroupIdentify)(nil),                 // 263: quorate.cluster.v1.GroupIdentify
+	(*GroupFiles)(nil),                    // 264: quorate.cluster.v1.GroupFiles
+	nil,                                   // 265: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 266: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 267: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 268: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 269: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 270: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 271: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 272: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 273: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 274: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 275: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 276: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 277: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 278: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 279: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 280: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 281: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 282: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 283: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 284: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 285: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 286: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 287: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 288: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*descriptorpb.FieldOptions)(nil),     // 289: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 290: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 291: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	50,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	264, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	265, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
 	83,  // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	265, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	266, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	267, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	266, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	267, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	268, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
 	114, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
 	115, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	268, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	269, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	270, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	269, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	270, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	271, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
 	47,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	271, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	272, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	273, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	272, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	273, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	274, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
 	42,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
 	43,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	274, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	275, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	275, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	276, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
 	38,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
-	276, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	277, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
 	26,  // 21: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
 	26,  // 22: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
 	28,  // 23: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
-	0,   // 24: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
-	1,   // 25: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
-	26,  // 26: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
-	30,  // 27: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
-	31,  // 28: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	32,  // 29: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
-	114, // 30: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
-	34,  // 31: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
-	36,  // 32: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	38,  // 33: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	39,  // 34: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	277, // 35: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	278, // 36: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	2,   // 37: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	40,  // 38: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	41,  // 39: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
-	3,   // 40: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	40,  // 41: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	3,   // 42: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	46,  // 43: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	48,  // 44: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	46,  // 45: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	49,  // 46: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
-	12,  // 47: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	46,  // 48: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	46,  // 49: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	46,  // 50: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	46,  // 51: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	62,  // 52: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	61,  // 53: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	59,  // 54: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	60,  // 55: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	56,  // 56: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	54,  // 57: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	51,  // 58: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	52,  // 59: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	53,  // 60: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
-	4,   // 61: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	5,   // 62: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	11,  // 63: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	55,  // 64: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	6,   // 65: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
-	7,   // 66: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	57,  // 67: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	58,  // 68: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
-	8,   // 69: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	63,  // 70: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
-	9,   // 71: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	279, // 72: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	72,  // 73: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	10,  // 74: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	82,  // 75: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	73,  // 76: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	71,  // 77: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	68,  // 78: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	70,  // 79: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	67,  // 80: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	280, // 81: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	11,  // 82: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	281, // 83: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	282, // 84: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	80,  // 85: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	78,  // 86: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	77,  // 87: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	76,  // 88: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	75,  // 89: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	74,  // 90: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	79,  // 91: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	283, // 92: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	12,  // 93: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	81,  // 94: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	13,  // 95: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	14,  // 96: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	284, // 97: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	85,  // 98: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	285, // 99: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	87,  // 100: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	90,  // 101: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	89,  // 102: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	15,  // 103: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	111, // 104: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	113, // 105: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	109, // 106: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	110, // 107: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	102, // 108: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	103, // 109: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	100, // 110: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	99,  // 111: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	95,  // 112: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	37,  // 113: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	93,  // 114: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	94,  // 115: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	112, // 116: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	104, // 117: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	261, // 118: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	17,  // 119: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	18,  // 120: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	18,  // 121: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	18,  // 122: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	18,  // 123: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	17,  // 124: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	286, // 125: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	96,  // 126: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	97,  // 127: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	19,  // 128: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	20,  // 129: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	92,  // 130: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	21,  // 131: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	108, // 132: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	105, // 133: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	106, // 134: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	107, // 135: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	103, // 136: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	22,  // 137: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	16,  // 138: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	110, // 139: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	98,  // 140: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	112, // 141: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	112, // 142: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	23,  // 143: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	110, // 144: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	63,  // 145: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	116, // 146: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	24,  // 147: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	160, // 148: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	164, // 149: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	165, // 150: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	170, // 151: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	171, // 152: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	161, // 153: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	172, // 154: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	175, // 155: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	176, // 156: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	174, // 157: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	178, // 158: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	179, // 159: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	180, // 160: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	181, // 161: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	163, // 162: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	189, // 163: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	208, // 164: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	209, // 165: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	210, // 166: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	211, // 167: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	229, // 168: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	237, // 169: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	238, // 170: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	239, // 171: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	240, // 172: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	177, // 173: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	162, // 174: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	241, // 175: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	243, // 176: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	244, // 177: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	245, // 178: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	159, // 179: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	173, // 180: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	182, // 181: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	183, // 182: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	188, // 183: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	184, // 184: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	185, // 185: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	186, // 186: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	230, // 187: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	231, // 188: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	232, // 189: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	233, // 190: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	234, // 191: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	235, // 192: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	236, // 193: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	187, // 194: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	212, // 195: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	213, // 196: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	214, // 197: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	215, // 198: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	216, // 199: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	228, // 200: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	227, // 201: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	140, // 202: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	141, // 203: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	142, // 204: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	143, // 205: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	144, // 206: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	145, // 207: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	146, // 208: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	147, // 209: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	148, // 210: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	149, // 211: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	150, // 212: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	151, // 213: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	152, // 214: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	153, // 215: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	217, // 216: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	218, // 217: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	219, // 218: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	220, // 219: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	221, // 220: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	224, // 221: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	225, // 222: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	226, // 223: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	246, // 224: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	249, // 225: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	250, // 226: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	251, // 227: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	252, // 228: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	253, // 229: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	254, // 230: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	255, // 231: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	256, // 232: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	257, // 233: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	258, // 234: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	259, // 235: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	190, // 236: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	195, // 237: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	196, // 238: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	197, // 239: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	207, // 240: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	198, // 241: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	199, // 242: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	200, // 243: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	201, // 244: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	202, // 245: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	203, // 246: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	204, // 247: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	205, // 248: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	206, // 249: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	166, // 250: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	167, // 251: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	169, // 252: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	168, // 253: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	191, // 254: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	192, // 255: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	193, // 256: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	194, // 257: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	154, // 258: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	155, // 259: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	156, // 260: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	157, // 261: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	158, // 262: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	126, // 263: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	127, // 264: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	128, // 265: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	129, // 266: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	130, // 267: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	131, // 268: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	132, // 269: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	133, // 270: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	134, // 271: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	135, // 272: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	136, // 273: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	137, // 274: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	139, // 275: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	138, // 276: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	248, // 277: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	260, // 278: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	262, // 279: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	263, // 280: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	118, // 281: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	119, // 282: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	120, // 283: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	121, // 284: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	122, // 285: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	124, // 286: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	125, // 287: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	0,   // 288: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	123, // 289: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	29,  // 290: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	31,  // 291: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	33,  // 292: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	35,  // 293: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	40,  // 294: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	40,  // 295: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	42,  // 296: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	41,  // 297: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	45,  // 298: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	45,  // 299: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	40,  // 300: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	44,  // 301: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	53,  // 302: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	66,  // 303: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	81,  // 304: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	67,  // 305: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	73,  // 306: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	72,  // 307: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	84,  // 308: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	85,  // 309: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 310: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	88,  // 311: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	91,  // 312: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	100, // 313: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	95,  // 314: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	93,  // 315: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 316: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	101, // 317: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	59,  // 318: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	56,  // 319: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	54,  // 320: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 321: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 322: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	60,  // 323: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 324: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	112, // 325: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	111, // 326: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	108, // 327: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	222, // 328: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	223, // 329: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	106, // 330: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	103, // 331: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	104, // 332: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	63,  // 333: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	62,  // 334: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	9,   // 335: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	242, // 336: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	71,  // 337: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	287, // 338: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	247, // 339: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 340: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	261, // 341: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	66,  // 342: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	84,  // 343: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	86,  // 344: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	91,  // 345: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	64,  // 346: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	65,  // 347: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	101, // 348: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	29,  // 349: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	41,  // 350: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	44,  // 351: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	33,  // 352: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	35,  // 353: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	27,  // 354: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	40,  // 355: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	69,  // 356: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	69,  // 357: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	88,  // 358: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	288, // 359: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	288, // 360: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	288, // 361: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	289, // 362: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	289, // 363: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	290, // 364: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	365, // [365:365] is the sub-list for method output_type
-	365, // [365:365] is the sub-list for method input_type
-	365, // [365:365] is the sub-list for extension type_name
-	359, // [359:365] is the sub-list for extension extendee
-	0,   // [0:359] is the sub-list for field type_name
+	248, // 24: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
+	0,   // 25: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
+	1,   // 26: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
+	26,  // 27: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
+	30,  // 28: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
+	31,  // 29: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	32,  // 30: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
+	114, // 31: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
+	34,  // 32: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
+	36,  // 33: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
+	38,  // 34: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	39,  // 35: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	278, // 36: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	279, // 37: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	2,   // 38: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
+	40,  // 39: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	41,  // 40: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	3,   // 41: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
+	40,  // 42: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	3,   // 43: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
+	46,  // 44: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	48,  // 45: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	46,  // 46: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	49,  // 47: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	12,  // 48: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
+	46,  // 49: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	46,  // 50: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	46,  // 51: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	46,  // 52: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	62,  // 53: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	61,  // 54: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	59,  // 55: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	60,  // 56: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	56,  // 57: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	54,  // 58: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	51,  // 59: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	52,  // 60: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	53,  // 61: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	4,   // 62: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
+	5,   // 63: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
+	11,  // 64: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
+	55,  // 65: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	6,   // 66: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
+	7,   // 67: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
+	57,  // 68: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	58,  // 69: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	8,   // 70: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
+	63,  // 71: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	9,   // 72: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
+	280, // 73: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	72,  // 74: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	10,  // 75: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
+	82,  // 76: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	73,  // 77: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	71,  // 78: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	68,  // 79: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	70,  // 80: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	67,  // 81: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	281, // 82: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	11,  // 83: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	282, // 84: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	283, // 85: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	80,  // 86: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	78,  // 87: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	77,  // 88: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	76,  // 89: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	75,  // 90: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	74,  // 91: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	79,  // 92: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	284, // 93: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	12,  // 94: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	81,  // 95: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	13,  // 96: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	14,  // 97: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	285, // 98: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	85,  // 99: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	286, // 100: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	87,  // 101: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	90,  // 102: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	89,  // 103: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	15,  // 104: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	111, // 105: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	113, // 106: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	109, // 107: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	110, // 108: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	102, // 109: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	103, // 110: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	100, // 111: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	99,  // 112: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	95,  // 113: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	37,  // 114: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	93,  // 115: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	94,  // 116: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	112, // 117: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	104, // 118: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	262, // 119: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	17,  // 120: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	18,  // 121: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	18,  // 122: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	18,  // 123: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	18,  // 124: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	17,  // 125: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	287, // 126: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	96,  // 127: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	97,  // 128: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	19,  // 129: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	20,  // 130: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	92,  // 131: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	21,  // 132: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	108, // 133: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	105, // 134: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	106, // 135: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	107, // 136: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	103, // 137: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	22,  // 138: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	16,  // 139: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	110, // 140: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	98,  // 141: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	112, // 142: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	112, // 143: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	23,  // 144: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	110, // 145: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	63,  // 146: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	116, // 147: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	24,  // 148: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	160, // 149: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	164, // 150: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	165, // 151: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	170, // 152: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	171, // 153: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	161, // 154: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	172, // 155: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	175, // 156: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	176, // 157: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	174, // 158: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	178, // 159: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	179, // 160: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	180, // 161: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	181, // 162: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	163, // 163: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	189, // 164: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	208, // 165: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	209, // 166: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	210, // 167: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	211, // 168: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	229, // 169: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	237, // 170: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	238, // 171: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	239, // 172: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	240, // 173: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	177, // 174: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	162, // 175: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	241, // 176: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	243, // 177: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	244, // 178: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	245, // 179: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	159, // 180: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	173, // 181: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	182, // 182: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	183, // 183: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	188, // 184: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	184, // 185: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	185, // 186: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	186, // 187: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	230, // 188: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	231, // 189: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	232, // 190: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	233, // 191: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	234, // 192: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	235, // 193: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	236, // 194: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	187, // 195: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	212, // 196: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	213, // 197: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	214, // 198: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	215, // 199: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	216, // 200: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	228, // 201: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	227, // 202: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	140, // 203: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	141, // 204: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	142, // 205: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	143, // 206: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	144, // 207: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	145, // 208: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	146, // 209: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	147, // 210: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	148, // 211: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	149, // 212: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	150, // 213: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	151, // 214: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	152, // 215: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	153, // 216: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	217, // 217: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	218, // 218: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	219, // 219: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	220, // 220: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	221, // 221: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	224, // 222: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	225, // 223: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	226, // 224: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	246, // 225: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	250, // 226: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	251, // 227: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	252, // 228: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	253, // 229: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	254, // 230: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	255, // 231: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	256, // 232: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	257, // 233: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	258, // 234: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	259, // 235: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	260, // 236: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	190, // 237: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	195, // 238: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	196, // 239: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	197, // 240: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	207, // 241: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	198, // 242: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	199, // 243: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	200, // 244: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	201, // 245: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	202, // 246: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	203, // 247: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	204, // 248: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	205, // 249: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	206, // 250: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	166, // 251: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	167, // 252: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	169, // 253: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	168, // 254: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	191, // 255: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	192, // 256: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	193, // 257: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	194, // 258: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	154, // 259: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	155, // 260: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	156, // 261: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	157, // 262: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	158, // 263: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	126, // 264: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	127, // 265: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	128, // 266: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	129, // 267: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	130, // 268: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	131, // 269: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	132, // 270: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	133, // 271: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	134, // 272: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	135, // 273: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	136, // 274: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	137, // 275: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	139, // 276: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	138, // 277: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	249, // 278: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	261, // 279: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	263, // 280: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	264, // 281: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	118, // 282: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	119, // 283: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	120, // 284: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	121, // 285: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	122, // 286: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	124, // 287: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	125, // 288: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	248, // 289: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	0,   // 290: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	123, // 291: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	29,  // 292: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	31,  // 293: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 294: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	35,  // 295: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	40,  // 296: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	40,  // 297: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	42,  // 298: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	41,  // 299: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	45,  // 300: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	45,  // 301: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	40,  // 302: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	44,  // 303: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	53,  // 304: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	66,  // 305: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	81,  // 306: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	67,  // 307: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	73,  // 308: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	72,  // 309: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	84,  // 310: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	85,  // 311: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 312: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	88,  // 313: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	91,  // 314: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	100, // 315: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	95,  // 316: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	93,  // 317: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 318: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	101, // 319: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	59,  // 320: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	56,  // 321: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	54,  // 322: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 323: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 324: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	60,  // 325: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 326: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	112, // 327: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	111, // 328: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	108, // 329: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	222, // 330: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	223, // 331: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	106, // 332: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	103, // 333: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	104, // 334: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	63,  // 335: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	62,  // 336: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	9,   // 337: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	242, // 338: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	71,  // 339: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	288, // 340: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	247, // 341: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 342: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	262, // 343: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	66,  // 344: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	84,  // 345: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	86,  // 346: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	91,  // 347: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	64,  // 348: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	65,  // 349: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	101, // 350: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	29,  // 351: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	41,  // 352: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	44,  // 353: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	33,  // 354: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	35,  // 355: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	27,  // 356: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	40,  // 357: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	69,  // 358: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	69,  // 359: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	88,  // 360: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	289, // 361: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	289, // 362: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	289, // 363: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	290, // 364: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	290, // 365: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	291, // 366: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	367, // [367:367] is the sub-list for method output_type
+	367, // [367:367] is the sub-list for method input_type
+	367, // [367:367] is the sub-list for extension type_name
+	361, // [361:367] is the sub-list for extension extendee
+	0,   // [0:361] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -24240,6 +24398,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_TaskProgress)(nil),
 		(*Command_ReplicaYield)(nil),
 		(*Command_LeftoverRemoved)(nil),
+		(*Command_DirectorySeen)(nil),
 	}
 	file_cluster_clusterpb_cluster_proto_msgTypes[117].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[156].OneofWrappers = []any{}
@@ -24256,7 +24415,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      25,
-			NumMessages:   263,
+			NumMessages:   264,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

@@ -9730,6 +9730,7 @@ type BackupRestoreRequest struct {
 	Replace       bool                   `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`                               // delete the machine of that name, which must be off
 	KeepIdentity  bool                   `protobuf:"varint,6,opt,name=keep_identity,json=keepIdentity,proto3" json:"keep_identity,omitempty"` // also with another name
 	Check         bool                   `protobuf:"varint,7,opt,name=check,proto3" json:"check,omitempty"`                                   // only find the point and refuse what would be refused
+	AfterStop     bool                   `protobuf:"varint,1480,opt,name=after_stop,json=afterStop,proto3" json:"after_stop,omitempty"`       // with check: assume that the machine to replace has been stopped
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9809,6 +9810,13 @@ func (x *BackupRestoreRequest) GetKeepIdentity() bool {
 func (x *BackupRestoreRequest) GetCheck() bool {
 	if x != nil {
 		return x.Check
+	}
+	return false
+}
+
+func (x *BackupRestoreRequest) GetAfterStop() bool {
+	if x != nil {
+		return x.AfterStop
 	}
 	return false
 }
@@ -28199,7 +28207,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04boot\x18\x03 \x01(\bR\x04boot\x12!\n" +
 	"\fconsole_text\x18\x04 \x01(\tR\vconsoleText\x12\x17\n" +
 	"\aboot_ms\x18\x05 \x01(\x03R\x06bootMs\x12\x1c\n" +
-	"\x06volume\x18\x06 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\"\xea\x01\n" +
+	"\x06volume\x18\x06 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\"\x8a\x02\n" +
 	"\x14BackupRestoreRequest\x122\n" +
 	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x19\n" +
@@ -28207,7 +28215,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06volume\x18\x04 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\x12\x18\n" +
 	"\areplace\x18\x05 \x01(\bR\areplace\x12#\n" +
 	"\rkeep_identity\x18\x06 \x01(\bR\fkeepIdentity\x12\x14\n" +
-	"\x05check\x18\a \x01(\bR\x05check\"\xdd\x02\n" +
+	"\x05check\x18\a \x01(\bR\x05check\x12\x1e\n" +
+	"\n" +
+	"after_stop\x18\xc8\v \x01(\bR\tafterStop\"\xdd\x02\n" +
 	"\fBackupUpdate\x12\x14\n" +
 	"\x05phase\x18\x01 \x01(\tR\x05phase\x125\n" +
 	"\x05point\x18\x02 \x01(\v2\x1f.quorate.api.v1.BackupPointInfoR\x05point\x12\x12\n" +
