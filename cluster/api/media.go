@@ -33,6 +33,11 @@ func (h *API) MediaList(_ context.Context, _ *connect.Request[apipb.MediaListReq
 	if len(unknown) > 0 {
 		res.Notes = append(res.Notes, fmt.Sprintf("%s cannot be read on %s now, so its media are not listed, and it is unknown what its machines use", strings.Join(unknown, ", "), m.Server.Opt.Name))
 	}
+	if own, is := m.Server.OwnMedia(); is {
+		if err := m.CheckDirectory(own.Folder); err != nil {
+			res.Notes = append(res.Notes, err.Error())
+		}
+	}
 	for _, p := range m.MediaPlaces() {
 		m.Clean(p)
 		list, err := p.List()

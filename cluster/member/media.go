@@ -11,7 +11,6 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/internal/knowndir"
 	"quorate/resources/media"
 )
 
@@ -32,7 +31,7 @@ func MediaError(err error) error {
 // on the only volume.
 func (m *Member) placeFor(volume string) (agent.MediaPlace, error) {
 	if own, is := m.Server.OwnMedia(); is && volume == "" {
-		if err := knowndir.Check(m.Server.Opt.StateDir, m.Server.Opt.MediaDir); err != nil {
+		if err := m.CheckDirectory(m.Server.Opt.MediaDir); err != nil {
 			return own, connect.NewError(connect.CodeFailedPrecondition, err)
 		}
 		return own, nil

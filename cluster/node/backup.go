@@ -5,7 +5,6 @@ import (
 
 	"quorate/cluster/agent"
 	"quorate/cluster/backup"
-	"quorate/internal/knowndir"
 )
 
 const (
@@ -30,7 +29,7 @@ func (m *part) backUp() {
 		if s.Cluster == nil {
 			continue
 		}
-		err := knowndir.Check(m.n.opt.StateDir, daily.Dir)
+		err := m.admin.CheckDirectory(daily.Dir)
 		if err == nil {
 			err = daily.Write(s, time.Now())
 		}
@@ -45,7 +44,7 @@ func (m *part) learnDirectory(dir string) {
 		return
 	}
 	for {
-		_ = knowndir.Check(m.n.opt.StateDir, dir)
+		_ = m.admin.CheckDirectory(dir)
 		select {
 		case <-m.ctx.Done():
 			return

@@ -1,17 +1,20 @@
 // Package knowndir recognizes the directories that a node's configuration names and that may be mount points, so that nothing
 // is written to the node's own disk while a share is not mounted.
 //
-// A directory gets a marker file with an ID when it is first seen. The node records that ID beside its other state, because the
-// configuration is the node's own too. Calls hang as long as the directory's file system does.
+// A directory gets a marker file with an ID when it is first seen. The cluster's database records that ID for nodes that are new or
+// reinstalled. The node also records it beside its other state, which needs neither quorum nor a recent database format. Calls hang as
+// long as the directory's file system does.
 package knowndir
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/prometheus/procfs"
@@ -23,55 +26,104 @@ import (
 
 const markerFile = ".quorate-directory"
 
-// record is what a node knows of a directory.
-type record struct {
+// fstab lists the file systems that should be mounted (fstab(5)).
+const fstab = "/etc/fstab"
+
+// Record is what a node has found at a path.
+type Record struct {
 	Directory string `json:"directory"`
 	ID        string `json:"id"`
 	// MountPoint and Source are those of the file system that had the directory.
 	MountPoint string `json:"mount_point"`
 	Source     string `json:"source"`
+	// Remote means that the file system is of a kind that several servers mount.
+	Remote bool `json:"remote,omitempty"`
 }
 
-// Check returns an error if dir is not the directory that the node with this state directory has used under that path. It
-// accepts a new directory on the same file system, and one on a file system that was mounted over the old one.
-func Check(stateDir, dir string) error {
-	return check(stateDir, filepath.Clean(dir), procfs.GetMounts)
+// remoteTypes are the types of such file systems, as the table of mounts names them.
+var remoteTypes = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "gfs2", "ocfs2", "lustre", "fuse.glusterfs", "fuse.ceph-fuse", "fuse.sshfs"}
+
+// Check returns an error if dir is not the directory that the node with this state directory has used under that path, or if it lacks
+// a file system that /etc/fstab or the expected records have for it. It accepts a new directory on the same file system, and one on a
+// file system that was mounted over the old one. The record that it returns has no ID while an automounter has mounted nothing.
+func Check(stateDir, dir string, expected []Record) (Record, error) {
+	configured, _ := bounded.ReadFile(fstab, bounded.Settings) // a server need not have one
+	return check(stateDir, filepath.Clean(dir), expected, string(configured), procfs.GetMounts)
 }
 
-func check(stateDir, dir string, mounts func() ([]*procfs.MountInfo, error)) error {
+func check(stateDir, dir string, expected []Record, configured string, mounts func() ([]*procfs.MountInfo, error)) (Record, error) {
 	path := filepath.Join(stateDir, fmt.Sprintf("directory-%.8x.json", sha256.Sum256([]byte(dir))))
-	var was record
+	var was Record
 	if text, err := os.ReadFile(path); err == nil {
 		_ = json.Unmarshal(text, &was) // a damaged record is replaced
 	}
 	marker := filepath.Join(dir, markerFile)
 	id, _ := bounded.ReadFile(marker, bounded.Settings) // first, because this makes an automounter mount
-	now := record{Directory: dir, ID: strings.TrimSpace(string(id))}
+	now := Record{Directory: dir, ID: strings.ToValidUTF8(strings.TrimSpace(string(id)), "")}
 	all, err := mounts()
 	if err != nil {
-		return err
+		return Record{}, err
 	}
-	now.MountPoint, now.Source = mountOf(dir, all)
+	resolved, kind := resolve(dir), ""
+	now.MountPoint, now.Source, kind = mountOf(resolved, all)
+	now.Remote = slices.Contains(remoteTypes, kind)
+	if err := cmp.Or(checkExpected(now, append([]Record{was}, expected...)), checkConfigured(now, resolved, configured)); err != nil {
+		return Record{}, err
+	}
 	sameMount := now.MountPoint == was.MountPoint && now.Source == was.Source
-	mountedOver := now.MountPoint != was.MountPoint && contains(was.MountPoint, now.MountPoint)
-	if was.ID != "" && now.ID != was.ID && !sameMount && !mountedOver {
-		return fmt.Errorf("%s is not the directory that this node has used there: mount %s on %s again, or run `rm %s` if it was replaced on purpose",
-			dir, was.Source, was.MountPoint, shell.Quote(path))
-	}
-	if now.ID == "" {
-		if now.ID = rand.Text(); durable.Write(marker, []byte(now.ID+"\n"), 0o644) != nil {
-			return nil //nolint:nilerr // it is missing or read-only, which a write reports better
+	mountedOver := isAbove(was.MountPoint, now.MountPoint)
+	switch {
+	case was.ID != "" && now.ID != was.ID && !sameMount && !mountedOver:
+		return Record{}, fmt.Errorf("%s is not the directory that this node has used there: mount %s on %s again, "+
+			"or run `rm %s` if it was replaced on purpose", dir, was.Source, was.MountPoint, shell.Quote(path))
+	case kind == "autofs": // nothing can be written there
+		return Record{}, nil
+	case now.ID == "", mountedOver && now.ID == was.ID: // the latter: the marker was copied to the share, and the mount point still has it
+		// A directory that is missing or read-only gets no marker, and is then known only by its file system.
+		if now.ID = rand.Text(); durable.Write(marker, []byte(now.ID+"\n"), 0o644) != nil && sameMount {
+			now.ID = cmp.Or(was.ID, now.ID)
 		}
 	}
 	if now == was {
-		return nil
+		return now, nil
 	}
 	text, err := json.Marshal(now)
 	if err != nil {
-		return err
+		return Record{}, err
 	}
 	_ = durable.Write(path, text, 0o600) // a full system disk must not keep the node from the directory; the next call retries
+	return now, nil
+}
+
+// checkExpected fails if a directory is expected on a file system that is not mounted, unless it has the ID of that directory.
+func checkExpected(now Record, expected []Record) error {
+	expected = slices.DeleteFunc(expected, func(r Record) bool { return !isAbove(now.MountPoint, r.MountPoint) })
+	if len(expected) == 0 || slices.ContainsFunc(expected, func(r Record) bool { return r.ID == now.ID }) {
+		return nil
+	}
+	r := expected[0]
+	return fmt.Errorf("%s is not the directory that the cluster knows: mount %s on %s, or run `echo %s > %s` to use this node's own disk",
+		now.Directory, r.Source, r.MountPoint, shell.Quote(r.ID), shell.Quote(filepath.Join(now.Directory, markerFile)))
+}
+
+// checkConfigured fails if the text of /etc/fstab has a file system for a directory that is not mounted.
+func checkConfigured(now Record, resolved, configured string) error {
+	for line := range strings.Lines(configured) {
+		fields := strings.Fields(line)
+		if len(fields) < 2 || strings.HasPrefix(fields[0], "#") {
+			continue
+		}
+		if at := filepath.Clean(unescape.Replace(fields[1])); contains(at, resolved) && isAbove(now.MountPoint, at) {
+			return fmt.Errorf("the file system of %s is not mounted: mount %s on %s, or remove it from %s",
+				now.Directory, unescape.Replace(fields[0]), at, fstab)
+		}
+	}
 	return nil
+}
+
+// isAbove reports whether a mount point is a parent of another one. An empty one is unknown.
+func isAbove(parent, point string) bool {
+	return parent != "" && point != "" && parent != point && contains(parent, point)
 }
 
 func contains(parent, path string) bool {
@@ -81,16 +133,22 @@ func contains(parent, path string) bool {
 // unescape undoes what the table of mounts does to a name (proc_pid_mountinfo(5), getmntent(3)).
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\043`, "#", `\134`, `\`)
 
-// mountOf returns the mount that has a path, or that would have it if it existed.
-func mountOf(path string, all []*procfs.MountInfo) (point, source string) {
-	resolved, err := filepath.EvalSymlinks(path)
-	for ; err != nil && path != filepath.Dir(path); resolved, err = filepath.EvalSymlinks(path) {
-		path = filepath.Dir(path)
+// resolve follows the links in the part of a path that exists.
+func resolve(path string) string {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	} else if path == filepath.Dir(path) {
+		return path
 	}
+	return filepath.Join(resolve(filepath.Dir(path)), filepath.Base(path))
+}
+
+// mountOf returns the mount that has a path without links, or that would have it if it existed.
+func mountOf(path string, all []*procfs.MountInfo) (point, source, kind string) {
 	for _, m := range all { // a later mount hides an earlier one at the same place
-		if at := unescape.Replace(m.MountPoint); contains(at, resolved) && len(at) >= len(point) {
-			point, source = at, unescape.Replace(m.Source+strings.TrimSuffix(m.Root, "/"))
+		if at := unescape.Replace(m.MountPoint); contains(at, path) && len(at) >= len(point) {
+			point, source, kind = at, unescape.Replace(m.Source+strings.TrimSuffix(m.Root, "/")), m.FSType
 		}
 	}
-	return point, source
+	return point, source, kind
 }

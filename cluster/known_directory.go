@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"slices"
+
+	pb "quorate/cluster/clusterpb"
+)
+
+// maxKnownDirectories is enough for two directories of each node, and for as many of nodes that were evicted.
+const maxKnownDirectories = 256
+
+func init() { subjects = append(subjects, (*Database).applyKnownDirectory) }
+
+func (d *Database) applyKnownDirectory(c *pb.Command) *pb.Result {
+	k := c.GetDirectorySeen()
+	switch {
+	case k == nil:
+		return nil
+	case k.Node == "" || k.Path == "" || k.Id == "":
+		return refuse(pb.Code_CODE_INVALID, "the command describes no directory of a node")
+	}
+	all := slices.DeleteFunc(d.s.Directories, func(old *pb.KnownDirectory) bool { return old.Node == k.Node && old.Path == k.Path })
+	all = append(all, k)
+	d.s.Directories = all[max(0, len(all)-maxKnownDirectories):]
+	return ok()
+}
+
+// ExpectedDirectories returns what a node should find at a path of its configuration: what a node of its name has found there, and
+// the shares that other nodes have there. A directory on another node's own disk says nothing about this node.
+func ExpectedDirectories(s *pb.State, node, path string) (out []*pb.KnownDirectory) {
+	members, nodesWithID := map[string]bool{}, map[string]int{}
+	for _, n := range s.Nodes {
+		members[n.Name] = true
+	}
+	for _, k := range s.Directories {
+		if k.Path == path {
+			nodesWithID[k.Id]++
+		}
+	}
+	for _, k := range s.Directories {
+		if k.Path == path && (k.Node == node || members[k.Node] && (k.Remote || nodesWithID[k.Id] > 1)) {
+			out = append(out, k)
+		}
+	}
+	return out
+}
