@@ -207,14 +207,14 @@ func (t trashRestore) machine(ctx context.Context) error {
 	if err := t.m.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, t.out.Name); err != nil {
 		return err
 	}
-	if _, err := t.planRevival(); err != nil || t.req.Check {
+	if _, err := t.planRevival(ctx); err != nil || t.req.Check {
 		return err
 	}
 	return t.claim(ctx, pb.Operation_OPERATION_RESTORE, t.revive)
 }
 
 func (t trashRestore) revive(ctx context.Context) error {
-	revival, err := t.planRevival()
+	revival, err := t.planRevival(ctx)
 	if err == nil {
 		ctx, err = t.m.Claims.Commit(ctx)
 	}
@@ -245,10 +245,11 @@ func (t trashRestore) revive(ctx context.Context) error {
 }
 
 // planRevival refuses a machine that has no place.
-func (t trashRestore) planRevival() (vm.Revival, error) {
+func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
 	name, volume := t.out.Name, t.entry.Volume
 	r := vm.Revival{From: t.content(), Name: t.entry.Machine, Folder: t.m.Folder(volume, name)}
-	g := t.m.DB.Clone().Groups[name]
+	s := t.m.DB.Clone()
+	g := s.Groups[name]
 	elsewhere, _ := t.m.Find(name, "")
 	elsewhere = cmp.Or(g.GetVolume(), elsewhere, volume)
 	_, absent := os.Lstat(r.Folder)
@@ -262,7 +263,7 @@ func (t trashRestore) planRevival() (vm.Revival, error) {
 	case t.out.Replaces && !t.req.Replace && (!same || t.entry.Kind != trash.Replaced || t.req.NewName != ""):
 		return r, notRestored("there is already a machine %s: restore beside it with --as NAME, or move it to the trash with --replace", name)
 	case g != nil:
-		if err := protect.Replaceable(g, volume); err != nil {
+		if err := protect.CheckReplacement(ctx, s, name, volume); err != nil {
 			return r, err
 		}
 	}

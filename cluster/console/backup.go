@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -103,7 +104,10 @@ func (v *backupsView) readPoints(a asked, machine string, targets []*apipb.Backu
 			v.Reading = true
 		default:
 			for _, text := range r.value.Faults {
-				v.Faults = append(v.Faults, a.T("The target %s cannot be read: %s", t.Name, text))
+				shown := func(p *apipb.BackupPointInfo) bool { return p.Damage != "" && strings.Contains(text, p.Damage) }
+				if !slices.ContainsFunc(r.value.Points, shown) {
+					v.Faults = append(v.Faults, a.T("The target %s cannot be read: %s", t.Name, text))
+				}
 			}
 		}
 		v.Points = append(v.Points, r.value.GetPoints()...)

@@ -33,6 +33,7 @@ type fake struct {
 	// other is the console of another node, which may have made a code.
 	other    *Console
 	statuses atomic.Int64 // how often the status was asked for
+	busy     atomic.Bool  // another operation is in the way of a restore
 	plain    bool         // without texts that would do harm, and without a fault
 	alone    bool         // it is in no cluster
 	large    int          // how many more nodes there are, with 4,000 machines

@@ -90,6 +90,9 @@ func (*fake) BackupStatus(context.Context, *connect.Request[apipb.BackupStatusRe
 
 func (f *fake) BackupRestore(ctx context.Context, r *connect.Request[apipb.BackupRestoreRequest], out *connect.ServerStream[apipb.BackupUpdate]) error {
 	p := r.Msg.Point
+	if r.Msg.AfterStop && f.busy.Load() {
+		return connect.NewError(connect.CodeFailedPrecondition, errors.New("its storage move is in progress (task 17)"))
+	}
 	if !r.Msg.Check {
 		if p.Machine == "vWS08-EX01" {
 			return connect.NewError(connect.CodeResourceExhausted, errors.New("the volume is full"))
@@ -193,6 +196,9 @@ func TestRestoreInPlace(t *testing.T) {
 	stale := confirm(question)
 	stale.Set("was", "WS08R2-S2/0/stopped/")
 	hasAll(t, send(t, b, s.URL+"/wizard", stale), "so nothing more was done")
+	f.busy.Store(true)
+	hasAll(t, ask("vWS08-DC01"), "task 17")
+	f.busy.Store(false)
 	if len(f.done()) > 0 {
 		t.Fatalf("the cluster was asked: %q", f.done())
 	}

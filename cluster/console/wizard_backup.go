@@ -152,7 +152,7 @@ func checkReplace(a asked, in input) (plan, error) {
 	if groupStanding(g) != in.get("was") {
 		return plan{}, fault("%s has changed since the button was shown, so nothing more was done.", g.Name)
 	}
-	if err := replaceable(a, g); err != nil {
+	if err := refuseCheckpoints(a, g); err != nil {
 		return plan{}, err
 	}
 	point, p, err := pointPlan(a, in)
@@ -164,38 +164,24 @@ func checkReplace(a asked, in input) (plan, error) {
 	}
 	p.Title, p.Command = a.T("Restore %s from this backup?", g.Name), pointCommand("restore", point, "--replace")
 	p.Warning = a.T("All that %s wrote since this point is lost, and so are later changes of its settings.", g.Name)
-	request := &apipb.BackupRestoreRequest{Point: in.point(), Replace: true}
 	if !isOff(g) {
 		p.Warning += " " + a.T("Its power is cut, and it starts again.")
 		p.Command = command("vm stop --hard", shell.Quote(g.Name)) + "\n" + p.Command + "\n" + command("vm start", shell.Quote(g.Name))
-		// The API checks no replacement of a machine that runs. That of a copy finds a point that cannot be used.
-		request.NewName, request.Volume = copyName(a.Status, g.Name), g.Volume
 	}
-	to, err := checkRestore(a, point, request)
+	to, err := checkRestore(a, point, &apipb.BackupRestoreRequest{Point: in.point(), Replace: true, AfterStop: !isOff(g)})
 	if disks := to.GetDroppedDisks(); len(disks) > 0 {
 		p.Facts = append(p.Facts, fact{a.T("What is lost"), strings.Join(disks, ", ")})
 	}
 	return p, err
 }
 
-// replaceable refuses what the API would refuse only when the machine has been switched off.
-func replaceable(a asked, g *apipb.GroupInfo) error {
+// refuseCheckpoints says in the console's terms what the API would say with the flags of clusterctl.
+func refuseCheckpoints(a asked, g *apipb.GroupInfo) error {
 	list, err := listCheckpoints(a.ctx, a.api, g.Name)
-	if err != nil {
-		return err
-	}
-	jobs, err := a.backupJobs(g.Name)
-	switch {
-	case err != nil:
-		return err
-	case len(list.Checkpoints) > 0 || list.Merging:
+	if err == nil && len(list.Checkpoints) > 0 {
 		return fault("%s has checkpoints, which do not fit other disks: delete them first, or restore it as a new machine", g.Name)
-	case g.StorageTo != "" || g.MigratingTo != "":
-		return fault("%s is being moved: wait for that", g.Name)
-	case len(a.underWay(jobs)) > 0:
-		return fault("%s is being backed up: wait for that, or cancel the backup", g.Name)
 	}
-	return nil
+	return err
 }
 
 // replace switches a machine off, restores it, and starts it if it ran.
@@ -210,6 +196,11 @@ func replace(ctx context.Context, api service, in input, tell func(phrase)) (out
 	}
 	ran := !isOff(g)
 	if ran {
+		// Another operation may have begun since the question, and the power is not cut for a restore that would be refused.
+		check := &apipb.BackupRestoreRequest{Point: in.point(), Replace: true, Check: true, AfterStop: true}
+		if _, err := restore(ctx, api, check, func(phrase) {}); err != nil {
+			return outcome{}, err
+		}
 		if _, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: g.Name, Hard: true, Wait: true})); err != nil {
 			return outcome{}, err
 		}

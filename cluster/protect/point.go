@@ -168,6 +168,10 @@ func (h *Handlers) BackupList(ctx context.Context, r *connect.Request[apipb.Back
 	res := &apipb.BackupListResponse{}
 	for _, p := range points {
 		res.Points = append(res.Points, p.info())
+		if p.Damage != "" && p.Format == 0 { // its own index cannot be read, so the list lacks what that says
+			faults = append(faults, fmt.Errorf("target %s: %s: %s; remove it with `clusterctl backup remove %s`",
+				p.target.Name, p.Machine, p.Damage, shell.Quote(p.Machine+"@"+p.ID)))
+		}
 	}
 	for _, err := range faults {
 		res.Faults = append(res.Faults, err.Error())

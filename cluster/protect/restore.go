@@ -122,21 +122,34 @@ func volumeFor(m *member.Member, named string, machines ...string) (volume strin
 	return volume, err
 }
 
-// Replaceable refuses to replace the files of a machine that the cluster has.
+// Replaceable is CheckReplacement for a group without its database.
+//
+// Deprecated: use CheckReplacement, which also knows the claims on the machine, and names the task in the way.
 func Replaceable(g *pb.Group, volume string) error {
+	return CheckReplacement(context.Background(), &pb.State{Groups: map[string]*pb.Group{g.Name: g}}, g.Name, volume)
+}
+
+// CheckReplacement returns why the files of a VM cannot be replaced on a volume now. It accepts a name that the cluster does not have.
+func CheckReplacement(ctx context.Context, s *pb.State, name, volume string) error {
+	g := s.Groups[name]
+	if g == nil {
+		return nil
+	}
+	var conflict error
+	if claim.ID(ctx) == 0 { // a claim has kept other operations away
+		conflict = cluster.CheckOperation(s, name, pb.Operation_OPERATION_RESTORE)
+	}
 	switch {
 	case g.Type != cluster.TypeVM:
 		return refused("%s is a group, not a machine: restore under another name with --as", g.Name)
+	case conflict != nil:
+		return refused("%w", conflict)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
 		return refused("%s is not off: stop it first with `clusterctl vm stop %s`, or restore under another name with --as", g.Name, shell.Quote(g.Name))
 	case g.Saved != nil:
 		return refused("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`", g.Name, shell.Quote(g.Name))
-	case g.StorageMove != nil && g.StorageMove.Step != pb.StorageStep_STORAGE_STEP_ENDED:
-		return refused("%s is being moved to another volume: wait for that", g.Name)
 	case len(g.Checkpoints.GetList()) > 0 || g.Checkpoints.GetRequest() != nil || g.Checkpoints.GetWork() != 0 || cluster.CheckpointsUnsettled(g):
 		return refused("%s has checkpoints, which do not fit other disks: delete them first (see `clusterctl checkpoint list %s`), or restore under another name with --as", g.Name, shell.Quote(g.Name))
-	case cluster.CaptureOpen(g):
-		return refused("%s is being backed up: wait for that, or end it with `clusterctl backup cancel %s`", g.Name, shell.Quote(g.Name))
 	case g.Volume != volume:
 		return refused("%s is on %s, and is replaced there: leave --to out, and move it afterwards with `clusterctl vm move-storage`", g.Name, g.Volume)
 	}
@@ -163,12 +176,17 @@ func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*ap
 	case (to.Replaces || lies != "") && !req.Replace:
 		return nil, refused("there is already a machine %s: restore beside it with --as NAME, or delete its present disks with --replace", to.Name)
 	case g != nil:
-		return to, Replaceable(g, to.Volume)
+		if assumesStop(req) { // s is a copy
+			g.Desire, g.Status = pb.Desire_DESIRE_STOPPED, &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Epoch: g.Epoch}
+		}
+		return to, CheckReplacement(ctx, s, g.Name, to.Volume)
 	case lies != "" && lies != to.Volume:
 		return nil, refused("%s is on %s, and is replaced there: leave --to out", to.Name, lies)
 	}
 	return to, nil
 }
+
+func assumesStop(req *apipb.BackupRestoreRequest) bool { return req.Check && req.AfterStop }
 
 // BackupRestore implements the service.
 func (h *Handlers) BackupRestore(ctx context.Context, req *connect.Request[apipb.BackupRestoreRequest], out *connect.ServerStream[apipb.BackupUpdate]) error {
@@ -176,7 +194,7 @@ func (h *Handlers) BackupRestore(ctx context.Context, req *connect.Request[apipb
 	if err != nil {
 		return err
 	}
-	if req.Msg.Replace { // without it, the name is simply taken
+	if req.Msg.Replace && !assumesStop(req.Msg) { // without Replace, the name is simply taken
 		if err := r.m.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, cmp.Or(names.Clean(req.Msg.NewName), r.Machine)); err != nil {
 			return err
 		}

@@ -107,7 +107,7 @@ func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point
 	if !planned && f.req.Point == "" && (f.replica.LocalNewest || f.replica.Conflict) && f.m.Known(f.name) {
 		return point, nil
 	}
-	if err := f.replaceable(); err != nil {
+	if err := f.replaceable(ctx); err != nil {
 		return point, err
 	}
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: f.name, Detail: "for its failover from " + f.peer.Name}
@@ -120,7 +120,7 @@ func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point
 
 // replaceDisks makes the machine's folder of a point: the newest that the peer can send if the failover is planned.
 func (f *failover) replaceDisks(ctx context.Context, planned bool) (point protection.Point, err error) {
-	if err := f.replaceable(); err != nil { // it may have moved before it was claimed
+	if err := f.replaceable(ctx); err != nil { // it may have moved before it was claimed
 		return point, err
 	}
 	if planned {
@@ -142,12 +142,8 @@ func (f *failover) replaceDisks(ctx context.Context, planned bool) (point protec
 }
 
 // replaceable refuses while the machine that this cluster had before cannot be replaced.
-func (f *failover) replaceable() (err error) {
-	f.m.DB.View(func(s *pb.State) {
-		if g := s.Groups[f.name]; g != nil {
-			err = protect.Replaceable(g, f.volume)
-		}
-	})
+func (f *failover) replaceable(ctx context.Context) (err error) {
+	f.m.DB.View(func(s *pb.State) { err = protect.CheckReplacement(ctx, s, f.name, f.volume) })
 	if err != nil {
 		return refused("this cluster's earlier copy of the machine cannot be replaced: %s", plain(err))
 	}
