@@ -140,10 +140,21 @@ func (d *Database) dropScheduled(c *pb.Command, name, why string) {
 
 // firstBackups returns the backups of a machine that is added. No schedule expects a point of it from before.
 func (d *Database) firstBackups(c *pb.Command) *pb.Backups {
-	if len(d.s.BackupSchedules) == 0 {
-		return nil
+	var b *pb.Backups
+	if len(d.s.BackupSchedules) > 0 {
+		b = &pb.Backups{AddedMs: c.AtMs}
 	}
-	return &pb.Backups{AddedMs: c.AtMs}
+	return d.namedNow(c, b)
+}
+
+// namedNow records that a machine gets its name. An encrypted point of an earlier version does not reveal its UUID, so those that
+// are stored under the name by now are of another machine.
+func (d *Database) namedNow(c *pb.Command, b *pb.Backups) *pb.Backups {
+	if FormatOf(d.s) >= IdentityFormat && len(d.s.BackupTargets) > 0 {
+		b = cmp.Or(b, &pb.Backups{})
+		b.NamedMs = c.AtMs
+	}
+	return b
 }
 
 // renameInBackups is called before a machine gets another name. Before IdentityFormat, a node may not find its points.
@@ -158,6 +169,7 @@ func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
 		}
 		interrupt(g, "it was renamed")
 	}
+	g.Backups = d.namedNow(c, g.Backups)
 }
 
 // rememberClusterName is called before the cluster is renamed. Old points name their cluster only by its name.

@@ -49,6 +49,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: 1, AtMs: c.AtMs}
 	d.s.Groups[g.Name] = g
 	d.event(c, Info, "group-added", g.Name, "%s is highly available, owned by %s", g.Name, d.nodeName(g.Owner))
+	d.s.Events[len(d.s.Events)-1].Uuid = k.Uuid
 	return ok()
 }
 
@@ -77,6 +78,7 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 	d.forgetAfter(k.Name)
 	d.forgetName(k.Name)
 	d.event(c, Info, "group-removed", g.Name, "%s is no longer highly available", g.Name)
+	d.s.Events[len(d.s.Events)-1].Uuid = cmp.Or(k.Uuid, g.Identity.GetUuid())
 	return ok()
 }
 

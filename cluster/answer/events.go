@@ -25,6 +25,8 @@ type subject struct {
 	named            *regexp.Regexp // a text that names it
 	// former are the names that a machine had before, the latest first.
 	former []formerName
+	// since is the first event in which the name means this machine, and not a namesake.
+	since uint64
 }
 
 // formerName is a name that a machine had between two events.
@@ -51,6 +53,29 @@ func formerNames(events []*pb.Event, name string) (out []formerName) {
 	return out
 }
 
+// namedSince returns the event by which a machine got its name from another machine, or 0. One that was removed and added again
+// keeps its events, and so does one whose UUID is unknown.
+func namedSince(s *pb.State, name string) uint64 {
+	if s.Groups[name] == nil {
+		return 0
+	}
+	var added *pb.Event
+	for _, e := range slices.Backward(s.Events) {
+		switch {
+		case e.Kind == "group-renamed" && added != nil && e.Text == name+" is now named "+e.Subject:
+			return added.Id
+		case e.Subject != name:
+		case e.Kind == "group-renamed":
+			return e.Id
+		case e.Kind == "group-added":
+			added = e
+		case e.Kind == "group-removed" && added != nil && e.Uuid != "" && e.Uuid != added.Uuid:
+			return added.Id
+		}
+	}
+	return 0
+}
+
 // NewEventFilter makes the filter of a request. Its error says which value no event can match.
 func NewEventFilter(s *pb.State, r *apipb.EventsRequest) (*EventFilter, error) {
 	f := &EventFilter{since: r.SinceMs, level: max(slices.Index(notify.Levels, r.Level), 0)}
@@ -62,9 +87,9 @@ func NewEventFilter(s *pb.State, r *apipb.EventsRequest) (*EventFilter, error) {
 		node = node || n.Name == r.Node
 	}
 	for _, of := range []subject{
-		{"machine or group", r.Group, "`clusterctl group list`", s.Groups[r.Group] != nil, nil, formerNames(s.Events, r.Group)},
-		{"node", r.Node, "`clusterctl node list`", node, nil, nil},
-		{"volume", r.Volume, "`clusterctl csv list`", s.Volumes[r.Volume] != nil, nil, nil},
+		{"machine or group", r.Group, "`clusterctl group list`", s.Groups[r.Group] != nil, nil, formerNames(s.Events, r.Group), namedSince(s, r.Group)},
+		{"node", r.Node, "`clusterctl node list`", node, nil, nil, 0},
+		{"volume", r.Volume, "`clusterctl csv list`", s.Volumes[r.Volume] != nil, nil, nil, 0},
 	} {
 		if of.name == "" {
 			continue
@@ -99,6 +124,6 @@ func (f *EventFilter) After(s *pb.State, id uint64) (out []*apipb.Event) {
 
 // has tells whether an event is about this, or names it: the move of a machine is also about both nodes.
 func (of subject) has(e *pb.Event) bool {
-	return e.Subject == of.name || of.named.MatchString(e.Text) ||
+	return e.Id >= of.since && (e.Subject == of.name || of.named.MatchString(e.Text)) ||
 		slices.ContainsFunc(of.former, func(f formerName) bool { return e.Subject == f.name && f.after < e.Id && e.Id < f.until })
 }

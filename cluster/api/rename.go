@@ -66,6 +66,7 @@ func (h *API) renameVM(ctx context.Context, m *member.Member, r *connect.Request
 			return nil, err
 		}
 	}
+	since := protect.NamedSince(m, name)
 	if m.Known(name) {
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupRename{GroupRename: &pb.GroupRename{Name: name, NewName: next}}})
 		if replica.IsRefused(err) && vm.Rename(to, folder) == nil {
@@ -77,7 +78,7 @@ func (h *API) renameVM(ctx context.Context, m *member.Member, r *connect.Request
 	if err := vm.EndRename(to, name); err != nil {
 		return nil, err
 	}
-	protect.RecordName(ctx, m, to, name, next)
+	protect.RecordName(ctx, m, to, name, next, since)
 	m.Log.Info("machine renamed", zap.String("machine", name), zap.String("name", next))
 	return &apipb.VmRenameResponse{Folder: to}, nil
 }

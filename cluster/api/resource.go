@@ -15,6 +15,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/cluster/site"
 	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/name"
@@ -24,6 +25,9 @@ import (
 func (h *API) GroupCreate(ctx context.Context, r *connect.Request[apipb.GroupCreateRequest]) (*connect.Response[apipb.GroupCreateResponse], error) {
 	m, err := h.member()
 	if err != nil {
+		return nil, err
+	}
+	if err := site.CheckName(ctx, m, r.Msg.Name, ""); err != nil {
 		return nil, err
 	}
 	owner := m.OwnerOfNew("")

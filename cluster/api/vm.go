@@ -20,6 +20,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/seed"
+	"quorate/cluster/site"
 	"quorate/internal/shell"
 	"quorate/internal/socket"
 	"quorate/migration"
@@ -124,8 +125,16 @@ func addVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmAdd
 	} else if mc != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s runs: a machine must be off when it is made highly available", r.Msg.Name))
 	}
+	if r.Msg.NewIdentity { // before the settings are changed
+		if err := site.CheckName(ctx, m, r.Msg.Name, ""); err != nil {
+			return nil, err
+		}
+	}
 	settings, err := m.Identified(r.Msg.Name, m.Folder(volume, r.Msg.Name), r.Msg.NewIdentity)
 	if err != nil {
+		return nil, err
+	}
+	if err := site.CheckName(ctx, m, r.Msg.Name, settings.UUID); err != nil {
 		return nil, err
 	}
 	if err := settings.Startable(); err != nil {
@@ -134,13 +143,44 @@ func addVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmAdd
 	if err := m.FilesAllowed(vm.Place{Settings: settings, Folder: m.Folder(volume, r.Msg.Name)}); err != nil {
 		return nil, err
 	}
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{
+	uuid := uuidForEvents(m, settings)
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Uuid: uuid, Group: &pb.Group{
 		Name: r.Msg.Name, Type: "vm", Volume: volume, Folder: r.Msg.Name, Owner: m.OwnerOfNew(volume), MemoryMib: uint64(settings.MemoryMiB), Cpus: uint32(settings.CPUs), Cards: agent.CardsOf(settings),
 	}}}}); err != nil {
 		return nil, err
 	}
 	g, err := m.GroupInfo(r.Msg.Name)
 	return &apipb.VmAddResponse{Group: g}, err
+}
+
+// uuidForEvents returns the UUID of a VM, if the format of the database has it in events.
+func uuidForEvents(m *member.Member, settings vm.Settings) (uuid string) {
+	m.DB.View(func(s *pb.State) {
+		if cluster.FormatOf(s) >= cluster.IdentityFormat {
+			uuid = settings.UUID
+		}
+	})
+	return uuid
+}
+
+// lastSettings returns the settings of a VM that is being removed, or empty ones: a volume that hangs must not prevent the removal.
+func lastSettings(ctx context.Context, m *member.Member, name string) vm.Settings {
+	folder := ""
+	m.DB.View(func(s *pb.State) {
+		if g := s.Groups[name]; g.GetType() == cluster.TypeVM {
+			folder = m.Folder(g.Volume, g.Folder)
+		}
+	})
+	if folder == "" {
+		return vm.Settings{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	settings, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.Load(folder) })
+	if err != nil {
+		return vm.Settings{}
+	}
+	return settings
 }
 
 // VmRemove implements the service.
@@ -150,7 +190,8 @@ func (h *API) VmRemove(ctx context.Context, r *connect.Request[apipb.VmRemoveReq
 		return nil, err
 	}
 	gone := m.ResourcesOf(r.Msg.Name, "")
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: r.Msg.Name, DiscardState: r.Msg.DiscardState}}}); err != nil {
+	remove := &pb.GroupRemove{Name: r.Msg.Name, DiscardState: r.Msg.DiscardState, Uuid: uuidForEvents(m, lastSettings(ctx, m, r.Msg.Name))}
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: remove}}); err != nil {
 		return nil, err
 	}
 	if r.Msg.DiscardState {

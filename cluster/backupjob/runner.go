@@ -201,7 +201,7 @@ func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err er
 
 // AddedAt returns Job.Added for a machine.
 func AddedAt(g *pb.Group) time.Time {
-	if ms := g.GetBackups().GetAddedMs(); ms != 0 {
+	if ms := max(g.GetBackups().GetAddedMs(), g.GetBackups().GetNamedMs()); ms != 0 {
 		return time.UnixMilli(ms).UTC()
 	}
 	return time.Time{}

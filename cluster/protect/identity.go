@@ -51,18 +51,29 @@ func uuidAt(ctx context.Context, folder string) string {
 	return s.UUID
 }
 
+// NamedSince returns when a VM got its name, for RecordName. Of one that is not highly available that is unknown, so no
+// point is taken for its own by its name alone.
+func NamedSince(m *member.Member, name string) time.Time {
+	since := time.Now().UTC()
+	m.DB.View(func(s *pb.State) {
+		if g := s.Groups[name]; g != nil {
+			since = backupjob.AddedAt(g)
+		}
+	})
+	return since
+}
+
 // RecordName tells the backup targets that the VM in a directory was renamed, so that its points are found by the new name
 // even if the VM is lost before its next backup. A target that does not answer learns the name with that backup.
-func RecordName(ctx context.Context, m *member.Member, folder, old, name string) {
+func RecordName(ctx context.Context, m *member.Member, folder, old, name string, oldSince time.Time) {
 	targets, _ := targetsNamed(m, "") // it fails only if there is none
 	if len(targets) == 0 {
 		return
 	}
-	who := store.Identity{UUID: uuidAt(ctx, folder), Name: old}
+	who := store.Identity{UUID: uuidAt(ctx, folder), Name: old, Since: oldSince}
 	if who.UUID == "" {
 		return
 	}
-	m.DB.View(func(s *pb.State) { who.Since = backupjob.AddedAt(s.Groups[name]) })
 	var work sync.WaitGroup
 	for _, t := range targets {
 		work.Go(func() {

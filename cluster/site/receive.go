@@ -98,6 +98,10 @@ func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
 	if err != nil {
 		return err
 	}
+	// The time of a damaged point is a guess, and must not make the point that has just arrived expire.
+	for len(points) > 0 && points[len(points)-1].Damage != "" {
+		points = points[:len(points)-1]
+	}
 	var times []time.Time
 	for _, p := range points {
 		times = append(times, p.Time)

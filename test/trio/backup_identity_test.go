@@ -168,6 +168,10 @@ func TestRetentionContinuesBesideADamagedIndex(t *testing.T) {
 	}
 	third, fourth := b.night("m"), b.night("m")
 	b.awaitPoints("m", bad, third, fourth)
+	list, err := b.api.BackupList(t.Context(), connect.NewRequest(&apipb.BackupListRequest{}))
+	if b.must(nil, err); len(list.Msg.Faults) != 1 || !strings.Contains(list.Msg.Faults[0], "backup remove m@"+bad.Id) {
+		t.Errorf("the list has the faults %q, want one for %s, by which `backup list` fails", list.Msg.Faults, bad.Id)
+	}
 	b.Until("the damaged point is removed", func() bool { // the removal of the expired one may still hold the lock
 		_, err := b.api.BackupRemove(t.Context(), connect.NewRequest(&apipb.BackupRemoveRequest{Point: &apipb.BackupChoice{Machine: "m", Point: bad.Id}}))
 		return err == nil
@@ -195,4 +199,59 @@ func TestBareMountPointDoesNotPassForTheTarget(t *testing.T) {
 	b.create("web", "data")
 	b.must(b.api.VmRename(t.Context(), connect.NewRequest(&apipb.VmRenameRequest{Name: "web", NewName: "www"})))
 	b.Until("an event says that the target has not learned the new name", func() bool { return b.hasEvent("job-failed", "only as web") })
+}
+
+// TestOldEncryptedPointsStayWithTheirVM has points as earlier versions wrote them, which reveal no UUID.
+func TestOldEncryptedPointsStayWithTheirVM(t *testing.T) {
+	t.Parallel()
+	b := newBackupBench(t)
+	key := &apipb.BackupTargetSettings{EncryptTo: []string{"age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"}}
+	b.must(b.api.BackupTargetSet(t.Context(), connect.NewRequest(&apipb.BackupTargetSetRequest{Settings: key})))
+	b.create("next", "new.")
+	b.create("db", "old.")
+	old := b.night("db")
+	index := filepath.Join(b.target, "db", old.Id, "index.json")
+	text, err := os.ReadFile(index)
+	b.must(nil, err)
+	b.must(nil, os.WriteFile(index, []byte(strings.ReplaceAll(string(text), old.Uuid, "")), 0o600))
+	b.must(nil, os.Remove(filepath.Join(b.target, "db", ".machine.json")))
+	b.must(b.api.VmDelete(t.Context(), connect.NewRequest(&apipb.VmDeleteRequest{Name: "db"})))
+	b.must(b.api.VmRename(t.Context(), connect.NewRequest(&apipb.VmRenameRequest{Name: "next", NewName: "db"})))
+	if first := b.night("db"); first.Directory == old.Directory {
+		t.Errorf("the VM that was renamed to db continues the points of the deleted one in %s, and will make them expire", first.Directory)
+	}
+}
+
+func TestEventsOfAVMLeaveItsNamesakesOut(t *testing.T) {
+	t.Parallel()
+	b := newBackupBench(t)
+	want := func(when, vm string, kinds ...string) {
+		t.Helper()
+		events, err := b.api.Events(t.Context(), connect.NewRequest(&apipb.EventsRequest{Group: vm}))
+		b.must(nil, err)
+		defer events.Close()
+		var got []string
+		for events.Receive() {
+			if kind, is := strings.CutPrefix(events.Msg().Kind, "group-"); is {
+				got = append(got, kind)
+			}
+		}
+		if !slices.Equal(got, kinds) {
+			t.Errorf("%s, %s has the events %q, want %q", when, vm, got, kinds)
+		}
+	}
+	b.create("db", "old.")
+	b.must(b.api.VmRemove(t.Context(), connect.NewRequest(&apipb.VmRemoveRequest{Name: "db"})))
+	b.must(b.api.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "db"})))
+	want("after it was removed and added again", "db", "added", "removed", "added")
+	b.must(b.api.VmDelete(t.Context(), connect.NewRequest(&apipb.VmDeleteRequest{Name: "db"})))
+	want("after its deletion", "db", "added", "removed", "added", "removed")
+	b.create("db", "new.")
+	want("after its namesake was deleted", "db", "added")
+	b.must(b.api.VmRename(t.Context(), connect.NewRequest(&apipb.VmRenameRequest{Name: "db", NewName: "sql"})))
+	b.create("db", "3rd.")
+	want("after its namesake was renamed", "db", "added")
+	b.must(b.api.VmDelete(t.Context(), connect.NewRequest(&apipb.VmDeleteRequest{Name: "db"})))
+	b.must(b.api.VmRename(t.Context(), connect.NewRequest(&apipb.VmRenameRequest{Name: "sql", NewName: "db"})))
+	want("after it got its first name back", "db", "added", "renamed", "renamed")
 }

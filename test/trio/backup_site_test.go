@@ -77,3 +77,24 @@ func TestNamesakeDoesNotOverwriteAReplica(t *testing.T) {
 	b.must(b.api.ReplicaDisable(t.Context(), connect.NewRequest(&apipb.ReplicaRequest{Machine: "m", Force: true})))
 	a.Until("the namesake is replicated", func() bool { return a.replicate("m") == nil })
 }
+
+func TestNameOfAStandbyReplicaIsTaken(t *testing.T) {
+	t.Parallel()
+	a, b := twoSites(t)
+	b.must(b.api.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: "m", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20})))
+	_, asVM := b.api.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "m"}))
+	b.must(b.api.VmDelete(t.Context(), connect.NewRequest(&apipb.VmDeleteRequest{Name: "m"})))
+	_, asGroup := b.api.GroupCreate(t.Context(), connect.NewRequest(&apipb.GroupCreateRequest{Name: "M"}))
+	for what, err := range map[string]error{"an unrelated VM": asVM, "a group": asGroup} {
+		if err == nil || !strings.Contains(err.Error(), "taken by the replica") {
+			t.Errorf("adding %s under the name of a replica: got %v, want a refusal", what, err)
+		}
+	}
+	updates, err := b.api.ReplicaFailover(t.Context(), connect.NewRequest(&apipb.ReplicaFailoverRequest{Machine: "m", StayOff: true}))
+	for b.must(nil, err); updates.Receive(); {
+	}
+	b.must(nil, updates.Err())
+	b.must(b.api.ReplicaSync(t.Context(), connect.NewRequest(&apipb.ReplicaRequest{Machine: "m"})))
+	a.must(a.api.VmRemove(t.Context(), connect.NewRequest(&apipb.VmRemoveRequest{Name: "m"})))
+	a.must(a.api.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "m"}))) // the replica's own VM
+}

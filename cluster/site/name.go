@@ -1,0 +1,41 @@
+package site
+
+import (
+	"context"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/internal/shell"
+	"quorate/resources"
+)
+
+// CheckName refuses to give the name of a standby replica to anything but the VM of that replica, which has the UUID uuid. Another VM
+// would pass for its stale copy: it would neither start nor be backed up, and would be in the way of a failover.
+func CheckName(ctx context.Context, m *member.Member, name, uuid string) error {
+	var taken string
+	m.DB.View(func(s *pb.State) {
+		for have, r := range s.Replicas {
+			if r.Role == pb.ReplicaRole_REPLICA_ROLE_STANDBY && s.Groups[have] == nil && resources.SameLabel(have, name) {
+				taken = have
+			}
+		}
+	})
+	if taken == "" {
+		return nil
+	}
+	_, p, err := replicaOf(m, taken)
+	if err != nil {
+		return err
+	}
+	if uuid != "" && taken == name {
+		st, err := storeOf(ctx, m, p)
+		if err != nil {
+			return refused("%s is the name of a replica from the cluster %s, which cannot be read now: %s", name, p.Name, plain(err))
+		}
+		if storedUUID(ctx, st, name) == uuid {
+			return nil
+		}
+	}
+	return refused("the name %s is taken by the replica of a machine of the cluster %s: use another name, "+
+		"or end that replication with `clusterctl replica disable %s`", taken, p.Name, shell.Quote(taken))
+}
