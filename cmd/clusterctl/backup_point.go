@@ -29,7 +29,7 @@ func (c *cmdBackupList) command() *cobra.Command {
 		Use: "list [MACHINE]", Short: "List the points in the backup targets", Args: cobra.MaximumNArgs(1),
 		Long: `Lists the points, also those of machines that the cluster does not have. Guest says what the guest
 knew of the moment: frozen (its agent had flushed its file systems), crash (nothing, as in a power
-cut) or off. The command fails if a target cannot be read.`,
+cut) or off. The command fails if a target, or the index of a listed point, cannot be read.`,
 		Example:           "  clusterctl backup list vWS08-SQL01",
 		ValidArgsFunction: first(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
