@@ -154,9 +154,12 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	putBack := func() error { return durable.Rename(to, t.content()) }
 	err := trash.Move(t.content())(to)
 	if errors.Is(err, unix.EXDEV) { // the machine has moved to another volume
-		putBack, err = func() error { return os.Remove(to) }, vm.CopyDisk(ctx, t.content(), to)
+		putBack, err = func() error { return os.Remove(to) }, vm.CopyDiskInto(ctx, t.content(), place.Folder, file)
 	}
-	if err != nil {
+	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+		return notRestored("%s has no space for the %d MiB of the disk, which stays in the trash: free some space there",
+			filepath.Base(filepath.Dir(place.Folder)), t.entry.Bytes>>20)
+	} else if err != nil {
 		return err
 	}
 	add := &apipb.VmDiskAdd{Path: file, Format: t.entry.Disk.Format, Bus: t.entry.Disk.Bus}
@@ -230,14 +233,7 @@ func (t trashRestore) revive(ctx context.Context) error {
 	if err := t.m.Bin(t.entry.Volume).Forget(t.entry.ID); err != nil {
 		t.warn("its description stays in the trash for an hour", err)
 	}
-	if settings, err := vm.Load(revival.Folder); err == nil {
-		place := vm.Place{Settings: settings, Folder: revival.Folder}
-		for _, path := range append(place.Files(), place.Bases()...) {
-			if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-				t.out.Warnings = append(t.out.Warnings, "it uses "+path+", which does not exist any more")
-			}
-		}
-	}
+	t.out.Warnings = append(t.out.Warnings, revival.Warnings(t.entry.Time)...)
 	if t.entry.Group != nil && !t.m.Known(t.out.Name) {
 		t.rejoin(ctx)
 	}

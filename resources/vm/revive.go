@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/sys/unix"
@@ -54,9 +56,57 @@ func (r Revival) Settings() (Settings, []byte, error) {
 		}
 	})
 	if err == nil { // which refuses absolute paths into the old directory
-		_, err = NewHome(s, filepath.Join(filepath.Dir(r.Folder), r.Name), r.Folder, 0, false)
+		_, err = NewHome(s, r.oldFolder(), r.Folder, 0, false)
+	}
+	if err == nil {
+		err = r.checkBases(s)
 	}
 	return s, text, err
+}
+
+func (r Revival) oldFolder() string { return filepath.Join(filepath.Dir(r.Folder), r.Name) }
+
+// checkBases refuses an image that names its base by an absolute path into the old directory. Another machine may
+// have a file there now.
+func (r Revival) checkBases(s Settings) error {
+	for _, d := range s.Disks {
+		image := layer{resolve(r.From, d.Path), d.Format}
+		for n := 0; n < maxLayers && image.path != "" && image.format != "raw" && within(r.From, image.path); n++ {
+			image, _ = baseOf(judged{}, image.path) // a start reports an image that cannot be read
+			if image.path != "" && within(r.oldFolder(), image.path) {
+				return fmt.Errorf("its disk %s is based on %s, which it would not have any more: restore it as %s", d.Path, image.path, r.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// Warnings lists what has happened to the files of the restored machine since it was put aside. Nothing protects its
+// files outside its directory meanwhile.
+func (r Revival) Warnings(since time.Time) (warnings []string) {
+	s, err := Load(r.Folder)
+	if err != nil {
+		return nil
+	}
+	place := Place{Settings: s, Folder: r.Folder}
+	for _, path := range place.Files() {
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			warnings = append(warnings, "it uses "+path+", which does not exist any more")
+		}
+	}
+	for _, d := range s.Disks {
+		bases, err := layers(judged{}, r.Folder, d)
+		if _, absent := os.Stat(resolve(r.Folder, d.Path)); err != nil && absent == nil {
+			warnings = append(warnings, strings.TrimPrefix(err.Error(), "vm: "))
+		}
+		for _, base := range bases {
+			if info, err := os.Stat(base.path); err == nil && !within(r.Folder, base.path) && info.ModTime().After(since) {
+				warnings = append(warnings, fmt.Sprintf("its disk %s is based on %s, which has changed meanwhile: "+
+					"put the previous contents back before you start it", d.Path, base.path))
+			}
+		}
+	}
+	return warnings
 }
 
 // Do moves the directory. After a crash it is whole, in one of the two places.
@@ -130,6 +180,27 @@ func CopyDisk(ctx context.Context, from, to string) error {
 		return errors.Join(err, os.Remove(to))
 	}
 	return nil
+}
+
+// CopyDiskInto is CopyDisk to a new file in the directory of a machine, which appears when it is complete.
+// SweepIncomplete removes what a crash leaves.
+func CopyDiskInto(ctx context.Context, from, folder, name string) error {
+	tmp, end, err := begin(filepath.Dir(folder), filepath.Base(folder))
+	if err != nil {
+		return err
+	}
+	defer func() {
+		_ = end()             // nothing was written to the lock
+		_ = os.RemoveAll(tmp) // or the next sweep does
+	}()
+	copied := filepath.Join(tmp, "disk")
+	if err := CopyDisk(ctx, from, copied); err != nil {
+		return err
+	}
+	if err := publish(copied, filepath.Join(folder, name)); err != nil {
+		return err
+	}
+	return syncPath(folder)
 }
 
 // StateSettings returns the settings with which a machine continues from a saved state.
