@@ -160,6 +160,9 @@ func (d *Database) namedNow(c *pb.Command, b *pb.Backups) *pb.Backups {
 // renameInBackups is called before a machine gets another name. Before IdentityFormat, a node may not find its points.
 func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
 	for _, b := range d.s.BackupSchedules {
+		if FormatOf(d.s) >= IdentityFormat { // the exception was made for another machine, and would silently end the backups of this one
+			b.Except = slices.DeleteFunc(b.Except, func(excepted string) bool { return excepted == name })
+		}
 		replace(b.Machines, g.Name, name)
 		replace(b.Except, g.Name, name)
 	}

@@ -192,3 +192,26 @@ func TestScheduleQueuesOnceAndTellsWhatWasMissed(t *testing.T) {
 		t.Errorf("%d jobs after the clock was put right", jobs())
 	}
 }
+
+func TestMachineRecordsWhenItGotItsName(t *testing.T) {
+	d := newDB(t)
+	g := &pb.Group{Name: "db-new"}
+	if d.renameInBackups(&pb.Command{AtMs: 5}, g, "db"); g.Backups != nil {
+		t.Errorf("without a target, a rename records %v", g.Backups)
+	}
+	d.State().BackupTargets = map[string]*pb.BackupTarget{"nas": {Name: "nas"}}
+	d.renameInBackups(&pb.Command{AtMs: 7}, g, "db")
+	if added := d.firstBackups(&pb.Command{AtMs: 9}); g.Backups.GetNamedMs() != 7 || added.GetNamedMs() != 9 {
+		t.Errorf("a rename at 7 records %v, and an addition at 9 records %v", g.Backups, added)
+	}
+}
+
+func TestRenameDoesNotInheritAnExceptionFromASchedule(t *testing.T) {
+	d := newDB(t)
+	all, other := &pb.BackupSchedule{Except: []string{"deleted"}}, &pb.BackupSchedule{Except: []string{"deleted", "sql"}}
+	d.State().BackupSchedules = map[string]*pb.BackupSchedule{"all": all, "other": other}
+	d.renameInBackups(&pb.Command{}, d.State().Groups["sql"], "deleted")
+	if renamed := (&pb.Group{Name: "deleted", Type: TypeVM}); !Covers(all, renamed) || Covers(other, renamed) {
+		t.Errorf("after the rename the schedules leave out %q and %q, want it left out only where it was before", all.Except, other.Except)
+	}
+}

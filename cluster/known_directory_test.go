@@ -35,16 +35,3 @@ func TestNodeExpectsItsOwnDirectoryAndTheSharesOfOthers(t *testing.T) {
 	seen(two, "/backups", "common", false)
 	want("new", "/backups", "common", "common")
 }
-
-func TestMachineRecordsWhenItGotItsName(t *testing.T) {
-	d := newDB(t)
-	g := &pb.Group{Name: "db-new"}
-	if d.renameInBackups(&pb.Command{AtMs: 5}, g, "db"); g.Backups != nil {
-		t.Errorf("without a target, a rename records %v", g.Backups)
-	}
-	d.State().BackupTargets = map[string]*pb.BackupTarget{"nas": {Name: "nas"}}
-	d.renameInBackups(&pb.Command{AtMs: 7}, g, "db")
-	if added := d.firstBackups(&pb.Command{AtMs: 9}); g.Backups.GetNamedMs() != 7 || added.GetNamedMs() != 9 {
-		t.Errorf("a rename at 7 records %v, and an addition at 9 records %v", g.Backups, added)
-	}
-}
