@@ -86,8 +86,9 @@ func NewEventFilter(s *pb.State, r *apipb.EventsRequest) (*EventFilter, error) {
 	for _, n := range s.Nodes {
 		node = node || n.Name == r.Node
 	}
+	former, since := formerNames(s.Events, r.Group), namedSince(s, r.Group)
 	for _, of := range []subject{
-		{"machine or group", r.Group, "`clusterctl group list`", s.Groups[r.Group] != nil, nil, formerNames(s.Events, r.Group), namedSince(s, r.Group)},
+		{"machine or group", r.Group, "`clusterctl group list`", s.Groups[r.Group] != nil, nil, former, since},
 		{"node", r.Node, "`clusterctl node list`", node, nil, nil, 0},
 		{"volume", r.Volume, "`clusterctl csv list`", s.Volumes[r.Volume] != nil, nil, nil, 0},
 	} {

@@ -41,7 +41,9 @@ type Record struct {
 }
 
 // remoteTypes are the types of such file systems, as the table of mounts names them.
-var remoteTypes = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "gfs2", "ocfs2", "lustre", "fuse.glusterfs", "fuse.ceph-fuse", "fuse.sshfs"}
+var remoteTypes = []string{
+	"nfs", "nfs4", "cifs", "smb3", "ceph", "gfs2", "ocfs2", "lustre", "fuse.glusterfs", "fuse.ceph-fuse", "fuse.sshfs",
+}
 
 // Check returns an error if dir is not the directory that the node with this state directory has used under that path, or if it lacks
 // a file system that /etc/fstab or the expected records have for it. It accepts a new directory on the same file system, and one on a

@@ -87,7 +87,8 @@ func TestImageOpensNoOtherFile(t *testing.T) {
 func TestThinDiskThatIsOff(t *testing.T) {
 	const size, block = 1 << 40, protection.BlockSize
 	l := newLab(t, t.TempDir(), vm.Hardware{})
-	offsets := []int64{0, 128<<20 - block, 256 << 20, 1<<30 + 384<<20, 9<<30 - block, size - block} // qemu-img allocates the first block of a raw file
+	// qemu-img allocates the first block of a raw file.
+	offsets := []int64{0, 128<<20 - block, 256 << 20, 1<<30 + 384<<20, 9<<30 - block, size - block}
 	for _, format := range []string{"raw", "qcow2"} {
 		image := filepath.Join(l.folder, "thin."+format)
 		run(t, "qemu-img", "create", "-f", format, image, fmt.Sprint(size))
