@@ -33,6 +33,9 @@ type Cluster struct {
 	number uint32
 	// qemu is the program that the nodes know as QEMU. Their machines are twins in any case.
 	qemu string
+	// endlessMigrations makes migrations last until they are cancelled, instead of failing. prepared counts their attempts.
+	endlessMigrations atomic.Bool
+	prepared          atomic.Int32
 }
 
 var clusters atomic.Uint32 // that this process has had

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"quorate/cluster"
 	"quorate/cluster/agent"
 	"quorate/internal/qmp"
 	"quorate/migration"
+	migrator "quorate/migration/agent"
 	"quorate/resources/vm"
 )
 
@@ -208,14 +210,54 @@ func (*machine) HoldMirror(context.Context) error { return errAbsent }
 func (*machine) EndMirror(context.Context, uint64, string) error { return errAbsent }
 
 // transfers refuse to carry machines to other nodes.
-type transfers struct{}
+type transfers struct{ c *Cluster }
 
 var _ agent.Transfers = transfers{}
 
 // Send implements agent.Transfers.
-func (transfers) Send(context.Context, cluster.MoveMachine, agent.Machine, agent.SendHooks) (agent.Transfer, error) {
-	return nil, errAbsent
+func (t transfers) Send(_ context.Context, _ cluster.MoveMachine, _ agent.Machine, hooks agent.SendHooks) (agent.Transfer, error) {
+	if !t.c.endlessMigrations.Load() {
+		return nil, errAbsent
+	}
+	return &endlessTransfer{c: t.c, turn: hooks.Turn, cancelled: make(chan string, 1)}, nil
 }
+
+// endlessTransfer implements agent.Transfer. Its target is ready at once, and its copy lasts until it is cancelled.
+type endlessTransfer struct {
+	c         *Cluster
+	turn      func(context.Context) error
+	cancelled chan string
+}
+
+func (x *endlessTransfer) Run(ctx context.Context) migrator.Result {
+	ctx, cancel := context.WithCancel(ctx)
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	defer cancel()
+	x.c.prepared.Add(1)
+	waiting.Go(func() {
+		if err := x.turn(ctx); err != nil {
+			x.Cancel(err.Error())
+		}
+	})
+	select {
+	case reason := <-x.cancelled:
+		return migrator.Result{Outcome: migration.Stayed, Reason: "cancelled: " + reason}
+	case <-ctx.Done():
+		return migrator.Result{}
+	}
+}
+
+func (x *endlessTransfer) Cancel(reason string) {
+	select {
+	case x.cancelled <- reason:
+	default:
+	}
+}
+
+func (*endlessTransfer) LimitBandwidth(int64) {}
+func (*endlessTransfer) Own() int64           { return 0 }
+func (*endlessTransfer) To() string           { return "" }
 
 // Recover implements agent.Transfers.
 func (transfers) Recover(context.Context, agent.Machine, bool, func(context.Context) (migration.Owner, error)) (migration.Action, error) {

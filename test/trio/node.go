@@ -98,7 +98,7 @@ func (n *Node) Start() {
 	}
 	clusterd, err := node.New(n.opt)
 	if err == nil {
-		clusterd.Replace(func(w *agent.World) { w.Machines, w.Transfers = machines{w.Machines, n}, transfers{} })
+		clusterd.Replace(func(w *agent.World) { w.Machines, w.Transfers = machines{w.Machines, n}, transfers{n.c} })
 		err = clusterd.Start()
 	}
 	if err != nil {
