@@ -270,8 +270,8 @@ func (a activity) describe() string {
 
 // lastStepRemedy says what ends a committed claim. No timeout does: a holder that hangs may wake, and then changes the VM's files.
 func lastStepRemedy(node string) string {
-	return fmt.Sprintf("It takes seconds, unless clusterd on %s or the volume hangs: then run `systemctl restart clusterd` there, or switch %s off",
-		node, node)
+	return fmt.Sprintf("It takes seconds, unless clusterd on %s or the volume hangs: "+
+		"then run `systemctl restart clusterd` there, or switch %s off", node, node)
 }
 
 func (a activity) progress() string {

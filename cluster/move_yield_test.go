@@ -44,14 +44,16 @@ func TestQueuedMoveHoldsUpNoBackupAndNoChange(t *testing.T) {
 		for _, job := range []pb.Operation{opBackup, opReplication} {
 			d := queued(t, move)
 			d.must(players[job].ask(d))
-			attempt := d.must(beginBackup(only[RunBackup](t, slices.DeleteFunc(d.ownerActs(true), func(a Action) bool { return !is[RunBackup](a) }))))
+			runs := slices.DeleteFunc(d.ownerActs(true), func(a Action) bool { return !is[RunBackup](a) })
+			attempt := d.must(beginBackup(only[RunBackup](t, runs)))
 			g := d.s.Groups["sql"]
 			if why := BackupInterrupted(g, attempt.Number); why != "" {
 				t.Errorf("a %v beside a queued %v is interrupted: %s", job, move, why)
 			}
 			d.must(leaveQueue(d))
 			if copies, _ := MigrationTurn(d.s, "sql", g.Migration.GetId()); copies || BackupInterrupted(g, attempt.Number) == "" {
-				t.Errorf("a %v that has its turn copies (%v) beside the attempt %v, want it to interrupt that first", move, copies, g.Backups.Attempt)
+				t.Errorf("a %v that has its turn copies (%v) beside the attempt %v, want it to interrupt that first",
+					move, copies, g.Backups.Attempt)
 			}
 		}
 	}
@@ -119,7 +121,8 @@ func TestSlowMigrationYieldsToABackup(t *testing.T) {
 			t.Errorf("%+v: the migration yields although no backup waits", c)
 		}
 		job := d.must(askBackup("sql")).Number
-		if got := slices.Contains(d.actsWhileMoving(c.seconds*1000), Action(CancelMove{Group: "sql", Yield: true, Backup: job})); got != c.yields {
+		yield := Action(CancelMove{Group: "sql", Yield: true, Backup: job})
+		if got := slices.Contains(d.actsWhileMoving(c.seconds*1000), yield); got != c.yields {
 			t.Errorf("%+v: the migration yields: %v", c, got)
 		}
 	}
@@ -129,7 +132,8 @@ func TestMigrationThatHasYieldedContinuesAfterTheBackup(t *testing.T) {
 	d, task := during(t, opMigration, true)
 	job := d.must(askBackup("sql")).Number
 	d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "sql", Id: task.Ref, YieldsTo: job}}})
-	d.refused(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: task.Ref, Epoch: 1}}}, "queue")
+	late := &pb.MigrationSwitch{Group: "sql", Id: task.Ref, Epoch: 1}
+	d.refused(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: late}}, "queue")
 	d.refused(leaveQueue(d), "the backup of sql")
 	beginAttempt(d)
 	d.refused(leaveQueue(d), "the backup of sql")

@@ -133,7 +133,7 @@ func TestTransferUnderALowLimitIsCancelled(t *testing.T) {
 	limiters.Delete(peer.Id)
 	cancelled := errors.New("it was cancelled")
 	ctx, cancel := context.WithCancelCause(t.Context())
-	s := Sending{Peer: peer, Offer: &sitepb.Offer{}, Confirm: func(context.Context) error { return nil }, Progress: func(protection.Progress) {}}
+	s := Sending{Peer: peer, Offer: &sitepb.Offer{}, Progress: func(protection.Progress) {}}
 	go func() {
 		for limiterOf(peer).Tokens() >= 0 && t.Context().Err() == nil { // until the sender waits for the limiter
 			<-time.After(time.Millisecond)

@@ -93,7 +93,8 @@ func TestSlowMoves(t *testing.T) {
 			first := begin(t, "s2", strings.Fields(strings.Replace(command, "VM", slow.name, 1)))
 			id := awaitTask(t, slow, operation, "running").ID
 			awaitProgress(t, id)
-			second := begin(t, "s2", strings.Fields(strings.Replace(strings.TrimSuffix(command, " --bandwidth 1KiB"), "VM", queued.name, 1)))
+			unlimited := strings.TrimSuffix(command, " --bandwidth 1KiB")
+			second := begin(t, "s2", strings.Fields(strings.Replace(unlimited, "VM", queued.name, 1)))
 			if why := awaitTask(t, queued, operation, "waiting").Reason; !strings.Contains(why, fmt.Sprintf("(task %d, ", id)) {
 				t.Errorf("the queued move waits with %q, want it to name task %d", why, id)
 			}
