@@ -107,6 +107,7 @@ func (d *Database) backupScheduleSet(c *pb.Command, k *pb.BackupScheduleSet) *pb
 	case old == nil && len(d.s.BackupSchedules) >= maxBackupSchedules:
 		return refuse(pb.Code_CODE_REFUSED, "there are %d backup schedules, which is the limit: remove one with `clusterctl backup schedule remove`", len(d.s.BackupSchedules))
 	}
+	maps.DeleteFunc(b.Removed, func(name, _ string) bool { return !namesVM(b, name) || d.s.Groups[name].GetType() == TypeVM })
 	b.SinceMs, b.SlotMs, b.UntilMs = c.AtMs, 0, 0
 	if old != nil && old.EveryMs == b.EveryMs && old.WindowFrom == b.WindowFrom && old.WindowUntil == b.WindowUntil && old.Zone == b.Zone && old.Target == b.Target {
 		b.SinceMs, b.SlotMs, b.UntilMs = old.SinceMs, old.SlotMs, old.UntilMs
@@ -161,7 +162,7 @@ func (d *Database) namedNow(c *pb.Command, b *pb.Backups) *pb.Backups {
 func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
 	for _, b := range d.s.BackupSchedules {
 		if FormatOf(d.s) >= IdentityFormat { // the exception was made for another machine, and would silently end the backups of this one
-			b.Except = slices.DeleteFunc(b.Except, func(excepted string) bool { return excepted == name })
+			endException(b, name)
 		}
 		replace(b.Machines, g.Name, name)
 		replace(b.Except, g.Name, name)

@@ -50,6 +50,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	d.s.Groups[g.Name] = g
 	d.event(c, Info, "group-added", g.Name, "%s is highly available, owned by %s", g.Name, d.nodeName(g.Owner))
 	d.s.Events[len(d.s.Events)-1].Uuid = k.Uuid
+	d.addToSchedules(c, g, k.Uuid)
 	return ok()
 }
 
@@ -78,7 +79,9 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 	d.forgetAfter(k.Name)
 	d.forgetName(k.Name)
 	d.event(c, Info, "group-removed", g.Name, "%s is no longer highly available", g.Name)
-	d.s.Events[len(d.s.Events)-1].Uuid = cmp.Or(k.Uuid, g.Identity.GetUuid())
+	uuid := cmp.Or(k.Uuid, g.Identity.GetUuid())
+	d.s.Events[len(d.s.Events)-1].Uuid = uuid
+	d.rememberRemoved(g.Name, uuid)
 	return ok()
 }
 

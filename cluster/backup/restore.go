@@ -141,6 +141,9 @@ func replicas(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.Replicas)) {
 		if now.Replicas[name] == nil {
 			restore := &pb.ReplicaRestore{Replica: proto.CloneOf(saved.Replicas[name])}
+			if cluster.FormatOf(now) < cluster.IdentityFormat {
+				restore.Replica.RemovedUuid, restore.Replica.PeerScheduled = "", false
+			}
 			out = append(out, Step{"replica of " + name, &pb.Command{Kind: &pb.Command_ReplicaRestore{ReplicaRestore: restore}}})
 		}
 	}
@@ -167,6 +170,9 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.BackupSchedules)) {
 		if now.BackupSchedules[name] == nil {
 			set := &pb.BackupScheduleSet{Schedule: proto.CloneOf(saved.BackupSchedules[name])}
+			if cluster.FormatOf(now) < cluster.IdentityFormat {
+				set.Schedule.Removed = nil
+			}
 			out = append(out, Step{"backup schedule " + name, &pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: set}}})
 		}
 	}

@@ -2554,11 +2554,12 @@ type BackupSchedule struct {
 	EveryMs       int64                  `protobuf:"varint,5,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
 	WindowFrom    uint32                 `protobuf:"varint,6,opt,name=window_from,json=windowFrom,proto3" json:"window_from,omitempty"` // minutes since midnight; both equal: at any time
 	WindowUntil   uint32                 `protobuf:"varint,7,opt,name=window_until,json=windowUntil,proto3" json:"window_until,omitempty"`
-	Zone          string                 `protobuf:"bytes,8,opt,name=zone,proto3" json:"zone,omitempty"`                        // of the window and of days, as the IANA names it; empty: UTC
-	Keep          *BackupKeep            `protobuf:"bytes,9,opt,name=keep,proto3" json:"keep,omitempty"`                        // unset: all
-	SinceMs       int64                  `protobuf:"varint,10,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"` // when its times were set
-	SlotMs        int64                  `protobuf:"varint,11,opt,name=slot_ms,json=slotMs,proto3" json:"slot_ms,omitempty"`    // the beginning of the last slot that was dealt with; 0: none
-	UntilMs       int64                  `protobuf:"varint,12,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // the end of that slot, while jobs of it may wait; else 0
+	Zone          string                 `protobuf:"bytes,8,opt,name=zone,proto3" json:"zone,omitempty"`                                                                                    // of the window and of days, as the IANA names it; empty: UTC
+	Keep          *BackupKeep            `protobuf:"bytes,9,opt,name=keep,proto3" json:"keep,omitempty"`                                                                                    // unset: all
+	SinceMs       int64                  `protobuf:"varint,10,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`                                                             // when its times were set
+	SlotMs        int64                  `protobuf:"varint,11,opt,name=slot_ms,json=slotMs,proto3" json:"slot_ms,omitempty"`                                                                // the beginning of the last slot that was dealt with; 0: none
+	UntilMs       int64                  `protobuf:"varint,12,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`                                                             // the end of that slot, while jobs of it may wait; else 0
+	Removed       map[string]string      `protobuf:"bytes,1480,rep,name=removed,proto3" json:"removed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // UUIDs, by name, of the listed machines that have left the cluster
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2675,6 +2676,13 @@ func (x *BackupSchedule) GetUntilMs() int64 {
 		return x.UntilMs
 	}
 	return 0
+}
+
+func (x *BackupSchedule) GetRemoved() map[string]string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
 }
 
 // BackupKeep is protection/schedule.Keep.
@@ -3435,9 +3443,10 @@ type Replica struct {
 	Conflict bool   `protobuf:"varint,16,opt,name=conflict,proto3" json:"conflict,omitempty"`        // the peer is primary at the same generation
 	Decided  uint64 `protobuf:"varint,17,opt,name=decided,proto3" json:"decided,omitempty"`          // the outage after which a person has made it primary
 	// Of a standby:
-	LocalNewest   bool `protobuf:"varint,18,opt,name=local_newest,json=localNewest,proto3" json:"local_newest,omitempty"`         // the machine's folder here is newer than all points
-	Abandoned     bool `protobuf:"varint,19,opt,name=abandoned,proto3" json:"abandoned,omitempty"`                                // the peer does not send it any more
-	PeerScheduled bool `protobuf:"varint,1420,opt,name=peer_scheduled,json=peerScheduled,proto3" json:"peer_scheduled,omitempty"` // a backup schedule of the peer covers the machine
+	LocalNewest   bool   `protobuf:"varint,18,opt,name=local_newest,json=localNewest,proto3" json:"local_newest,omitempty"`         // the machine's folder here is newer than all points
+	Abandoned     bool   `protobuf:"varint,19,opt,name=abandoned,proto3" json:"abandoned,omitempty"`                                // the peer does not send it any more
+	PeerScheduled bool   `protobuf:"varint,1420,opt,name=peer_scheduled,json=peerScheduled,proto3" json:"peer_scheduled,omitempty"` // a backup schedule of the peer covers the machine
+	RemovedUuid   string `protobuf:"bytes,1480,opt,name=removed_uuid,json=removedUuid,proto3" json:"removed_uuid,omitempty"`        // of the stale copy that was removed from this standby; empty: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3610,6 +3619,13 @@ func (x *Replica) GetPeerScheduled() bool {
 		return x.PeerScheduled
 	}
 	return false
+}
+
+func (x *Replica) GetRemovedUuid() string {
+	if x != nil {
+		return x.RemovedUuid
+	}
+	return ""
 }
 
 // ReplicaStanding is what a cluster tells its peer of a Replica.
@@ -21777,7 +21793,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"access_key\x18\x04 \x01(\tR\taccessKey\x12\x1d\n" +
 	"\n" +
-	"secret_key\x18\x05 \x01(\tR\tsecretKey\"\xe6\x02\n" +
+	"secret_key\x18\x05 \x01(\tR\tsecretKey\"\xf4\x03\n" +
 	"\x0eBackupSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
@@ -21792,7 +21808,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bsince_ms\x18\n" +
 	" \x01(\x03R\asinceMs\x12\x17\n" +
 	"\aslot_ms\x18\v \x01(\x03R\x06slotMs\x12\x19\n" +
-	"\buntil_ms\x18\f \x01(\x03R\auntilMs\"\x8e\x01\n" +
+	"\buntil_ms\x18\f \x01(\x03R\auntilMs\x12P\n" +
+	"\aremoved\x18\xc8\v \x03(\v2/.quorate.cluster.v1.BackupSchedule.RemovedEntryB\x04\x88\xb5\x18\x10R\aremoved\x1a:\n" +
+	"\fRemovedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
 	"\n" +
 	"BackupKeep\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\rR\x04last\x12\x14\n" +
@@ -21865,7 +21885,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05Alive\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
-	"\aoutages\x18\x03 \x01(\x04R\aoutages\"\xc4\x04\n" +
+	"\aoutages\x18\x03 \x01(\x04R\aoutages\"\xee\x04\n" +
 	"\aReplica\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x123\n" +
@@ -21889,7 +21909,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\adecided\x18\x11 \x01(\x04R\adecided\x12!\n" +
 	"\flocal_newest\x18\x12 \x01(\bR\vlocalNewest\x12\x1c\n" +
 	"\tabandoned\x18\x13 \x01(\bR\tabandoned\x12,\n" +
-	"\x0epeer_scheduled\x18\x8c\v \x01(\bB\x04\x88\xb5\x18\x10R\rpeerScheduled\"\xf3\x01\n" +
+	"\x0epeer_scheduled\x18\x8c\v \x01(\bB\x04\x88\xb5\x18\x10R\rpeerScheduled\x12(\n" +
+	"\fremoved_uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\vremovedUuid\"\xf3\x01\n" +
 	"\x0fReplicaStanding\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x123\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x1f.quorate.cluster.v1.ReplicaRoleR\x04role\x12\x1e\n" +
@@ -23580,7 +23601,7 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 25)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 264)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 265)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -23860,20 +23881,21 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	nil,                                   // 275: quorate.cluster.v1.State.BackupTargetsEntry
 	nil,                                   // 276: quorate.cluster.v1.State.BackupSchedulesEntry
 	nil,                                   // 277: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 278: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 279: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 280: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 281: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 282: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 283: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 284: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 285: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 286: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 287: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 288: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*descriptorpb.FieldOptions)(nil),     // 289: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 290: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 291: google.protobuf.MessageOptions
+	nil,                                   // 278: quorate.cluster.v1.BackupSchedule.RemovedEntry
+	nil,                                   // 279: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 280: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 281: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 282: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 283: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 284: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 285: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 286: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 287: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 288: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 289: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*descriptorpb.FieldOptions)(nil),     // 290: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 291: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 292: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	50,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
@@ -23910,344 +23932,345 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	114, // 31: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
 	34,  // 32: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
 	36,  // 33: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	38,  // 34: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	39,  // 35: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	278, // 36: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	279, // 37: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	2,   // 38: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	40,  // 39: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	41,  // 40: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
-	3,   // 41: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	40,  // 42: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	3,   // 43: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	46,  // 44: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	48,  // 45: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	46,  // 46: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	49,  // 47: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
-	12,  // 48: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	46,  // 49: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	46,  // 50: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	46,  // 51: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	46,  // 52: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	62,  // 53: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	61,  // 54: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	59,  // 55: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	60,  // 56: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	56,  // 57: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	54,  // 58: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	51,  // 59: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	52,  // 60: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	53,  // 61: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
-	4,   // 62: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	5,   // 63: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	11,  // 64: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	55,  // 65: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	6,   // 66: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
-	7,   // 67: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	57,  // 68: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	58,  // 69: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
-	8,   // 70: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	63,  // 71: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
-	9,   // 72: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	280, // 73: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	72,  // 74: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	10,  // 75: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	82,  // 76: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	73,  // 77: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	71,  // 78: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	68,  // 79: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	70,  // 80: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	67,  // 81: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	281, // 82: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	11,  // 83: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	282, // 84: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	283, // 85: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	80,  // 86: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	78,  // 87: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	77,  // 88: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	76,  // 89: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	75,  // 90: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	74,  // 91: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	79,  // 92: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	284, // 93: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	12,  // 94: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	81,  // 95: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	13,  // 96: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	14,  // 97: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	285, // 98: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	85,  // 99: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	286, // 100: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	87,  // 101: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	90,  // 102: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	89,  // 103: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	15,  // 104: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	111, // 105: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	113, // 106: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	109, // 107: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	110, // 108: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	102, // 109: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	103, // 110: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	100, // 111: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	99,  // 112: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	95,  // 113: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	37,  // 114: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	93,  // 115: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	94,  // 116: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	112, // 117: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	104, // 118: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	262, // 119: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	17,  // 120: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	18,  // 121: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	18,  // 122: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	18,  // 123: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	18,  // 124: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	17,  // 125: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	287, // 126: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	96,  // 127: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	97,  // 128: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	19,  // 129: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	20,  // 130: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	92,  // 131: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	21,  // 132: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	108, // 133: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	105, // 134: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	106, // 135: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	107, // 136: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	103, // 137: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	22,  // 138: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	16,  // 139: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	110, // 140: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	98,  // 141: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	112, // 142: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	112, // 143: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	23,  // 144: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	110, // 145: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	63,  // 146: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	116, // 147: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	24,  // 148: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	160, // 149: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	164, // 150: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	165, // 151: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	170, // 152: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	171, // 153: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	161, // 154: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	172, // 155: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	175, // 156: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	176, // 157: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	174, // 158: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	178, // 159: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	179, // 160: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	180, // 161: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	181, // 162: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	163, // 163: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	189, // 164: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	208, // 165: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	209, // 166: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	210, // 167: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	211, // 168: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	229, // 169: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	237, // 170: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	238, // 171: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	239, // 172: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	240, // 173: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	177, // 174: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	162, // 175: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	241, // 176: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	243, // 177: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	244, // 178: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	245, // 179: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	159, // 180: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	173, // 181: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	182, // 182: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	183, // 183: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	188, // 184: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	184, // 185: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	185, // 186: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	186, // 187: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	230, // 188: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	231, // 189: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	232, // 190: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	233, // 191: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	234, // 192: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	235, // 193: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	236, // 194: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	187, // 195: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	212, // 196: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	213, // 197: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	214, // 198: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	215, // 199: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	216, // 200: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	228, // 201: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	227, // 202: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	140, // 203: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	141, // 204: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	142, // 205: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	143, // 206: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	144, // 207: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	145, // 208: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	146, // 209: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	147, // 210: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	148, // 211: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	149, // 212: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	150, // 213: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	151, // 214: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	152, // 215: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	153, // 216: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	217, // 217: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	218, // 218: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	219, // 219: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	220, // 220: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	221, // 221: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	224, // 222: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	225, // 223: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	226, // 224: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	246, // 225: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	250, // 226: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	251, // 227: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	252, // 228: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	253, // 229: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	254, // 230: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	255, // 231: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	256, // 232: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	257, // 233: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	258, // 234: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	259, // 235: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	260, // 236: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	190, // 237: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	195, // 238: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	196, // 239: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	197, // 240: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	207, // 241: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	198, // 242: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	199, // 243: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	200, // 244: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	201, // 245: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	202, // 246: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	203, // 247: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	204, // 248: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	205, // 249: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	206, // 250: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	166, // 251: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	167, // 252: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	169, // 253: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	168, // 254: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	191, // 255: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	192, // 256: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	193, // 257: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	194, // 258: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	154, // 259: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	155, // 260: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	156, // 261: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	157, // 262: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	158, // 263: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	126, // 264: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	127, // 265: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	128, // 266: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	129, // 267: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	130, // 268: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	131, // 269: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	132, // 270: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	133, // 271: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	134, // 272: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	135, // 273: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	136, // 274: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	137, // 275: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	139, // 276: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	138, // 277: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	249, // 278: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	261, // 279: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	263, // 280: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	264, // 281: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	118, // 282: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	119, // 283: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	120, // 284: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	121, // 285: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	122, // 286: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	124, // 287: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	125, // 288: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	248, // 289: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	0,   // 290: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	123, // 291: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	29,  // 292: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	31,  // 293: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	33,  // 294: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	35,  // 295: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	40,  // 296: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	40,  // 297: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	42,  // 298: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	41,  // 299: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	45,  // 300: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	45,  // 301: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	40,  // 302: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	44,  // 303: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	53,  // 304: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	66,  // 305: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	81,  // 306: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	67,  // 307: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	73,  // 308: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	72,  // 309: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	84,  // 310: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	85,  // 311: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 312: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	88,  // 313: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	91,  // 314: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	100, // 315: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	95,  // 316: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	93,  // 317: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 318: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	101, // 319: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	59,  // 320: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	56,  // 321: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	54,  // 322: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 323: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 324: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	60,  // 325: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 326: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	112, // 327: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	111, // 328: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	108, // 329: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	222, // 330: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	223, // 331: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	106, // 332: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	103, // 333: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	104, // 334: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	63,  // 335: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	62,  // 336: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	9,   // 337: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	242, // 338: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	71,  // 339: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	288, // 340: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	247, // 341: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 342: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	262, // 343: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	66,  // 344: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	84,  // 345: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	86,  // 346: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	91,  // 347: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	64,  // 348: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	65,  // 349: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	101, // 350: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	29,  // 351: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	41,  // 352: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	44,  // 353: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	33,  // 354: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	35,  // 355: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	27,  // 356: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	40,  // 357: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	69,  // 358: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	69,  // 359: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	88,  // 360: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	289, // 361: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	289, // 362: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	289, // 363: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	290, // 364: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	290, // 365: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	291, // 366: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	367, // [367:367] is the sub-list for method output_type
-	367, // [367:367] is the sub-list for method input_type
-	367, // [367:367] is the sub-list for extension type_name
-	361, // [361:367] is the sub-list for extension extendee
-	0,   // [0:361] is the sub-list for field type_name
+	278, // 34: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
+	38,  // 35: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	39,  // 36: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	279, // 37: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	280, // 38: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	2,   // 39: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
+	40,  // 40: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	41,  // 41: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	3,   // 42: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
+	40,  // 43: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	3,   // 44: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
+	46,  // 45: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	48,  // 46: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	46,  // 47: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	49,  // 48: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	12,  // 49: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
+	46,  // 50: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	46,  // 51: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	46,  // 52: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	46,  // 53: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	62,  // 54: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	61,  // 55: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	59,  // 56: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	60,  // 57: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	56,  // 58: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	54,  // 59: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	51,  // 60: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	52,  // 61: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	53,  // 62: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	4,   // 63: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
+	5,   // 64: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
+	11,  // 65: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
+	55,  // 66: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	6,   // 67: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
+	7,   // 68: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
+	57,  // 69: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	58,  // 70: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	8,   // 71: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
+	63,  // 72: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	9,   // 73: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
+	281, // 74: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	72,  // 75: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	10,  // 76: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
+	82,  // 77: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	73,  // 78: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	71,  // 79: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	68,  // 80: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	70,  // 81: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	67,  // 82: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	282, // 83: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	11,  // 84: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	283, // 85: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	284, // 86: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	80,  // 87: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	78,  // 88: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	77,  // 89: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	76,  // 90: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	75,  // 91: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	74,  // 92: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	79,  // 93: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	285, // 94: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	12,  // 95: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	81,  // 96: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	13,  // 97: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	14,  // 98: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	286, // 99: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	85,  // 100: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	287, // 101: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	87,  // 102: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	90,  // 103: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	89,  // 104: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	15,  // 105: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	111, // 106: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	113, // 107: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	109, // 108: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	110, // 109: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	102, // 110: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	103, // 111: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	100, // 112: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	99,  // 113: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	95,  // 114: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	37,  // 115: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	93,  // 116: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	94,  // 117: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	112, // 118: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	104, // 119: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	262, // 120: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	17,  // 121: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	18,  // 122: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	18,  // 123: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	18,  // 124: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	18,  // 125: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	17,  // 126: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	288, // 127: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	96,  // 128: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	97,  // 129: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	19,  // 130: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	20,  // 131: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	92,  // 132: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	21,  // 133: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	108, // 134: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	105, // 135: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	106, // 136: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	107, // 137: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	103, // 138: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	22,  // 139: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	16,  // 140: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	110, // 141: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	98,  // 142: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	112, // 143: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	112, // 144: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	23,  // 145: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	110, // 146: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	63,  // 147: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	116, // 148: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	24,  // 149: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	160, // 150: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	164, // 151: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	165, // 152: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	170, // 153: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	171, // 154: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	161, // 155: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	172, // 156: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	175, // 157: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	176, // 158: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	174, // 159: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	178, // 160: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	179, // 161: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	180, // 162: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	181, // 163: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	163, // 164: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	189, // 165: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	208, // 166: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	209, // 167: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	210, // 168: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	211, // 169: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	229, // 170: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	237, // 171: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	238, // 172: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	239, // 173: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	240, // 174: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	177, // 175: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	162, // 176: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	241, // 177: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	243, // 178: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	244, // 179: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	245, // 180: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	159, // 181: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	173, // 182: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	182, // 183: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	183, // 184: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	188, // 185: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	184, // 186: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	185, // 187: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	186, // 188: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	230, // 189: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	231, // 190: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	232, // 191: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	233, // 192: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	234, // 193: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	235, // 194: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	236, // 195: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	187, // 196: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	212, // 197: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	213, // 198: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	214, // 199: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	215, // 200: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	216, // 201: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	228, // 202: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	227, // 203: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	140, // 204: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	141, // 205: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	142, // 206: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	143, // 207: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	144, // 208: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	145, // 209: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	146, // 210: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	147, // 211: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	148, // 212: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	149, // 213: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	150, // 214: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	151, // 215: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	152, // 216: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	153, // 217: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	217, // 218: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	218, // 219: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	219, // 220: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	220, // 221: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	221, // 222: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	224, // 223: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	225, // 224: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	226, // 225: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	246, // 226: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	250, // 227: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	251, // 228: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	252, // 229: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	253, // 230: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	254, // 231: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	255, // 232: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	256, // 233: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	257, // 234: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	258, // 235: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	259, // 236: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	260, // 237: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	190, // 238: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	195, // 239: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	196, // 240: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	197, // 241: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	207, // 242: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	198, // 243: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	199, // 244: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	200, // 245: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	201, // 246: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	202, // 247: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	203, // 248: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	204, // 249: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	205, // 250: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	206, // 251: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	166, // 252: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	167, // 253: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	169, // 254: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	168, // 255: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	191, // 256: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	192, // 257: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	193, // 258: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	194, // 259: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	154, // 260: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	155, // 261: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	156, // 262: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	157, // 263: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	158, // 264: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	126, // 265: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	127, // 266: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	128, // 267: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	129, // 268: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	130, // 269: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	131, // 270: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	132, // 271: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	133, // 272: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	134, // 273: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	135, // 274: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	136, // 275: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	137, // 276: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	139, // 277: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	138, // 278: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	249, // 279: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	261, // 280: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	263, // 281: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	264, // 282: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	118, // 283: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	119, // 284: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	120, // 285: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	121, // 286: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	122, // 287: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	124, // 288: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	125, // 289: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	248, // 290: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	0,   // 291: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	123, // 292: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	29,  // 293: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	31,  // 294: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 295: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	35,  // 296: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	40,  // 297: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	40,  // 298: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	42,  // 299: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	41,  // 300: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	45,  // 301: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	45,  // 302: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	40,  // 303: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	44,  // 304: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	53,  // 305: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	66,  // 306: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	81,  // 307: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	67,  // 308: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	73,  // 309: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	72,  // 310: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	84,  // 311: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	85,  // 312: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 313: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	88,  // 314: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	91,  // 315: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	100, // 316: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	95,  // 317: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	93,  // 318: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 319: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	101, // 320: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	59,  // 321: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	56,  // 322: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	54,  // 323: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 324: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 325: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	60,  // 326: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 327: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	112, // 328: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	111, // 329: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	108, // 330: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	222, // 331: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	223, // 332: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	106, // 333: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	103, // 334: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	104, // 335: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	63,  // 336: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	62,  // 337: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	9,   // 338: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	242, // 339: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	71,  // 340: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	289, // 341: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	247, // 342: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 343: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	262, // 344: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	66,  // 345: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	84,  // 346: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	86,  // 347: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	91,  // 348: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	64,  // 349: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	65,  // 350: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	101, // 351: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	29,  // 352: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	41,  // 353: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	44,  // 354: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	33,  // 355: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	35,  // 356: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	27,  // 357: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	40,  // 358: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	69,  // 359: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	69,  // 360: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	88,  // 361: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	290, // 362: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	290, // 363: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	290, // 364: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	291, // 365: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	291, // 366: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	292, // 367: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	368, // [368:368] is the sub-list for method output_type
+	368, // [368:368] is the sub-list for method input_type
+	368, // [368:368] is the sub-list for extension type_name
+	362, // [362:368] is the sub-list for extension extendee
+	0,   // [0:362] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -24415,7 +24438,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      25,
-			NumMessages:   264,
+			NumMessages:   265,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

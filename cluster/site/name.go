@@ -1,7 +1,9 @@
 package site
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
@@ -23,16 +25,21 @@ func CheckName(ctx context.Context, m *member.Member, name, uuid string) error {
 	if taken == "" {
 		return nil
 	}
-	_, p, err := replicaOf(m, taken)
+	r, p, err := replicaOf(m, taken)
 	if err != nil {
 		return err
 	}
 	if uuid != "" && taken == name {
+		if strings.EqualFold(r.RemovedUuid, uuid) {
+			return nil
+		}
 		st, err := storeOf(ctx, m, p)
 		if err != nil {
 			return refused("%s is the name of a replica from the cluster %s, which cannot be read now: %s", name, p.Name, plain(err))
 		}
-		if storedUUID(ctx, st, name) == uuid {
+		// No point has arrived yet after a failover, and an earlier version did not record the UUID of the copy that it removed.
+		known := cmp.Or(storedUUID(ctx, st, name), r.RemovedUuid)
+		if strings.EqualFold(known, uuid) || known == "" && r.LocalNewest {
 			return nil
 		}
 	}

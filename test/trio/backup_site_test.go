@@ -1,6 +1,8 @@
 package trio
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -97,4 +99,26 @@ func TestNameOfAStandbyReplicaIsTaken(t *testing.T) {
 	b.must(b.api.ReplicaSync(t.Context(), connect.NewRequest(&apipb.ReplicaRequest{Machine: "m"})))
 	a.must(a.api.VmRemove(t.Context(), connect.NewRequest(&apipb.VmRemoveRequest{Name: "m"})))
 	a.must(a.api.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "m"}))) // the replica's own VM
+}
+
+func TestStaleCopyIsAddedAgainBeforeAPointHasArrived(t *testing.T) {
+	t.Parallel()
+	a, b := twoSites(t)
+	// The second site cannot send its first point while this file is in the place of the directory for it.
+	replicas := filepath.Join(a.dir, Volume, ".replicas")
+	a.must(nil, os.MkdirAll(filepath.Join(replicas, "far"), 0o700))
+	a.must(nil, os.WriteFile(filepath.Join(replicas, "far", "m"), nil, 0o600))
+	updates, err := b.api.ReplicaFailover(t.Context(), connect.NewRequest(&apipb.ReplicaFailoverRequest{Machine: "m", StayOff: true}))
+	for b.must(nil, err); updates.Receive(); {
+	}
+	b.must(nil, updates.Err())
+	a.must(a.api.VmRemove(t.Context(), connect.NewRequest(&apipb.VmRemoveRequest{Name: "m"})))
+	a.must(a.api.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "m"})))
+
+	a.must(a.api.VmDelete(t.Context(), connect.NewRequest(&apipb.VmDeleteRequest{Name: "m"})))
+	a.must(a.api.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: "m", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20})))
+	_, err = a.api.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "m"}))
+	if err == nil || !strings.Contains(err.Error(), "taken by the replica") {
+		t.Errorf("adding an unrelated VM in the place of the deleted stale copy: got %v, want a refusal", err)
+	}
 }
