@@ -1,9 +1,11 @@
 package api
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,9 +13,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
+	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/replica"
 	"quorate/resources/vm"
+	"quorate/resources/vm/changes"
 )
 
 // change changes the machine web.
@@ -155,5 +160,39 @@ func TestRunningMachineGetsADisk(t *testing.T) {
 	res, err := r.root.VmShow(t.Context(), connect.NewRequest(&apipb.VmShowRequest{Name: "web"}))
 	if err != nil || len(res.Msg.Waits) != 1 || res.Msg.Waits[0].Setting != "memory_mib" || len(res.Msg.Disks) != 2 {
 		t.Errorf("it shows %v, %v", res, err)
+	}
+	nicLosesTheRaceForItsAddress(t, r, folder)
+}
+
+// rivalCluster has committed the claim of the machine db on a MAC address, which the local replica learns with its next command.
+type rivalCluster struct {
+	agent.Cluster
+	r   *mediaRig
+	mac string
+}
+
+func (c rivalCluster) Propose(_ context.Context, cmd *pb.Command) (*pb.Result, error) {
+	c.r.state(func(s *pb.State) {
+		online := &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE}
+		s.Groups["db"] = &pb.Group{Name: "db", Status: online, Identity: &pb.MachineIdentity{Macs: []string{c.mac}}}
+	})
+	if slices.Contains(cmd.GetGroupIdentify().GetIdentity().GetMacs(), c.mac) {
+		return nil, &replica.RefusedError{Result: &pb.Result{Code: pb.Code_CODE_REFUSED}}
+	}
+	return &pb.Result{}, nil
+}
+
+func nicLosesTheRaceForItsAddress(t *testing.T, r *mediaRig, folder string) {
+	const mac = "52:54:00:12:34:99"
+	r.state(func(s *pb.State) {
+		s.Groups = map[string]*pb.Group{"web": {Name: "web", Type: cluster.TypeVM, Owner: 1, Epoch: 1, Volume: "Volume2", Folder: "web"}}
+	})
+	r.m.Agent.Cluster = rivalCluster{r: r, mac: mac}
+	_, err := r.m.ChangeMachine(t.Context(), "web", folder, false, changes.AddCard{Network: "lan", MAC: mac})
+	if err == nil || !strings.Contains(err.Error(), "db still runs with the MAC address") {
+		t.Errorf("adding a NIC whose address db has just claimed: got %v, want a refusal that names db", err)
+	}
+	if text, err := vm.ReadSettings(folder); err != nil || strings.Contains(string(text), mac) {
+		t.Errorf("the refused NIC is in the settings (%v):\n%s", err, text)
 	}
 }

@@ -1,10 +1,12 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -47,7 +49,16 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 	var asked []changes.Difference
 	out, err = changes.Run(ctx, m.Host, folder, mc, c, func(was, next vm.Settings) error {
 		asked = changes.Differences(was, next)
-		return m.mayChange(name, folder, was, next)
+		if err := m.mayChange(name, folder, was, next); err != nil || mc == nil || len(next.Networks) <= len(was.Networks) {
+			return err
+		}
+		// The address is claimed before the NIC is plugged in: another machine may be starting with it, or getting it too.
+		running := mc.Settings()
+		running.Networks = slices.Concat(running.Networks, next.Networks[len(was.Networks):])
+		if err := m.ClaimIdentity(ctx, name, running); err != nil {
+			return cmp.Or(m.mayChange(name, folder, was, next), err) // the replica now has the other claim
+		}
+		return nil
 	})
 	if saved {
 		out.Waits = asked
@@ -55,7 +66,7 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 	if errors.Is(err, changes.ErrRefused) {
 		err = connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	if err == nil && mc != nil { // another machine may get the address of a removed NIC next
+	if mc != nil { // another machine may next get the address of a NIC that was removed, or was not added
 		_ = m.ClaimIdentity(ctx, name, mc.Settings()) // the agent repeats it
 	}
 	if err == nil {
