@@ -288,6 +288,9 @@ func (a *Agent) complain(lane string, err error) {
 	if err == nil || errors.As(err, &refused) || a.Ctx.Err() != nil {
 		delete(a.failing, lane)
 		delete(a.jobs.streaks, lane)
+		if err == nil {
+			a.jobs.reported.Delete(actionJob(lane)) // its next lasting failure is a new one
+		}
 		return
 	}
 	a.actionFailed(lane, err)

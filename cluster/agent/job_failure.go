@@ -29,6 +29,11 @@ type jobFailures struct {
 
 type failureStreak struct{ first, last time.Time }
 
+func actionJob(lane string) string { return "the action " + lane }
+
+// ReportAttempt records how an attempt at an action has ended that is soon retried. Only a lasting failure is an event.
+func (a *Agent) ReportAttempt(action string, err error) { a.complain(action, err) }
+
 // actionFailed reports an action that keeps failing, once in each lastingFailure at most. The caller holds a.mu.
 func (a *Agent) actionFailed(lane string, err error) {
 	now, streak := a.clock().Now(), a.jobs.streaks[lane]
@@ -37,7 +42,7 @@ func (a *Agent) actionFailed(lane string, err error) {
 	}
 	if now.Sub(streak.first) >= lastingFailure {
 		streak.first = now
-		a.ReportJob("the action "+lane, "", err)
+		a.ReportJob(actionJob(lane), "", err)
 	}
 	if a.jobs.streaks == nil {
 		a.jobs.streaks = map[string]failureStreak{}

@@ -3,13 +3,19 @@ package agent
 import (
 	"context"
 	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"go.uber.org/zap"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/options"
+	"quorate/cluster/replica"
 	"quorate/cluster/trust"
 )
 
@@ -60,4 +66,42 @@ func TestFailuresInTheBackgroundAreEventsWithoutFloodingTheLog(t *testing.T) {
 	want("short failures of an action")
 	failFor(3 * lastingFailure)
 	want("a lasting failure", "the action units has failed on s1: no space")
+	a.complain("units", nil)
+	failFor(2 * lastingFailure)
+	want("another lasting failure on that day", "the action units has failed on s1: no space")
+}
+
+// failsLastingly runs a job for twice lastingFailure, and wants one event that contains a text.
+func failsLastingly(t *testing.T, opt options.Node, text string, job func(*Agent)) {
+	t.Helper()
+	opt.Name, opt.Log = "s1", zap.NewNop()
+	c := &notingCluster{now: time.Now()}
+	conf := Config{Cluster: c, Server: NewServer(opt, nil, nil), ID: &trust.Identity{NodeName: "s1"}, DB: replica.New(), Log: opt.Log}
+	a, err := New(t.Context(), conf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Close()
+	defer func(own Clock) { a.World.Clock = own }(a.World.Clock)
+	a.World.Clock = c
+	for end := c.now.Add(2 * lastingFailure); c.now.Before(end); c.now = c.now.Add(lastingFailure / 4) {
+		job(a)
+	}
+	if len(c.notes) != 1 || !strings.Contains(c.notes[0], text) {
+		t.Errorf("got the events %q, want one with %q", c.notes, text)
+	}
+}
+
+func TestLeftoverThatCannotBeRemovedIsAnEvent(t *testing.T) {
+	opt := options.Node{StorageDir: t.TempDir(), RunDir: t.TempDir(), StateDir: t.TempDir()}
+	left := filepath.Join(opt.StorageDir, "Volume1", ".web.deleted-abcdefgh")
+	if err := os.MkdirAll(left, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("chattr", "+i", left).CombinedOutput(); err != nil {
+		t.Skipf("a directory cannot be made immutable here: %v: %s", err, out)
+	}
+	t.Cleanup(func() { _ = exec.Command("chattr", "-i", left).Run() })
+	var last volumeSweep
+	failsLastingly(t, opt, "incomplete copies from Volume1", func(a *Agent) { a.sweepIncomplete("Volume1", &last) })
 }

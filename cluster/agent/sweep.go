@@ -26,6 +26,8 @@ func (a *Agent) sweepIncomplete(volume string, last *volumeSweep) {
 	}
 	last.at = now
 	if info, err := os.Stat(root); err == nil && (last.remains || !info.ModTime().Equal(last.modified)) {
-		last.modified, last.remains = info.ModTime(), vm.SweepIncomplete(root)
+		last.modified = info.ModTime()
+		last.remains, err = vm.SweepIncomplete(root)
+		a.complain("to remove incomplete copies from "+volume, err)
 	}
 }

@@ -60,9 +60,7 @@ func (a *Agent) Replug() {
 	for _, d := range done {
 		a.Log.Info("a running machine's network card was reconnected", zap.String("card", d))
 	}
-	if err != nil && a.Ctx.Err() == nil {
-		a.Log.Warn("not every machine's network card is connected to the bridge and VLANs of its network", zap.Error(err))
-	}
+	a.complain("to connect NICs to their bridges and VLANs", err)
 }
 
 // NetworksOf are what a machine's cards are plugged into.

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 
-	"go.uber.org/zap"
-
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/membership"
@@ -51,8 +49,7 @@ func (m *part) startGossip() {
 		Name: m.id.NodeName, Advertise: own, Port: m.n.opt.GossipPort, Key: m.id.Gossip(),
 		Addresses: m.gossipAddresses, Admit: m.gossipsWith, Log: m.log.Named("gossip"),
 	})
-	if err != nil {
-		m.log.Warn("no gossip", zap.Error(err))
+	if m.agent.ReportAttempt("to start gossip", err); err != nil {
 		return
 	}
 	m.gossip.Store(g)
@@ -95,9 +92,7 @@ func (m *part) rekeyGossip() bool {
 		return false
 	}
 	if g := m.gossip.Load(); g != nil {
-		if err := g.SetKey(key); err != nil {
-			m.log.Warn("cannot change the key for gossip", zap.Error(err))
-		}
+		m.agent.ReportAttempt("to change the key for gossip", g.SetKey(key))
 	}
 	return true
 }

@@ -2,6 +2,7 @@ package vm
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -77,7 +78,7 @@ func Delete(folder string) error {
 		return fmt.Errorf("vm: %s is a link, not a folder: remove the link and the folder yourself", folder)
 	}
 	volumeRoot := filepath.Dir(folder)
-	sweepDeleted(volumeRoot)
+	_ = sweepDeleted(volumeRoot) // the agent's next sweep reports it
 	aside := deletedName(folder)
 	if err := publish(folder, aside); err != nil {
 		return err
@@ -91,14 +92,15 @@ func Delete(folder string) error {
 	return nil
 }
 
-// sweepDeleted removes the folders of deleted machines that a crash has left. It ignores errors.
-func sweepDeleted(volumeRoot string) {
+// sweepDeleted removes the folders of deleted machines that a crash has left.
+func sweepDeleted(volumeRoot string) (fault error) {
 	entries, _ := os.ReadDir(volumeRoot)
 	for _, e := range entries {
 		if e.IsDir() && deletedFolder.MatchString(e.Name()) {
-			_ = os.RemoveAll(filepath.Join(volumeRoot, e.Name()))
+			fault = errors.Join(fault, os.RemoveAll(filepath.Join(volumeRoot, e.Name())))
 		}
 	}
+	return fault
 }
 
 // deletedName returns a new name for a folder that matches deletedFolder.

@@ -47,10 +47,11 @@ func lockWhole(f *os.File) error {
 
 // SweepIncomplete removes what a crash has left of an import, a clone, a restore or a deletion on a volume. It
 // reports whether such a directory remains, for example because its operation is still in progress.
-func SweepIncomplete(volumeRoot string) (remains bool) {
-	sweep(volumeRoot)
+// fault is why one could not be removed.
+func SweepIncomplete(volumeRoot string) (remains bool, fault error) {
+	fault = removeAbandoned(volumeRoot)
 	entries, err := os.ReadDir(volumeRoot)
-	return err != nil || slices.ContainsFunc(entries, isIncomplete)
+	return fault != nil || err != nil || slices.ContainsFunc(entries, isIncomplete), fault
 }
 
 func isIncomplete(e os.DirEntry) bool {
@@ -59,8 +60,11 @@ func isIncomplete(e os.DirEntry) bool {
 
 // sweep removes machines that a crash has left incomplete, or deleted in part: a large image may
 // fill a volume. It ignores errors.
-func sweep(volumeRoot string) {
-	sweepDeleted(volumeRoot)
+func sweep(volumeRoot string) { _ = removeAbandoned(volumeRoot) }
+
+// removeAbandoned is sweep, and returns why directories could not be removed.
+func removeAbandoned(volumeRoot string) error {
+	fault := sweepDeleted(volumeRoot)
 	entries, _ := os.ReadDir(volumeRoot)
 	for _, e := range entries {
 		if !isIncomplete(e) {
@@ -72,8 +76,9 @@ func sweep(volumeRoot string) {
 			continue // it was started a moment ago, by an earlier version, or on a file system without locks
 		}
 		if lockWhole(lock) == nil {
-			_ = os.RemoveAll(folder)
+			fault = errors.Join(fault, os.RemoveAll(folder))
 		}
 		lock.Close()
 	}
+	return fault
 }

@@ -78,7 +78,8 @@ func TestCopiedDiskAppearsWhenItIsComplete(t *testing.T) {
 	root := t.TempDir()
 	folder, from, observed := filepath.Join(root, "web"), filepath.Join(t.TempDir(), "content"), false
 	during := observer{t.Context(), func() {
-		if observed = true; len(entries(t, folder)) > 0 || !SweepIncomplete(root) {
+		observed = true
+		if remains, _ := SweepIncomplete(root); len(entries(t, folder)) > 0 || !remains {
 			t.Errorf("during the copy the machine has %v, want the copy where a sweep finds it", entries(t, folder))
 		}
 	}}

@@ -11,11 +11,11 @@ func TestSweepWaitsForTheEndOfACopy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !SweepIncomplete(root) {
+	if remains, err := SweepIncomplete(root); !remains || err != nil {
 		t.Error("a copy in progress was removed, or not reported")
 	}
 	end() // as the death of its process would
-	remains := SweepIncomplete(root)
+	remains, _ := SweepIncomplete(root)
 	if _, err := os.Stat(incomplete); remains || err == nil {
 		t.Errorf("an abandoned copy was kept: remains is %v, and Stat returns %v", remains, err)
 	}
