@@ -73,7 +73,7 @@ func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.R
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
 	case to.Status[g.Owner].GetState() != "direct" && to.Status[g.Owner].GetState() != "redirected":
 		return refuse(pb.Code_CODE_REFUSED, "%s does not reach %s, and it owns %s", d.nodeName(g.Owner), k.To, g.Name)
-	case !isStopped(g) && (g.Desire != pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch):
+	case !isStopped(g) && !hasMovableProcess(d.s, g):
 		return refuse(pb.Code_CODE_REFUSED, "%s is %s: it can be moved to another volume only while it runs or is off", g.Name, GroupStateOf(g.Status.GetState()))
 	}
 	d.s.NextMigration++

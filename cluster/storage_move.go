@@ -42,7 +42,7 @@ func storage(s *pb.State, l Local, g *pb.Group, m LocalMachine, here bool) []Act
 		return nil
 	}
 	if mv.Step == pb.StorageStep_STORAGE_STEP_COPYING {
-		return copyStorage(s, l, g, mv, here && m.Running, !here && isStopped(g))
+		return copyStorage(s, l, g, mv, here && (m.Running || m.Paused == "io-error" && isFullFor(s, g)), !here && isStopped(g))
 	}
 	if CaptureOpen(g) && FormatOf(s) >= TaskFormat {
 		return nil // it is being interrupted
@@ -52,6 +52,18 @@ func storage(s *pb.State, l Local, g *pb.Group, m LocalMachine, here bool) []Act
 		return []Action{Report{What: storageReport(g.Name), Command: StorageEnded(g.Name, mv.Id)}}
 	}
 	return []Action{CleanStorage{Group: g.Name, Volume: left, Folder: g.Folder, Move: mv.Id, Reached: l.Lease && Usable(l, left)}}
+}
+
+// isFullFor reports whether the volume of a VM is full, so that it may move although it is paused. Earlier formats refuse that.
+func isFullFor(s *pb.State, g *pb.Group) bool {
+	return FormatOf(s) >= TaskFormat && s.Volumes[g.Volume].GetFull()
+}
+
+// hasMovableProcess reports whether a VM runs, or is paused on a full volume.
+func hasMovableProcess(s *pb.State, g *pb.Group) bool {
+	state := g.Status.GetState()
+	return g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetEpoch() == g.Epoch &&
+		(state == pb.GroupState_GROUP_STATE_ONLINE || state == pb.GroupState_GROUP_STATE_PAUSED && isFullFor(s, g))
 }
 
 func copyStorage(s *pb.State, l Local, g *pb.Group, mv *pb.StorageMove, running, off bool) []Action {

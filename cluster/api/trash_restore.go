@@ -154,11 +154,12 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	putBack := func() error { return durable.Rename(to, t.content()) }
 	err := trash.Move(t.content())(to)
 	if errors.Is(err, unix.EXDEV) { // the machine has moved to another volume
-		putBack, err = func() error { return os.Remove(to) }, vm.CopyDiskInto(ctx, t.content(), place.Folder, file)
+		putBack, err = func() error { return t.removeCopy(to) }, vm.CopyDiskInto(ctx, t.content(), place.Folder, file)
 	}
-	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
-		return notRestored("%s has no space for the %d MiB of the disk, which stays in the trash: free some space there",
-			filepath.Base(filepath.Dir(place.Folder)), t.entry.Bytes>>20)
+	noSpace := notRestored("%s has no space for the %d MiB of the disk, which stays in the trash: free some space there",
+		filepath.Base(filepath.Dir(place.Folder)), max((t.entry.Bytes+1<<20-1)>>20, 1))
+	if durable.IsFull(err) {
+		return noSpace
 	} else if err != nil {
 		return err
 	}
@@ -169,6 +170,8 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	res, err := t.h.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: place.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: add}}))
 	switch code := connect.CodeOf(codes(err)); {
 	case err == nil:
+	case durable.IsFull(err): // the disk has fitted, but the settings do not
+		return errors.Join(noSpace, putBack())
 	case code == connect.CodeFailedPrecondition, code == connect.CodeInvalidArgument, code == connect.CodeAborted:
 		return errors.Join(fmt.Errorf("the disk stays in the trash: %w", err), putBack())
 	default: // the machine may have got it
@@ -182,6 +185,14 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 		return err
 	}
 	return bin.Forget(t.entry.ID)
+}
+
+// removeCopy removes the copy of a disk, unless its entry was deleted while it was being copied.
+func (t trashRestore) removeCopy(path string) error {
+	if !t.m.Bin(t.entry.Volume).Has(t.entry.ID) {
+		return fmt.Errorf("the entry has left the trash meanwhile, so its copy %s is kept: add it with `clusterctl vm disk add`", path)
+	}
+	return os.Remove(path)
 }
 
 // freeDiskName returns a name in a machine's directory for a restored disk: its old one, unless that is in use.

@@ -81,7 +81,14 @@ func (s Server) WriteIndex(ctx context.Context, folder string, cp *pb.Checkpoint
 	if err != nil {
 		return err
 	}
-	return durable.Write(filepath.Join(folder, vm.CheckpointIndex), append(text, '\n'), 0o640)
+	path := filepath.Join(folder, vm.CheckpointIndex)
+	if err = durable.Write(path, append(text, '\n'), 0o640); durable.IsFull(err) {
+		// Checkpoints must be deletable on a full volume. If a crash damages the index, the database still has its contents.
+		if text, _ = json.Marshal(file); durable.Overwrite(path, text) == nil { // without indentation, it fits
+			return nil
+		}
+	}
+	return err
 }
 
 // NewLayer implements Folders.

@@ -12,9 +12,11 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/durable"
 	"quorate/internal/sparse"
 	"quorate/internal/trash"
 )
@@ -268,7 +270,11 @@ func (h *Home) copyFile(ctx context.Context, from, to string) error {
 // Settle makes everything in the folder durable, and marks the old folder with the move's number:
 // from here on the machine may use the new one.
 func (h *Home) Settle() error {
-	return errors.Join(syncTree(h.to), mark(h.from, h.move))
+	err := mark(h.from, h.move)
+	if durable.IsFull(err) {
+		err = markByTime(h.from, h.move)
+	}
+	return errors.Join(syncTree(h.to), err)
 }
 
 // syncTree makes a folder with all that it contains durable.
@@ -296,6 +302,24 @@ func mark(folder string, move uint64) error {
 	return errors.Join(err, f.Sync(), f.Close(), syncPath(folder))
 }
 
+// timeMark is the modification time of the settings file that takes the place of the mark on a full volume. It is
+// in 1990, when no settings were written, and an even second, which every file system can store.
+func timeMark(move uint64) time.Time {
+	return time.Date(1990, time.January, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(move) * 2 * time.Second)
+}
+
+// markByTime marks a directory without a new block or inode, durably: a move is the way out of a full volume.
+func markByTime(folder string, move uint64) error {
+	if err := os.Remove(filepath.Join(folder, moveMark)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	path, at := SettingsPath(folder), unix.NsecToTimespec(timeMark(move).UnixNano())
+	if err := unix.UtimesNanoAt(unix.AT_FDCWD, path, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return fmt.Errorf("vm: mark %s as moved: %w", folder, err)
+	}
+	return errors.Join(syncPath(path), syncPath(folder))
+}
+
 // RemoveHome removes the folder that a move created or has left, with its contents. A folder
 // without the move's number is not removed. What is removed is what was opened: another folder that
 // gets the name meanwhile is not touched.
@@ -312,6 +336,10 @@ func RemoveHome(folder string, move uint64) error {
 	defer root.Close()
 	text, err := root.ReadFile(moveMark)
 	if errors.Is(err, fs.ErrNotExist) {
+		settings := filepath.Base(SettingsPath(folder))
+		if info, err := root.Lstat(settings); err == nil && info.ModTime().Equal(timeMark(move)) {
+			return emptied(root, folder, settings)
+		}
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("vm: remove the remains of a move: %w", err)
@@ -319,19 +347,19 @@ func RemoveHome(folder string, move uint64) error {
 	if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err != nil || n != move {
 		return nil //nolint:nilerr // it does not have this number
 	}
-	return emptied(root, folder)
+	return emptied(root, folder, moveMark)
 }
 
-// emptied removes a folder's entries, the mark last, and then the folder.
-func emptied(root *os.Root, folder string) error {
+// emptied removes a folder's entries, the one with the mark last, and then the folder.
+func emptied(root *os.Root, folder, marked string) error {
 	entries, err := fs.ReadDir(root.FS(), ".")
 	for _, e := range entries {
-		if err == nil && e.Name() != moveMark {
+		if err == nil && e.Name() != marked {
 			err = root.RemoveAll(e.Name())
 		}
 	}
 	if err == nil {
-		err = root.Remove(moveMark)
+		err = root.Remove(marked)
 	}
 	if err == nil {
 		err = os.Remove(folder)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 
@@ -17,6 +18,21 @@ import (
 // is the same in both stays as it was written, with comments. putBack restores the file, unless
 // somebody has changed it since.
 func rewrite(folder string, was, next vm.Settings) (putBack func() error, err error) {
+	return rewriteBy(durable.WriteLike, folder, was, next)
+}
+
+// writeEvenIfFull is durable.WriteLike for a change that frees space. On a full volume it overwrites settings
+// that are within one block, which is a single write to the disk.
+func writeEvenIfFull(path string, text []byte, like fs.FileInfo) error {
+	err := durable.WriteLike(path, text, like)
+	if durable.IsFull(err) && like.Size() <= durable.Block && durable.Overwrite(path, text) == nil {
+		return nil
+	}
+	return err
+}
+
+// rewriteBy is rewrite with a function that replaces the file.
+func rewriteBy(write func(string, []byte, fs.FileInfo) error, folder string, was, next vm.Settings) (putBack func() error, err error) {
 	file := vm.SettingsPath(folder)
 	info, err := os.Stat(file)
 	if err != nil {
@@ -30,7 +46,7 @@ func rewrite(folder string, was, next vm.Settings) (putBack func() error, err er
 	if err != nil {
 		return nil, fmt.Errorf("%s was not changed: %w", file, err)
 	}
-	if err := durable.WriteLike(file, after, info); err != nil {
+	if err := write(file, after, info); err != nil {
 		return nil, fmt.Errorf("%s was not changed: %w", file, err)
 	}
 	return func() error {
@@ -38,7 +54,7 @@ func rewrite(folder string, was, next vm.Settings) (putBack func() error, err er
 		if err != nil || !bytes.Equal(now, after) {
 			return errors.Join(fmt.Errorf("%s still contains the change: somebody else has edited it meanwhile", file), err)
 		}
-		return durable.WriteLike(file, before, info)
+		return write(file, before, info)
 	}, nil
 }
 

@@ -115,7 +115,7 @@ func (r *run) all(ctx context.Context, c Change) (device, why string, err error)
 	case AddCard:
 		device = r.next.Networks[len(r.next.Networks)-1].MAC
 	}
-	putBack, err := rewrite(r.folder, r.was, r.next)
+	putBack, err := r.writeSettings(c)
 	if err != nil {
 		return "", "", err
 	}
@@ -136,6 +136,13 @@ func (r *run) all(ctx context.Context, c Change) (device, why string, err error)
 		}
 	}
 	return device, why, err
+}
+
+func (r *run) writeSettings(c Change) (putBack func() error, err error) {
+	if k, is := c.(RemoveDisk); is && k.Delete {
+		return rewriteBy(writeEvenIfFull, r.folder, r.was, r.next)
+	}
+	return rewrite(r.folder, r.was, r.next)
 }
 
 // now changes the running machine, if that is possible.

@@ -1,0 +1,68 @@
+package vm_test
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"quorate/internal/fullfs"
+	"quorate/resources/vm"
+)
+
+// writesAtBoot is a boot sector that writes itself to the sector 2048 of its disk, and halts.
+var writesAtBoot = []byte{
+	0x31, 0xc0, 0x8e, 0xd8, // xor ax, ax; mov ds, ax
+	0xbe, 0x10, 0x7c, 0xb4, 0x43, 0xcd, 0x13, // mov si, packet; mov ah, 43h (extended write); int 13h
+	0xf4, 0xeb, 0xfd, 0, 0, // hlt; jmp to hlt
+	16, 0, 1, 0, 0x00, 0x7c, 0, 0, 0x00, 0x08, 0, 0, 0, 0, 0, 0, // packet: one sector from 0:7c00 to LBA 2048
+	510: 0x55, 0xaa,
+}
+
+func TestMachineThatIsPausedOnAFullVolumeMovesAndContinues(t *testing.T) {
+	root := t.TempDir()
+	fullfs.Mount(t, root, 8)
+	l := blankMachine(t, root, 4<<20)
+	if err := errors.Join(os.WriteFile(l.disk(), writesAtBoot, 0o640), os.Truncate(l.disk(), 4<<20)); err != nil {
+		t.Fatal(err)
+	}
+	fullfs.Fill(t, root)
+	m := start(t, newHost(t, runDir(t)), l)
+	until(t, "the VM is paused for lack of space", func() bool {
+		st, err := m.Status(t.Context())
+		return err == nil && st.Status == "io-error"
+	})
+	to := goOver(t, m, l, filepath.Join(t.TempDir(), "sql01"), 7)
+	if _, err := os.Stat(l.folder); !errors.Is(err, fs.ErrNotExist) || fullfs.Free(t, root) == 0 {
+		t.Errorf("the old directory: %v, with %d bytes free; want it removed, and free space", err, fullfs.Free(t, root))
+	}
+	if err := m.Cont(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the write that had failed is on the new disk", func() bool {
+		data, _ := os.ReadFile(to.disk())
+		return len(data) > 1<<20 && bytes.HasPrefix(data[1<<20:], writesAtBoot)
+	})
+}
+
+func TestDirectoryOnAFullVolumeIsRemovedOnlyForItsOwnMove(t *testing.T) {
+	root := t.TempDir()
+	fullfs.Mount(t, root, 1)
+	l := blankMachine(t, root, 1<<20)
+	fullfs.Fill(t, root)
+	h, err := vm.NewHome(l.settings, l.folder, filepath.Join(t.TempDir(), "sql01"), 7, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(h.Make(t.Context(), false), h.Settle()); err != nil {
+		t.Fatal(err)
+	}
+	for _, move := range []uint64{6, 8, 7} {
+		err := vm.RemoveHome(l.folder, move)
+		if _, absent := os.Stat(l.folder); err != nil || (absent != nil) != (move == 7) {
+			t.Errorf("after the move 7, the cleanup of %d gives %v, and the directory %v", move, err, absent)
+		}
+	}
+}
