@@ -162,6 +162,7 @@ func (f *failover) ask(ctx context.Context, r *sitepb.Request) (protection.Point
 // machineOf describes the machine of a point. It replaces the one that is in its folder, if that is the same machine.
 func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.FromPoint, error) {
 	p, err := f.fromPoint(ctx, point, f.folder)
+	p.Discard = f.discardOldCopy
 	p.Replace, p.Check = true, func(s vm.Settings) error {
 		if old, err := vm.Load(f.folder); err == nil && old.UUID != s.UUID {
 			return refused("%s contains another machine of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it", f.folder, shell.Quote(f.name))
@@ -174,6 +175,20 @@ func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.Fr
 		return nil
 	}
 	return p, err
+}
+
+// discardOldCopy moves the copy that an earlier failover has left here to the trash: it may have writes that were never
+// replicated. A trash that cannot be used does not hold up a failover.
+func (f *failover) discardOldCopy(folder string) (movedTo string, err error) {
+	var id string
+	if movedTo, err = f.m.ReplaceVia(f.volume, f.name, &id)(folder); err != nil && movedTo == "" {
+		f.say("Warning: the earlier copy of %s is deleted, because the trash of %s cannot take it: %v", f.name, f.volume, err)
+		return "", nil
+	}
+	if err == nil && id != "" {
+		f.say("Moving the earlier copy of %s to the trash (%s)", f.name, id)
+	}
+	return movedTo, err
 }
 
 // errChanged means that a machine has other settings or disks than when its copy began.
