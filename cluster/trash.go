@@ -80,17 +80,17 @@ func TrashReserve(v *pb.Volume, size int64) int64 {
 
 // TrashEntry is what the policy needs to know of an entry of the trash.
 type TrashEntry struct {
-	// AtMS is when it was discarded, by the wall clock.
-	AtMS  int64
+	// Age is for how long it has been in the trash, by monotonic clocks: a wrong wall clock must destroy nothing.
+	Age   time.Duration
 	Bytes int64
 }
 
 // TrashDue returns how many entries of a trash are to be deleted. entries begin with the oldest. The first
 // ones have expired, and the next ones are evicted until missing bytes are gained.
-func TrashDue(entries []TrashEntry, keep time.Duration, wallMS, missing int64) (expired, evicted int) {
+func TrashDue(entries []TrashEntry, keep time.Duration, missing int64) (expired, evicted int) {
 	for _, e := range entries {
 		switch {
-		case evicted == 0 && (keep == 0 || wallMS-e.AtMS >= keep.Milliseconds()):
+		case evicted == 0 && e.Age >= keep:
 			expired++
 		case missing > 0:
 			evicted++

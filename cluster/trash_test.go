@@ -14,13 +14,13 @@ func TestTrashGivesUpTheOldestAndNoMoreThanNeeded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const now = 100
 		var entries []TrashEntry
-		for _, at := range slices.Sorted(slices.Values(rapid.SliceOfN(rapid.Int64Range(0, now+10), 0, 8).Draw(t, "times"))) {
-			entries = append(entries, TrashEntry{AtMS: at, Bytes: rapid.Int64Range(0, 10).Draw(t, "bytes")})
+		for _, at := range slices.Sorted(slices.Values(rapid.SliceOfN(rapid.Int64Range(0, now), 0, 8).Draw(t, "times"))) {
+			entries = append(entries, TrashEntry{Age: time.Duration(now - at), Bytes: rapid.Int64Range(0, 10).Draw(t, "bytes")})
 		}
 		keep, missing := rapid.Int64Range(0, now).Draw(t, "keep"), rapid.Int64Range(-10, 40).Draw(t, "missing")
-		expired, evicted := TrashDue(entries, time.Duration(keep)*time.Millisecond, now, missing)
+		expired, evicted := TrashDue(entries, time.Duration(keep), missing)
 		for i, e := range entries {
-			if old := keep == 0 || now-e.AtMS >= keep; old != (i < expired) {
+			if old := keep == 0 || int64(e.Age) >= keep; old != (i < expired) {
 				t.Fatalf("entry %d is too old: %v, and %d have expired", i, old, expired)
 			}
 			if i >= expired && (missing > 0) != (i < expired+evicted) {

@@ -9,10 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/durable"
 	"quorate/internal/trash"
 )
 
@@ -41,15 +40,13 @@ func (a *Agent) TrashKeep() (keep time.Duration) {
 	return keep
 }
 
-func isFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
-
 // PrepareTrash refuses a command whose data the trash of a volume could not take. A full volume is no
 // reason: deleting must always be a way to get space.
 func (a *Agent) PrepareTrash(volume string) error {
 	if a.TrashKeep() == 0 {
 		return nil
 	}
-	if err := a.Bin(volume).Prepare(); err != nil && !isFull(err) {
+	if err := a.Bin(volume).Prepare(); err != nil && !durable.IsFull(err) {
 		return fmt.Errorf("the trash of %s cannot be used, so nothing was changed: %w", volume, err)
 	}
 	return nil
@@ -62,11 +59,11 @@ func (a *Agent) Discard(volume string, e trash.Entry, fill func(content string) 
 		return "", nil
 	}
 	e.Time = time.UnixMilli(a.wallMS()).UTC()
-	if id, err = a.Bin(volume).Put(e, fill); id == "" && isFull(err) {
+	if id, err = a.Bin(volume).Put(e, fill); id == "" && durable.IsFull(err) {
 		a.tendTrash(volume)
 		id, err = a.Bin(volume).Put(e, fill)
 	}
-	if id == "" && isFull(err) {
+	if id == "" && durable.IsFull(err) {
 		a.noteTrash(cluster.Warning, "trash-evicted", volume, "%s is full, so %s is deleted for good instead of going to the trash", volume, e)
 		return "", nil
 	}
@@ -102,6 +99,7 @@ func (a *Agent) tendTrash(volume string) []trash.Entry {
 	fault := bin.Sweep()
 	entries, err := bin.List()
 	if fault = errors.Join(fault, err); len(entries) > 0 {
+		fault = errors.Join(fault, t.ages.Measure(bin, entries, a.now()))
 		entries, err = a.deleteDue(volume, entries)
 		fault = errors.Join(fault, err)
 	}
@@ -121,7 +119,7 @@ func (a *Agent) deleteDue(volume string, entries []trash.Entry) (stay []trash.En
 	var expired, evicted int
 	a.DB.View(func(s *pb.State) {
 		if v := s.Volumes[volume]; v != nil && cluster.FormatOf(s) >= cluster.TrashFormat {
-			expired, evicted = cluster.TrashDue(forPolicy(entries), cluster.TrashKeep(s), a.wallMS(), cluster.TrashReserve(v, size)-free)
+			expired, evicted = cluster.TrashDue(forPolicy(entries, 0), cluster.TrashKeep(s), cluster.TrashReserve(v, size)-free)
 		}
 	})
 	for i, e := range entries[:expired+evicted] {
@@ -139,9 +137,10 @@ func (a *Agent) deleteDue(volume string, entries []trash.Entry) (stay []trash.En
 	return entries[expired+evicted:], fault
 }
 
-func forPolicy(entries []trash.Entry) (out []cluster.TrashEntry) {
+// forPolicy converts entries whose ages were measured some time ago.
+func forPolicy(entries []trash.Entry, ago time.Duration) (out []cluster.TrashEntry) {
 	for _, e := range entries {
-		out = append(out, cluster.TrashEntry{AtMS: e.Time.UnixMilli(), Bytes: e.Bytes})
+		out = append(out, cluster.TrashEntry{Age: e.Age + ago, Bytes: e.Bytes})
 	}
 	return out
 }
@@ -165,6 +164,7 @@ type volumeTrash struct {
 
 	// tending is held while entries are deleted.
 	tending sync.Mutex
+	ages    trash.Ages // guarded by tending
 
 	// available is the free space with that of the trash, in bytes; 0: the volume has no trash. Guarded by trashes.mu.
 	available int64
@@ -251,7 +251,7 @@ func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
 		t.fullSince = now
 	}
 	if !mine {
-		if t.read = (time.Time{}); !t.fullSince.IsZero() && now.Sub(t.fullSince) >= trashStandIn {
+		if t.entries, t.read = nil, (time.Time{}); !t.fullSince.IsZero() && now.Sub(t.fullSince) >= trashStandIn {
 			a.tendTrash(volume)
 		}
 		return
@@ -262,7 +262,7 @@ func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
 	due := now.Sub(t.changed) < trashSettle || now.Sub(t.read) >= trashRescan
 	a.DB.View(func(s *pb.State) {
 		missing := cluster.TrashReserve(s.Volumes[volume], size) - free
-		expired, evicted := cluster.TrashDue(forPolicy(t.entries), cluster.TrashKeep(s), a.wallMS(), missing)
+		expired, evicted := cluster.TrashDue(forPolicy(t.entries, now.Sub(t.read)), cluster.TrashKeep(s), missing)
 		due = due || expired+evicted > 0 || missing > 0 && now.Sub(t.read) >= time.Second
 	})
 	if due {

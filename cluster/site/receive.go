@@ -106,6 +106,10 @@ func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
 	for _, p := range points {
 		times = append(times, p.Time)
 	}
+	// Points expire by the newest one's time, which is from the peer's clock. One wrong clock must not make them all expire.
+	if last, now := len(times)-1, time.Now(); last >= 0 && times[last].After(now) {
+		times[last] = now
+	}
 	var ids []string
 	for _, i := range cluster.ExpiredPoints(times, time.Duration(of.KeepMs)*time.Millisecond) {
 		ids = append(ids, points[i].ID)

@@ -39,3 +39,20 @@ func TestDamagedPointDoesNotDisplaceTheNewestOfAReplica(t *testing.T) {
 		t.Errorf("the only whole point has expired: %v", err)
 	}
 }
+
+func TestPointFromTheFutureDoesNotExpireTheOthers(t *testing.T) {
+	st, now := store.New(store.Options{Dir: t.TempDir()}), time.Now()
+	if err := st.Init(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for i, at := range []time.Time{now.Add(-30 * time.Hour), now.Add(-2 * time.Hour), now.AddDate(10, 0, 0)} {
+		snapshot := func(context.Context, protection.Base) (protection.Snapshot, error) { return disklessSnapshot(at), nil }
+		if _, err := st.Write(t.Context(), store.Request{Machine: "m", ID: []string{"old", "recent", "future"}[i]}, snapshot); err != nil {
+			t.Fatal(err)
+		}
+	}
+	err := prune(t.Context(), st, &pb.ReplicaStanding{Machine: "m", KeepMs: 24 * time.Hour.Milliseconds()})
+	if left, _ := st.List(t.Context(), "m"); err != nil || len(left) != 2 || left[0].ID != "recent" {
+		t.Errorf("%d points are left (%v), want recent and future", len(left), err)
+	}
+}

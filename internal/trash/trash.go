@@ -4,6 +4,7 @@
 // deleted, and when. The volume is the only record of its trash:
 //
 //	.trash/ID/entry.json   what the entry is
+//	.trash/ID/age          for how long it has been kept, in seconds; absent at first
 //	.trash/ID/content      the discarded file or directory
 //
 // An entry exists exactly while it has a content. A content comes and goes by one rename, so a crash
@@ -64,9 +65,11 @@ var validID = regexp.MustCompile(`^[0-9a-f]{8}$`)
 type Entry struct {
 	ID string `json:"-"`
 	// Bytes is the space that the content takes.
-	Bytes int64     `json:"-"`
-	Kind  string    `json:"kind"`
-	Time  time.Time `json:"time"`
+	Bytes int64 `json:"-"`
+	// Age is for how long the trash has had it at least; see Ages.
+	Age  time.Duration `json:"-"`
+	Kind string        `json:"kind"`
+	Time time.Time     `json:"time"`
 	// Machine is the name that the machine had at that time.
 	Machine string `json:"machine"`
 	UUID    string `json:"uuid,omitempty"`
@@ -231,6 +234,6 @@ func (b Bin) read(id string) (e Entry, exists bool) {
 	if err != nil || json.Unmarshal(text, &e) != nil || e.Time.IsZero() {
 		e = Entry{Kind: Damaged, Time: info.ModTime()}
 	}
-	e.ID, e.Bytes = id, spaceOf(b.Content(id))
+	e.ID, e.Bytes, e.Age = id, spaceOf(b.Content(id)), b.recordedAge(id)
 	return e, b.Has(id)
 }
