@@ -31,7 +31,8 @@ func TestFullVolume(t *testing.T) {
 		c.Until(n.Name+" says that all nodes have both volumes", func() bool {
 			volumes := c.Status(n).Volumes
 			return len(volumes) == 2 && !slices.ContainsFunc(volumes, func(v *apipb.VolumeInfo) bool {
-				return len(v.On) < len(c.Nodes) || slices.ContainsFunc(v.On, func(on *apipb.VolumeOnNode) bool { return on.State != "direct" })
+				lacks := func(on *apipb.VolumeOnNode) bool { return on.State != "direct" }
+				return len(v.On) < len(c.Nodes) || slices.ContainsFunc(v.On, lacks)
 			})
 		})
 	}
@@ -122,7 +123,8 @@ func diskComesBackFromAnotherVolume(t fullTest) {
 	t.must(nil, os.Remove(filler))
 	t.must(t.restore(restore))
 	t.holds("../Small/app/disk1.raw", "second")
-	if settings, _ := os.ReadFile(filepath.Join(t.small, "app/app.yaml")); !strings.Contains(string(settings), "disk1.raw") || len(t.entries()) > 0 {
+	settings, _ := os.ReadFile(filepath.Join(t.small, "app/app.yaml"))
+	if !strings.Contains(string(settings), "disk1.raw") || len(t.entries()) > 0 {
 		t.Errorf("after the restore the trash has %v, and the settings are:\n%s", t.entries(), settings)
 	}
 }
