@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -22,12 +23,29 @@ var writesAtBoot = []byte{
 }
 
 func TestMachineThatIsPausedOnAFullVolumeMovesAndContinues(t *testing.T) {
+	for _, format := range []string{"raw", "qcow2"} {
+		t.Run(format, func(t *testing.T) { movePausedMachine(t, format) })
+	}
+}
+
+// convertDisk copies a disk to a file of a format.
+func convertDisk(t *testing.T, path, format, to string) {
+	t.Helper()
+	if out, err := exec.Command("qemu-img", "convert", "-U", "-O", format, path, to).CombinedOutput(); err != nil {
+		t.Fatalf("converting %s: %v: %s", path, err, out)
+	}
+}
+
+func movePausedMachine(t *testing.T, format string) {
 	root := t.TempDir()
 	fullfs.Mount(t, root, 8)
 	l := blankMachine(t, root, 4<<20)
-	if err := errors.Join(os.WriteFile(l.disk(), writesAtBoot, 0o640), os.Truncate(l.disk(), 4<<20)); err != nil {
+	raw := filepath.Join(t.TempDir(), "raw")
+	if err := errors.Join(os.WriteFile(raw, writesAtBoot, 0o640), os.Truncate(raw, 4<<20)); err != nil {
 		t.Fatal(err)
 	}
+	convertDisk(t, raw, format, l.disk())
+	l.settings.Disks[0].Format = format
 	fullfs.Fill(t, root)
 	m := start(t, newHost(t, runDir(t)), l)
 	until(t, "the VM is paused for lack of space", func() bool {
@@ -42,7 +60,8 @@ func TestMachineThatIsPausedOnAFullVolumeMovesAndContinues(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "the write that had failed is on the new disk", func() bool {
-		data, _ := os.ReadFile(to.disk())
+		convertDisk(t, to.disk(), "raw", raw)
+		data, _ := os.ReadFile(raw)
 		return len(data) > 1<<20 && bytes.HasPrefix(data[1<<20:], writesAtBoot)
 	})
 }
