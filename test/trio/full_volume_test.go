@@ -107,10 +107,11 @@ func waysOutOfAFullVolume(t fullTest) {
 
 func diskComesBackFromAnotherVolume(t fullTest) {
 	t.createWithTwoDisks("app")
+	t.write("app/disk1.raw", "second"+strings.Repeat(".", 1<<20)) // without holes, so that its copy takes exactly 1 MiB
 	restore := &apipb.TrashRestoreRequest{Entry: t.deleteSecondDisk("app")}
 	t.move("app", smallVolume)
 	filler := fullfs.Fill(t, t.small)
-	// The second attempt has space for the disk's one block, but not for the settings.
+	// The second attempt has space for the disk, but not for the settings.
 	for range 2 {
 		t.refused(smallVolume + " has no space for the 1 MiB of the disk, which stays in the trash")(t.restore(restore))
 		if left, _ := filepath.Glob(filepath.Join(t.small, "*app*", "disk*")); len(left) != 1 || len(t.entries()) != 1 {
@@ -118,7 +119,7 @@ func diskComesBackFromAnotherVolume(t fullTest) {
 		}
 		info, err := os.Stat(filler)
 		t.must(info, err)
-		t.must(nil, os.Truncate(filler, info.Size()-4096))
+		t.must(nil, os.Truncate(filler, info.Size()-1<<20))
 	}
 	t.must(nil, os.Remove(filler))
 	t.must(t.restore(restore))
