@@ -80,6 +80,9 @@ func codes(err error) error {
 		return connect.NewError(refusalCodes[r.Code], err)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
+		if step, wrapped := strings.CutSuffix(err.Error(), ": "+context.DeadlineExceeded.Error()); wrapped {
+			err = errors.New(step + ": timed out")
+		}
 		return connect.NewError(connect.CodeDeadlineExceeded, err)
 	}
 	return connect.NewError(connect.CodeUnknown, err)

@@ -69,10 +69,19 @@ func (m *part) explain(err error) error {
 		return &replica.QuorumError{Votes: v}
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("no answer from the cluster within %v: there is no leader at the moment, or it is overloaded; try again: %w", replica.ProposeTimeout, err)
+		return noLeaderError{}
 	}
 	return err
 }
+
+// noLeaderError is the timeout of a proposal or a read while enough votes are present.
+type noLeaderError struct{}
+
+func (noLeaderError) Error() string {
+	return fmt.Sprintf("no answer from the cluster within %v: there is no leader at the moment, or it is overloaded; retry", replica.ProposeTimeout)
+}
+
+func (noLeaderError) Unwrap() error { return context.DeadlineExceeded }
 
 // Barrier makes what is read from the replica afterwards linearizable.
 func (m *part) Barrier(ctx context.Context) error {
