@@ -34,6 +34,7 @@ func TestErrorsCarryTheCodesThatToolsTellApart(t *testing.T) {
 		"late":               {context.DeadlineExceeded, connect.CodeDeadlineExceeded, ""},
 		"another's, wrapped": {fmt.Errorf("node s2: %w", connect.NewError(connect.CodePermissionDenied, errors.New("secret"))), connect.CodePermissionDenied, "node s2: secret"},
 		"anything":           {errors.New("x"), connect.CodeUnknown, "x"},
+		"late in a step":     {fmt.Errorf("read x: %w", context.DeadlineExceeded), connect.CodeDeadlineExceeded, "read x: timed out"},
 	} {
 		got := codes(c.err)
 		if connect.CodeOf(got) != c.code || !strings.Contains(got.Error(), c.text) {
