@@ -45,6 +45,12 @@ func balances(g *pb.Group) bool {
 	return g.Migration != nil && g.BalancedMs != 0 && g.Migration.StartedMs == g.BalancedMs
 }
 
+// justBalanced reports whether load balancing began to migrate a VM so recently that its paused source may not have exited yet.
+func justBalanced(g *pb.Group, nowMs int64) bool {
+	const migrationMs = 30_000
+	return g.BalancedMs != 0 && nowMs >= g.BalancedMs && nowMs-g.BalancedMs < migrationMs
+}
+
 // begins is called when a node begins the command of an update.
 func (c *balanceCheck) begins(by *clusterd, update uint64, run uint32) {
 	c.w.done.Commands++
