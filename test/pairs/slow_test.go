@@ -105,13 +105,15 @@ func TestSlowMoves(t *testing.T) {
 				t.Fatalf("a move has ended too early: %+v, %+v", first.result, second.result)
 			}
 			must(t, "backup", "run", slow.name)
-			if first.ended() {
-				t.Fatalf("the slow move has ended before the backup: %+v", first.result)
+			if operation == "migration" && first.ended() {
+				t.Fatalf("the slow migration has ended before the backup: %+v", first.result)
 			}
-			if lift(); operation == "storage-move" { // its limit cannot be changed
-				must(t, "task", "cancel", fmt.Sprint(id))
-			} else if err := first.wait().Err(); err != nil {
-				t.Errorf("the migration has not continued after the backup: %v", err)
+			lift()
+			// A storage move's limit cannot be lifted. It may also have completed: QEMU copies a small disk in one burst and then
+			// sleeps off the limit, and the backup's snapshot wakes it.
+			cancelled := operation == "storage-move" && ctl(t, "task", "cancel", fmt.Sprint(id)).Status == 0
+			if err := first.wait().Err(); err != nil && !cancelled {
+				t.Errorf("the %s has not continued after the backup: %v", operation, err)
 			}
 			if err := second.wait().Err(); err != nil || !queued.shows(queued.name, diskSizes["a"]) {
 				t.Errorf("the queued move has ended with %v, want it to succeed with the added disk", err)
