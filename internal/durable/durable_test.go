@@ -1,12 +1,14 @@
 package durable
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 func TestFileIsThereWhole(t *testing.T) {
@@ -64,5 +66,28 @@ func TestManyWriteAtOnce(t *testing.T) {
 	}
 	if len(lines) != 1000 {
 		t.Errorf("%d lines", len(lines))
+	}
+}
+
+func TestWriteRemovesAbandonedTemporaryFiles(t *testing.T) {
+	dir := t.TempDir()
+	files := []struct {
+		name string
+		age  time.Duration
+		kept bool
+	}{{".a.yaml.new-123", 2 * abandonedAfter, false}, {".a.yaml.new-456", 0, true}, {".a.yaml.new-notes", 2 * abandonedAfter, true}}
+	for _, f := range files {
+		path, modified := filepath.Join(dir, f.name), time.Now().Add(-f.age)
+		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, modified, modified)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := Write(filepath.Join(dir, "b"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range files {
+		if _, err := os.Stat(filepath.Join(dir, f.name)); (err == nil) != f.kept {
+			t.Errorf("after a write, Stat of %s (%v old) = %v, want kept = %v", f.name, f.age, err, f.kept)
+		}
 	}
 }

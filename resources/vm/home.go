@@ -25,9 +25,6 @@ import (
 // or which is leaving it: a folder is never removed for another move.
 const moveMark = ".storage-move"
 
-// unfinishedMark begins the name of a temporary file that a crash of an earlier version may have left. It is not copied.
-const unfinishedMark = "." + moveMark + ".new-"
-
 // Home is a new folder for a machine, to which its files are copied.
 type Home struct {
 	settings Settings
@@ -138,7 +135,7 @@ func (h *Home) Make(ctx context.Context, blank bool) error {
 			return fmt.Errorf("vm: read the folder of %s: %w", h.settings.Name, err)
 		}
 		rel, err := filepath.Rel(h.from, path)
-		if err != nil || rel == "." || rel == moveMark || strings.HasPrefix(rel, unfinishedMark) {
+		if err != nil || rel == "." || rel == moveMark || durable.IsTemporary(d) {
 			return err
 		}
 		return h.take(ctx, path, rel, d, blank)

@@ -180,6 +180,10 @@ func countTaps(pid int) (taps int) {
 	return taps
 }
 
+// interruptedWrite matches the small temporary file that a fault can leave in a VM's directory. The product removes it only
+// after an hour (internal/durable), which is longer than a run.
+var interruptedWrite = regexp.MustCompile(`^[^/]+/[^/.][^/]*/(checkpoints/)?\.[^/]+\.new-\d+$`)
+
 // checkFiles empties the trash, and requires that the volumes then have the files of the VMs and nothing else.
 // No VM is saved.
 func (r *run) checkFiles(ctx context.Context) error {
@@ -209,6 +213,9 @@ func (r *run) checkFiles(ctx context.Context) error {
 		files = slices.DeleteFunc(files, func(file string) bool { return file == dir+"/checkpoints" })
 	}
 	files = slices.DeleteFunc(files, func(file string) bool { return path.Base(file) == ".trash" })
+	if len(r.faults) > 0 {
+		files = slices.DeleteFunc(files, interruptedWrite.MatchString)
+	}
 	for _, file := range required {
 		if !slices.Contains(files, file) {
 			errs = append(errs, fmt.Errorf("%s is missing", file))
