@@ -73,6 +73,9 @@ func (r *run) workInProgress(ctx context.Context) error {
 	}
 	for _, task := range tasks {
 		errs = append(errs, fmt.Errorf("task: %+v", task))
+		if task.Operation == "merge" && strings.Contains(task.Reason, "was cancelled") {
+			r.resumeMerge(ctx, task.Machine)
+		}
 	}
 	var jobs []jobInfo
 	errs = append(errs, r.ask(ctx, &jobs, "backup", "jobs"))
@@ -82,6 +85,14 @@ func (r *run) workInProgress(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// resumeMerge deletes another checkpoint, which ends the hour that a cancelled merge waits (docs/tasks.md). It ignores
+// errors, because settle calls it again.
+func (r *run) resumeMerge(ctx context.Context, vm string) {
+	const name = "resume-merge"
+	_ = r.tell(ctx, "checkpoint", "create", vm, "--name", name)
+	_ = r.tell(ctx, "checkpoint", "delete", vm, name, "--no-wait")
 }
 
 // settle waits until the cluster is whole and idle.
