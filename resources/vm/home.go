@@ -318,7 +318,7 @@ func markByTime(folder string, move uint64) error {
 }
 
 // RemoveHome removes the folder that a move created or has left, with its contents. A folder
-// without the move's number is not removed. What is removed is what was opened: another folder that
+// without the move's number is removed only if it is empty. What is removed is what was opened: another folder that
 // gets the name meanwhile is not touched.
 func RemoveHome(folder string, move uint64) error {
 	if err := os.RemoveAll(making(folder, move)); err != nil {
@@ -336,6 +336,10 @@ func RemoveHome(folder string, move uint64) error {
 		settings := filepath.Base(SettingsPath(folder))
 		if info, err := root.Lstat(settings); err == nil && info.ModTime().Equal(timeMark(move)) {
 			return emptied(root, folder, settings)
+		}
+		// A crash between the removal of the mark and that of the directory leaves it empty. Rmdir removes no other.
+		if unix.Rmdir(folder) == nil {
+			return syncPath(filepath.Dir(folder))
 		}
 		return nil
 	} else if err != nil {

@@ -220,3 +220,16 @@ func TestMoveLeavesNoTemporaryMark(t *testing.T) {
 		t.Errorf("the new directory has %v, want it without %s", got, leftover)
 	}
 }
+
+func TestInterruptedRemovalOfAHomeIsCompleted(t *testing.T) {
+	folder := filepath.Join(t.TempDir(), "web")
+	if err := os.Mkdir(folder, 0o750); err != nil {
+		t.Fatal(err)
+	}
+	if err := RemoveHome(folder, 7); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(folder); !os.IsNotExist(err) {
+		t.Errorf("after RemoveHome, Stat of the emptied directory = %v, want it gone", err)
+	}
+}
