@@ -75,7 +75,7 @@ func (c Clone) Make(ctx context.Context) (Settings, error) {
 		err = publish(tmp, c.To)
 	}
 	if err != nil {
-		return Settings{}, errors.Join(err, os.RemoveAll(tmp))
+		return Settings{}, errors.Join(err, removeIncomplete(tmp))
 	}
 	if err := os.Remove(filepath.Join(c.To, makingLock)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Settings{}, fmt.Errorf("vm: %s was created: %w", s.Name, err)

@@ -206,11 +206,11 @@ func (d draft) make(ctx context.Context, volumeRoot string) (Settings, error) {
 		err = d.seed(filepath.Join(tmp, seedFile), d.Settings)
 	}
 	if err := errors.Join(err, copyVariables(d.variables, tmp), d.fill(ctx, tmp)); err != nil {
-		return Settings{}, errors.Join(err, os.RemoveAll(tmp))
+		return Settings{}, errors.Join(err, removeIncomplete(tmp))
 	}
 	folder := filepath.Join(volumeRoot, d.Name)
 	if err := publish(tmp, folder); err != nil {
-		return Settings{}, errors.Join(err, os.RemoveAll(tmp))
+		return Settings{}, errors.Join(err, removeIncomplete(tmp))
 	}
 	// Not earlier: a folder without its lock is never cleaned up.
 	if err := os.Remove(filepath.Join(folder, makingLock)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"quorate/internal/durable"
 )
 
 // deletedFolder matches the name that a deleted machine's folder has until all its files are removed.
@@ -35,7 +37,7 @@ func (p Place) Foreign() ([]string, error) {
 	var out []string
 	for _, e := range entries {
 		switch {
-		case own[e.Name()] || ownFile.MatchString(e.Name()):
+		case own[e.Name()] || ownFile.MatchString(e.Name()) || durable.IsTemporary(e):
 		case e.IsDir():
 			out = append(out, e.Name()+"/")
 		default:

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -73,12 +74,41 @@ func removeAbandoned(volumeRoot string) error {
 		folder := filepath.Join(volumeRoot, e.Name())
 		lock, err := os.OpenFile(filepath.Join(folder, makingLock), os.O_RDWR|unix.O_NOFOLLOW, 0)
 		if err != nil {
-			continue // it was started a moment ago, by an earlier version, or on a file system without locks
+			// It was started a moment ago, by an earlier version, or on a file system without locks.
+			removeIfNeverUsed(folder)
+			continue
 		}
 		if lockWhole(lock) == nil {
-			fault = errors.Join(fault, os.RemoveAll(folder))
+			fault = errors.Join(fault, removeIncomplete(folder))
 		}
 		lock.Close()
 	}
 	return fault
+}
+
+// removeIncomplete removes a directory that begin created. The lock goes last, because a sweep finds the remains of an
+// interrupted removal only by it.
+func removeIncomplete(folder string) error {
+	entries, _ := os.ReadDir(folder) // RemoveAll reports the error
+	for _, e := range entries {
+		if e.Name() != makingLock {
+			if err := os.RemoveAll(filepath.Join(folder, e.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	return os.RemoveAll(folder)
+}
+
+// removeIfNeverUsed removes a directory without data, which a crash left before its lock was created or after it was removed.
+func removeIfNeverUsed(folder string) {
+	const lockedWithin = 10 * time.Minute // generous, because another node's clock may have set the time
+	info, err := os.Lstat(folder)
+	if err != nil || time.Since(info.ModTime()) < lockedWithin {
+		return
+	}
+	entries, err := os.ReadDir(folder)
+	if err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), makingLock) }) {
+		_ = os.RemoveAll(folder) // or the next sweep does
+	}
 }

@@ -234,7 +234,7 @@ func (p FromPoint) Make() (Settings, error) {
 		err = p.publish(tmp, unlock)
 	}
 	if err != nil {
-		return Settings{}, errors.Join(err, os.RemoveAll(tmp))
+		return Settings{}, errors.Join(err, removeIncomplete(tmp))
 	}
 	if err := os.Remove(filepath.Join(p.Folder, makingLock)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Settings{}, fmt.Errorf("vm: %s was restored: %w", s.Name, err)
@@ -264,7 +264,7 @@ func (p FromPoint) Try(use func(Settings, string) error) error {
 	if err == nil {
 		err = use(s, folder)
 	}
-	return errors.Join(err, os.RemoveAll(folder), end(), os.RemoveAll(tmp))
+	return errors.Join(err, os.RemoveAll(folder), end(), removeIncomplete(tmp))
 }
 
 // claim refuses a folder that exists, unless it is to be replaced. Its machine then cannot start until unlock.

@@ -191,7 +191,7 @@ func CopyDiskInto(ctx context.Context, from, folder, name string) error {
 	}
 	defer func() {
 		_ = end()             // nothing was written to the lock
-		_ = os.RemoveAll(tmp) // or the next sweep does
+		_ = removeIncomplete(tmp) // or the next sweep does
 	}()
 	copied := filepath.Join(tmp, "disk")
 	if err := CopyDisk(ctx, from, copied); err != nil {
