@@ -232,7 +232,7 @@ func (a *admin) clone() {
 
 func (a *admin) importVM() {
 	if c, volume := a.newVM(&moment{imageVM, 0, never}); c != nil {
-		res := a.issue(c, "vm", "import", a.rig.Image, "--name", c.vm, "--volume", volume, "--memory", "32MiB", "--network", "br0")
+		res := a.issue(c, "vm", "import", a.rig.Domain(), "--name", c.vm, "--volume", volume, "--memory", "32MiB", "--network", "br0")
 		if res.Status == 0 {
 			a.issue(&command{vm: c.vm}, "vm", "set", c.vm, "--stop-timeout", stopTimeout)
 		}

@@ -79,3 +79,20 @@ func ParseReports(text []byte) []Report {
 	}
 	return reports
 }
+
+// writeDomain describes the guest with a virtio disk. The guest never flushes, so its writes are durable only there: QEMU
+// turns the write cache off for a virtio driver that does not negotiate flushes, as that of SeaBIOS (virtio_blk_set_status in QEMU).
+// The import of a bare image would put the disk on SATA, with a write cache.
+func writeDomain(path, image string) error {
+	const domain = `<domain type="kvm">
+  <name>guest</name>
+  <memory unit="MiB">32</memory>
+  <vcpu>1</vcpu>
+  <devices>
+    <disk type="file" device="disk"><driver type="raw"/><source file="%s"/><target dev="vda" bus="virtio"/></disk>
+    <interface type="bridge"><source bridge="br0"/><model type="virtio"/></interface>
+  </devices>
+</domain>
+`
+	return os.WriteFile(path, fmt.Appendf(nil, domain, image), 0o644)
+}

@@ -83,7 +83,8 @@ func (r *Rig) raiseLab(ctx context.Context, o Options) (err error) {
 			return fmt.Errorf("build the programs: %w: %s", err, out)
 		}
 	}
-	if err := errors.Join(WriteGuest(r.Image, cmp.Or(o.Ballast, 4<<20)), os.Mkdir(r.TargetDir, 0o700)); err != nil {
+	err = errors.Join(WriteGuest(r.Image, cmp.Or(o.Ballast, 4<<20)), writeDomain(r.Domain(), r.Image), os.Mkdir(r.TargetDir, 0o700))
+	if err != nil {
 		return err
 	}
 	// A file system of its own can be filled. It is mounted before the nodes boot, so that they inherit it.
@@ -207,3 +208,6 @@ func Eventually(ctx context.Context, limit time.Duration, condition func() error
 		}
 	}
 }
+
+// Domain is the path of a libvirt description of the guest, for `vm import`.
+func (r *Rig) Domain() string { return filepath.Join(r.Dir, "guest.xml") }
