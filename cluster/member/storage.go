@@ -33,11 +33,15 @@ func (m *Member) CancelStorage(ctx context.Context, name string, out *connect.Se
 func (m *Member) FollowStorage(ctx context.Context, name string, move uint64, out *connect.ServerStream[apipb.StorageUpdate]) error {
 	tick := time.NewTicker(agent.ProgressInterval)
 	defer tick.Stop()
+	var last *apipb.StorageUpdate
 	for {
 		up, err := m.storageUpdate(ctx, name, move)
 		if err != nil {
-			return err
+			if m.DB.View(func(s *pb.State) { up = endedStorageMove(s, name, move, last) }); up == nil {
+				return err
+			}
 		}
+		last = up
 		if err := out.Send(up); err != nil || up.Done {
 			return err
 		}
@@ -47,6 +51,18 @@ func (m *Member) FollowStorage(ctx context.Context, name string, move uint64, ou
 		case <-tick.C:
 		}
 	}
+}
+
+// endedStorageMove returns the result of a storage move whose record was replaced by the VM's next one, or removed with the
+// VM. last is the previous update. It returns nil if the move's task is no longer known.
+func endedStorageMove(s *pb.State, name string, move uint64, last *apipb.StorageUpdate) *apipb.StorageUpdate {
+	for _, t := range s.EndedTasks {
+		if t.Operation == pb.Operation_OPERATION_STORAGE_MOVE && t.Machine == name && t.Ref == move && last != nil {
+			moved := last.Moved || t.Outcome == pb.TaskOutcome_TASK_OUTCOME_DONE
+			return &apipb.StorageUpdate{Name: name, From: last.From, To: last.To, Phase: "over", Done: true, Moved: moved, Reason: t.Reason}
+		}
+	}
+	return nil
 }
 
 // storageUpdate is how a move stands, with what the machine's owner says of it.
