@@ -329,8 +329,8 @@ func (a *admin) undo() {
 	switch e.Kind {
 	case "deleted":
 		c.effects = []effect{{"name", e.Machine}, {"*", anyValue}}
-	case "replaced":
-		c.effects = []effect{{"description", anyValue}, {"nic:*", anyValue}, {"disk:*", anyValue}, {"checkpoint:*", anyValue}}
+	case "replaced": // if the VM was deleted meanwhile, it returns under the name that it had then
+		c.effects = []effect{{"*", anyValue}}
 	case "reverted":
 		c.effects = []effect{{"desired", anyValue}, {"owner", anyValue}}
 	default:
