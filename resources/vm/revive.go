@@ -190,7 +190,7 @@ func CopyDiskInto(ctx context.Context, from, folder, name string) error {
 		return err
 	}
 	defer func() {
-		_ = end()             // nothing was written to the lock
+		_ = end()                 // nothing was written to the lock
 		_ = removeIncomplete(tmp) // or the next sweep does
 	}()
 	copied := filepath.Join(tmp, "disk")
