@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +42,8 @@ type disk struct {
 	// scratch is the node in which QEMU preserves blocks that the guest overwrites; empty: the machine
 	// is off.
 	scratch string
+	// top is the node to which the guest writes; empty: the machine is off.
+	top string
 	// raw is the only image of a disk that is off, if that is a raw file: its holes are the disk's.
 	raw *os.File
 	// check adds what has gone wrong with the snapshot to the result of a request.
@@ -49,17 +52,19 @@ type disk struct {
 	// if the data that was read so far may be wrong.
 	verifyJobs func(context.Context) error
 
-	conn, scratchConn net.Conn
-	// preserved reads the export of scratch.
-	client, preserved *nbd.Client
-	released          int64 // all before this offset
-	last              int64 // the end of the last extent
+	conn, scratchConn, topConn net.Conn
+	// preserved reads the export of scratch, and live that of top.
+	client, preserved, live *nbd.Client
+	released                int64 // all before this offset
+	last                    int64 // the end of the last extent
 }
 
 // filtered reports whether the disk is read through the copy-before-write filter.
 func (d *disk) filtered() bool { return d.scratch != "" && d.verifyJobs == nil }
 
-// needsScratchMap reports whether the disk's extents come from the block status of the filter.
+// needsScratchMap reports whether the disk's extents come from the block status of the guest's present disk and of the
+// scratch file. That of the snapshot would have no holes below an overlay: it looks only at the top layer
+// (cbw_co_snapshot_block_status in block/copy-before-write.c).
 func (d *disk) needsScratchMap() bool { return d.filtered() && d.changesOn == "" }
 
 // privateSocket is a listening socket that only root can reach, until remove takes its name away.
@@ -97,6 +102,9 @@ func startServer(ctx context.Context, q *qmp.Monitor, disks []*disk) error {
 			if d.scratchConn, err = socket.Dial(ctx, path); err != nil {
 				return err
 			}
+			if d.topConn, err = socket.Dial(ctx, path); err != nil {
+				return err
+			}
 		}
 	}
 	if err := errors.Join(os.Remove(path), q.NameDescriptor(ctx, serverSocket, f)); err != nil {
@@ -123,8 +131,8 @@ func export(ctx context.Context, q *qmp.Monitor, disks []*disk) error {
 			d.client, err = nbd.Open(ctx, d.conn, d.node, status)
 		}
 		if err == nil && d.needsScratchMap() {
-			if err = q.Execute(ctx, "block-export-add", map[string]any{"type": "nbd", "id": d.scratch, "node-name": d.scratch}, nil); err == nil {
-				d.preserved, err = nbd.Open(ctx, d.scratchConn, d.scratch, nbd.Allocation)
+			if d.preserved, err = exportAllocation(ctx, q, d.scratchConn, d.scratch); err == nil {
+				d.live, err = exportAllocation(ctx, q, d.topConn, d.top)
 			}
 		}
 		if err != nil {
@@ -137,10 +145,18 @@ func export(ctx context.Context, q *qmp.Monitor, disks []*disk) error {
 	return nil
 }
 
+// exportAllocation exports a node read-only, for its block status.
+func exportAllocation(ctx context.Context, q *qmp.Monitor, conn net.Conn, node string) (*nbd.Client, error) {
+	if err := q.Execute(ctx, "block-export-add", map[string]any{"type": "nbd", "id": node, "node-name": node}, nil); err != nil {
+		return nil, err
+	}
+	return nbd.Open(ctx, conn, node, nbd.Allocation)
+}
+
 // hangUp ends the connections, and so all reads.
 func hangUp(disks []*disk) {
 	for _, d := range disks {
-		for _, c := range []net.Conn{d.conn, d.scratchConn} {
+		for _, c := range []net.Conn{d.conn, d.scratchConn, d.topConn} {
 			if c != nil {
 				_ = c.Close()
 			}
@@ -163,8 +179,8 @@ func (d *disk) Size() int64 { return d.size }
 
 // If a request to a snapshot begins with preserved blocks and goes on with others, QEMU 7.2 answers
 // from the guest's present disk (fixed by "hbitmap: fix hbitmap_status() return value for first dirty
-// bit case"). So each read has one block. Block status cannot be asked like that for a large disk: it
-// may report zeros where the guest has trimmed meanwhile, but then the scratch file has data there.
+// bit case"). So each read has one block. The block status is that of the present disk: it reports
+// zeros where the guest has trimmed meanwhile, but then the scratch file has data there.
 
 // appendBlocks adds a range to a list, in whole blocks up to the size of a disk.
 func appendBlocks(list []protection.Extent, from, to, size int64) []protection.Extent {
@@ -212,7 +228,7 @@ func (d *disk) scan(ctx context.Context, changed bool) (list []protection.Extent
 			add(at, d.size-at, nbd.Dirty)
 			break
 		}
-		at, err = d.client.Status(ctx, at, min(most, d.size-at), add)
+		at, err = cmp.Or(d.live, d.client).Status(ctx, at, min(most, d.size-at), add)
 		if d.scratch != "" {
 			continue
 		}

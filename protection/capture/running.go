@@ -153,6 +153,7 @@ func (s *running) prepare(ctx context.Context, q *qmp.Monitor, base protection.B
 		}
 		top := nodes[at]
 		d := &disk{name: of.Name, size: top.Image.VirtualSize, node: fmt.Sprint(snapshotPrefix, i), scratch: fmt.Sprint(scratchPrefix, i), check: s.explain}
+		d.top = top.Name
 		if base.Sizes[d.name] == d.size && slices.ContainsFunc(top.Bitmaps, func(b qmp.Bitmap) bool { return b.Name == since && b.Sound() }) {
 			d.changesOn = top.Name
 		}
