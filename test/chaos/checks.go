@@ -191,9 +191,13 @@ func countTaps(pid int) (taps int) {
 	return taps
 }
 
-// interruptedWrite matches the small temporary file that a fault can leave in a VM's directory. The product removes it only
-// after an hour (internal/durable), which is longer than a run.
-var interruptedWrite = regexp.MustCompile(`^[^/]+/[^/.][^/]*/(checkpoints/)?\.[^/]+\.new-\d+$`)
+// crashRemains match what a fault can leave behind without any data of a VM. The product removes it only when it is so old
+// that nobody can be working on it, which is longer than a round.
+var crashRemains = regexp.MustCompile(`^[^/]+/(` + strings.Join([]string{
+	`[^/.][^/]*/(checkpoints/)?\.[^/]+\.new-\d+`,        // the temporary file of a write (internal/durable)
+	`\.trash/[0-9a-f]{8}(/\.?entry\.json(\.new-\d+)?)?`, // an entry that never got its content
+	`\.[^/]+\.new-\d+(/\.making\d+)?`,                   // the directory of a new VM before it was locked
+}, "|") + `)$`)
 
 // checkFiles empties the trash, and requires that the volumes then have the files of the VMs and nothing else.
 // No VM is saved.
@@ -225,7 +229,7 @@ func (r *run) checkFiles(ctx context.Context) error {
 	}
 	files = slices.DeleteFunc(files, func(file string) bool { return path.Base(file) == ".trash" })
 	if len(r.faults) > 0 {
-		files = slices.DeleteFunc(files, interruptedWrite.MatchString)
+		files = slices.DeleteFunc(files, crashRemains.MatchString)
 	}
 	for _, file := range required {
 		if !slices.Contains(files, file) {
