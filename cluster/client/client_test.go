@@ -153,3 +153,11 @@ func TestExplain(t *testing.T) {
 		}
 	}
 }
+
+func TestExplainRewordsAWrappedTimeout(t *testing.T) {
+	err := connect.NewError(connect.CodeUnknown, errors.New("Volume1: its file system does not answer: context deadline exceeded"))
+	const want = "Volume1: its file system does not answer: timed out"
+	if status, got := client.Explain(err); got != want || status != client.ExitFailed {
+		t.Errorf("Explain(%v) = %d, %q, want %d, %q", err, status, got, client.ExitFailed, want)
+	}
+}

@@ -30,6 +30,14 @@ const (
 // message for its user, without the protocol's own words. A nil error is
 // ExitDone and an empty message.
 func Explain(err error) (exitCode int, message string) {
+	exitCode, message = explain(err)
+	return exitCode, contextTexts.Replace(message)
+}
+
+// contextTexts rewords the errors of package context. A node wraps them in its own message, of which only the text arrives.
+var contextTexts = strings.NewReplacer(context.DeadlineExceeded.Error(), "timed out", context.Canceled.Error(), "interrupted")
+
+func explain(err error) (exitCode int, message string) {
 	if err == nil {
 		return ExitDone, ""
 	}
