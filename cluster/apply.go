@@ -2,21 +2,39 @@ package cluster
 
 import pb "quorate/cluster/clusterpb"
 
-// subjects has a function for each subject, which applies the commands of that subject and returns
-// nil for others. Every kind of command belongs to exactly one subject. Each function is added
-// where it stands, so that a new subject needs no change elsewhere.
-var subjects []func(*Database, *pb.Command) *pb.Result
+// appliers has one function for each subject. Each applies the commands of its subject and returns nil for
+// all others. Every kind of command belongs to exactly one subject.
+var appliers = [...]func(*Database, *pb.Command) *pb.Result{
+	(*Database).applyNode,
+	(*Database).applyDrain,
+	(*Database).applyUpdate,
+	(*Database).applyQuorum,
+	(*Database).applyVolume,
+	(*Database).applyGroup,
+	(*Database).applyMigration,
+	(*Database).applyCluster,
+	(*Database).applyNotify,
+	(*Database).applyTrust,
+	(*Database).applyAffinity,
+	(*Database).applyBackup,
+	(*Database).applyCheckpoint,
+	(*Database).applyPeer,
+	(*Database).applyReplica,
+	(*Database).applyTask,
+	(*Database).applyIdentity,
+	(*Database).applyKnownDirectory,
+	(*Database).applyTrash,
+	(*Database).applyVirtualNetwork,
+}
 
 func (d *Database) apply(c *pb.Command) *pb.Result {
-	for _, apply := range subjects {
+	for _, apply := range appliers {
 		if res := apply(d, c); res != nil {
 			return res
 		}
 	}
 	return refuse(pb.Code_CODE_INVALID, "command %d has no kind", c.Id)
 }
-
-func init() { subjects = append(subjects, (*Database).applyNode) }
 
 // applyNode applies commands about nodes: members, fences, power, and their reports.
 func (d *Database) applyNode(c *pb.Command) *pb.Result {
@@ -63,8 +81,6 @@ func (d *Database) applyNode(c *pb.Command) *pb.Result {
 	return nil
 }
 
-func init() { subjects = append(subjects, (*Database).applyDrain) }
-
 // applyDrain applies commands about drains, and about the disarmed cluster.
 func (d *Database) applyDrain(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
@@ -90,8 +106,6 @@ func (d *Database) applyDrain(c *pb.Command) *pb.Result {
 	return nil
 }
 
-func init() { subjects = append(subjects, (*Database).applyUpdate) }
-
 // applyUpdate applies commands about updates of the nodes.
 func (d *Database) applyUpdate(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
@@ -111,8 +125,6 @@ func (d *Database) applyUpdate(c *pb.Command) *pb.Result {
 	return nil
 }
 
-func init() { subjects = append(subjects, (*Database).applyQuorum) }
-
 // applyQuorum applies commands about disks and the witness.
 func (d *Database) applyQuorum(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
@@ -131,8 +143,6 @@ func (d *Database) applyQuorum(c *pb.Command) *pb.Result {
 	}
 	return nil
 }
-
-func init() { subjects = append(subjects, (*Database).applyVolume) }
 
 // applyVolume applies commands about volumes.
 func (d *Database) applyVolume(c *pb.Command) *pb.Result {
@@ -162,8 +172,6 @@ func (d *Database) applyVolume(c *pb.Command) *pb.Result {
 	}
 	return nil
 }
-
-func init() { subjects = append(subjects, (*Database).applyGroup) }
 
 // applyGroup applies commands about groups and their resources.
 func (d *Database) applyGroup(c *pb.Command) *pb.Result {
@@ -206,8 +214,6 @@ func (d *Database) applyGroup(c *pb.Command) *pb.Result {
 	return nil
 }
 
-func init() { subjects = append(subjects, (*Database).applyMigration) }
-
 // applyMigration applies commands about moves of machines, to other nodes and to other volumes.
 func (d *Database) applyMigration(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
@@ -237,8 +243,6 @@ func (d *Database) applyMigration(c *pb.Command) *pb.Result {
 	return nil
 }
 
-func init() { subjects = append(subjects, (*Database).applyCluster) }
-
 // applyCluster applies commands about the cluster as a whole: its settings and networks.
 func (d *Database) applyCluster(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
@@ -259,8 +263,6 @@ func (d *Database) applyCluster(c *pb.Command) *pb.Result {
 	return nil
 }
 
-func init() { subjects = append(subjects, (*Database).applyNotify) }
-
 // applyNotify applies commands about notifications.
 func (d *Database) applyNotify(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
@@ -273,8 +275,6 @@ func (d *Database) applyNotify(c *pb.Command) *pb.Result {
 	}
 	return nil
 }
-
-func init() { subjects = append(subjects, (*Database).applyTrust) }
 
 // applyTrust applies commands about certificates and keys.
 func (d *Database) applyTrust(c *pb.Command) *pb.Result {

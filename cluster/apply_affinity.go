@@ -8,8 +8,6 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-func init() { subjects = append(subjects, (*Database).applyAffinity) }
-
 // applyAffinity applies commands about rules.
 func (d *Database) applyAffinity(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {

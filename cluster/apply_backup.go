@@ -20,8 +20,6 @@ const (
 	maxBackupAttempts = 20
 )
 
-func init() { subjects = append(subjects, (*Database).applyBackup) }
-
 // applyBackup applies commands about backups of machines.
 func (d *Database) applyBackup(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {

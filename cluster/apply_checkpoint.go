@@ -14,8 +14,6 @@ import (
 // merged yet. Each one keeps a file open for each disk, and may add a step to each read.
 const MaxCheckpoints = 32
 
-func init() { subjects = append(subjects, (*Database).applyCheckpoint) }
-
 // applyCheckpoint applies commands about the checkpoints of machines.
 func (d *Database) applyCheckpoint(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {

@@ -15,8 +15,6 @@ import (
 // maxPeers is the most clusters with which one replicates machines.
 const maxPeers = 16
 
-func init() { subjects = append(subjects, (*Database).applyPeer) }
-
 // applyPeer applies commands about the clusters at other sites.
 func (d *Database) applyPeer(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {

@@ -18,8 +18,6 @@ const (
 	maxReplicas = 4000
 )
 
-func init() { subjects = append(subjects, (*Database).applyReplica) }
-
 // applyReplica applies commands about machines that are replicated.
 func (d *Database) applyReplica(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {

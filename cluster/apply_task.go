@@ -11,8 +11,6 @@ import (
 // mergePostponed is how long a merge that was cancelled waits until it begins again.
 const mergePostponed = time.Hour
 
-func init() { subjects = append(subjects, (*Database).applyTask) }
-
 // applyTask applies commands about tasks.
 func (d *Database) applyTask(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {

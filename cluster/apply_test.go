@@ -15,7 +15,7 @@ func TestEveryKindOfCommandIsApplied(t *testing.T) {
 	kinds := (&pb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("kind").Fields()
 	for i := range kinds.Len() {
 		f, taken := kinds.Get(i), 0
-		for _, apply := range subjects {
+		for _, apply := range appliers {
 			c := &pb.Command{Id: 99}
 			c.ProtoReflect().Set(f, protoreflect.ValueOfMessage(c.ProtoReflect().NewField(f).Message()))
 			if apply(newDB(t).Database, c) != nil {

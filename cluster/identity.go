@@ -13,8 +13,6 @@ import (
 // settings of its own. So the owner claims the UUID and the MAC addresses in the database before it starts
 // a process with them. At most one group holds each, and a group that runs never loses them to another.
 
-func init() { subjects = append(subjects, (*Database).applyIdentity) }
-
 func (d *Database) applyIdentity(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
 	case *pb.Command_GroupIdentify:

@@ -9,8 +9,6 @@ import (
 // maxKnownDirectories is enough for two directories of each node, and for as many of nodes that were evicted.
 const maxKnownDirectories = 256
 
-func init() { subjects = append(subjects, (*Database).applyKnownDirectory) }
-
 func (d *Database) applyKnownDirectory(c *pb.Command) *pb.Result {
 	k := c.GetDirectorySeen()
 	switch {

@@ -22,8 +22,6 @@ const (
 	maxTrashKeep     = 3650 * 24 * time.Hour
 )
 
-func init() { subjects = append(subjects, (*Database).applyTrash) }
-
 func (d *Database) applyTrash(c *pb.Command) *pb.Result {
 	k := c.GetTrashSet()
 	switch {

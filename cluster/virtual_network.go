@@ -50,8 +50,6 @@ func checkBridge(name string) error {
 	return nil
 }
 
-func init() { subjects = append(subjects, (*Database).applyVirtualNetwork) }
-
 // applyVirtualNetwork applies commands about virtual networks.
 func (d *Database) applyVirtualNetwork(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
