@@ -55,11 +55,11 @@ type Status struct {
 	Epoch uint64
 }
 
-// Ownership says who coordinates a volume. One committed command passes it on and raises Epoch.
+// Ownership identifies a volume's coordinator. A single committed command transfers it and increments Epoch.
 type Ownership struct {
 	Coordinator NodeID
 	Epoch       uint64
 }
 
-// Supersedes tells whether o is newer than old, and so replaces it.
+// Supersedes reports whether o is newer than old, and so replaces it.
 func (o Ownership) Supersedes(old Ownership) bool { return o.Epoch > old.Epoch }

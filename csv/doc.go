@@ -1,22 +1,20 @@
-// Package csv defines the rules of cluster shared volumes, which all nodes have mounted at the same
-// time. It does no I/O itself.
+// Package csv defines the rules of cluster shared volumes, which all nodes mount at the same time.
 //
-// It owns three things. Access: who coordinates a volume, by which epoch, and how each node
-// accesses it. The lease table (Leases): which node may use what it remembers of an inode, and
-// which nodes must return their lease before the inode may change. The lock table (Locks):
-// cluster-wide byte-range and whole-file locks, and who waits for them.
+// It covers three things. Access: which node coordinates a volume, in which epoch, and how each node accesses
+// it. The lease table (Leases): which nodes may use their cached data of an inode, and which must return
+// their lease before the inode may change. The lock table (Locks): cluster-wide byte-range and whole-file
+// locks.
 //
-// csv/coordinator keeps the tables, and csv/client keeps its own part of them, to claim it again
-// from a new coordinator. The controller of package cluster reads Access and Ownership. It is pure:
-// no clock, no I/O, no goroutine. Its types must not be used concurrently.
+// csv/coordinator keeps the tables, and csv/client keeps its own entries so that it can reclaim them from a
+// new coordinator. The controller of package cluster reads Access and Ownership. The package is pure: no
+// clock, no I/O, no goroutine. Its types must not be used concurrently.
 //
-// What a recall is: a client with a lease on an inode reads and writes the file's data directly on
-// the LUN, at the extents that it was given. Before the coordinator lets another node change these
-// extents (or the size, or any attribute), it asks for the lease back. The client answers only when
-// none of its I/O depends on the lease any more. A client that does not answer cannot be ignored:
-// either it answers, or its node is fenced. Silence measures for how long it has not answered.
+// Recalls: a client with a lease on an inode reads and writes the file's data directly on the LUN, at the
+// extents that it was given. Before the coordinator lets another node change these extents (or the size, or
+// any attribute), it recalls the lease. The client responds only when none of its I/O depends on the lease.
+// An unresponsive client cannot be ignored: either it responds, or its node is fenced. Silence measures how
+// long a response is overdue.
 //
-// Traps: a broken connection does not mean that the leases of its node have ended; the node may
-// still be writing. Only Drop ends them, which is called when the node has disconnected on purpose
-// or was fenced.
+// Caveats: a broken connection does not end a node's leases, because the node may still be writing. Only Drop
+// ends them, which is called when the node has disconnected cleanly or was fenced.
 package csv

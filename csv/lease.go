@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// Mode is what a client may do with the data that it remembers of an inode.
+// Mode defines how a client may use its cached data of an inode.
 type Mode uint8
 
-// The modes, each allowing what the one before it does.
+// The lease modes, from weakest to strongest.
 const (
-	// None: nothing; it must ask.
+	// None: the client may use nothing from its cache.
 	None Mode = iota
 	// Shared: attributes and extents may be used, for reading and for overwriting space that was
 	// written before.
@@ -38,7 +38,8 @@ type lease struct {
 	// asked is set while a recall is in progress; keep is its target.
 	asked bool
 	keep  Mode
-	// ask is the number of that recall. If it was repeated or extended, it is the first one's.
+	// ask is the sequence number of the pending recall. A repeated or extended recall keeps its original
+	// number.
 	ask uint64
 	// grant is the number of the last grant.
 	grant uint64
@@ -72,15 +73,15 @@ func (t *Leases) Blockers(holder NodeID, ino uint64, want Mode) (ask []Recall, o
 	case Shared:
 		keep = Shared
 	}
-	return t.above(ino, keep, holder)
+	return t.recallAbove(ino, keep, holder)
 }
 
 // Exclude is Blockers for a change that must be atomic for everybody, including the requester: it
 // recalls every lease on ino.
-func (t *Leases) Exclude(ino uint64) (ask []Recall, ok bool) { return t.above(ino, None, 0) }
+func (t *Leases) Exclude(ino uint64) (ask []Recall, ok bool) { return t.recallAbove(ino, None, 0) }
 
-// above collects the leases above keep of all holders but except.
-func (t *Leases) above(ino uint64, keep Mode, except NodeID) (ask []Recall, ok bool) {
+// recallAbove recalls the leases stronger than keep from all holders other than except.
+func (t *Leases) recallAbove(ino uint64, keep Mode, except NodeID) (ask []Recall, ok bool) {
 	ok = true
 	for n, l := range t.byIno[ino] {
 		if n == except || l.mode <= keep {
@@ -163,7 +164,7 @@ func (t *Leases) Settle(holder NodeID, ino uint64, mode Mode, seen uint64) {
 }
 
 // Replace replaces the leases of holder by claims, after the holder has reconnected and reported
-// what it holds. Recalls that it still has to answer must be sent again. They count as owed since
+// what it holds. Recalls that it still has to answer must be sent again. They are considered owed since
 // they were first sent: reconnecting is not an answer.
 func (t *Leases) Replace(holder NodeID, claims []Claim) (ask []Recall) {
 	owed := map[uint64]lease{}
@@ -176,7 +177,7 @@ func (t *Leases) Replace(holder NodeID, claims []Claim) (ask []Recall) {
 	for _, c := range claims {
 		t.Grant(holder, c.Ino, c.Mode)
 		if l := t.byIno[c.Ino][holder]; l != nil {
-			l.grant = 0 // it has received everything that it holds
+			l.grant = 0 // the holder has received all grants that it claims
 			if before, ok := owed[c.Ino]; ok && l.mode > before.keep {
 				l.asked, l.keep, l.ask = true, before.keep, before.ask
 				ask = append(ask, Recall{Holder: holder, Ino: c.Ino, Keep: l.keep})

@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// TestLeasesExclude: whatever happens in whatever order, a client never believes
-// that it has an exclusive lease while another believes that it has any, with
-// grants and settlements on their way in both directions.
+// TestLeasesExclude checks that no client holds an exclusive lease while another holds any lease, with grants
+// and settlements in flight in any order.
 func TestLeasesExclude(t *testing.T) {
 	for seed := range uint64(300) {
 		w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), table: NewLeases()}
@@ -22,16 +21,16 @@ func TestLeasesExclude(t *testing.T) {
 	}
 }
 
-// world is a coordinator and clients with messages under way, for one inode.
+// world is a coordinator and clients with messages in progress, for one inode.
 type world struct {
 	t       *testing.T
 	r       *rand.Rand
 	table   *Leases
-	clients [3]believer
+	clients [3]fakeClient
 }
 
-// believer is a client: what it believes, and what is on its way to and from it.
-type believer struct {
+// fakeClient is a client's view of its lease, and its messages in flight.
+type fakeClient struct {
 	id   NodeID
 	mode Mode
 	seen uint64
@@ -41,8 +40,8 @@ type believer struct {
 }
 
 type message struct {
-	grant  uint64 // of mode
-	recall bool   // down to mode
+	grant  uint64 // the number of a grant of mode
+	recall bool   // a recall down to mode
 	mode   Mode
 	seen   uint64
 }
@@ -56,7 +55,7 @@ func (w *world) step() {
 		if c.wish == None {
 			c.wish = Mode(1 + w.r.IntN(2))
 		}
-	case 1: // the coordinator looks at a wish
+	case 1: // the coordinator handles a request
 		if c.wish == None {
 			return
 		}

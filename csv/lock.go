@@ -147,7 +147,7 @@ func (t *Locks) Count() int {
 	return n
 }
 
-// Holds tells whether an owner has a lock on an inode.
+// Holds reports whether an owner has a lock on an inode.
 func (t *Locks) Holds(ino uint64, o Owner) bool {
 	for _, c := range []Class{ByteRange, WholeFile} {
 		for _, l := range t.held[lockKey{ino, c}] {

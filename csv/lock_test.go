@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestLocksTwin compares the table with one that keeps a mark for every byte.
-func TestLocksTwin(t *testing.T) {
+// TestLocksMatchModel checks the lock table against a model that tracks every byte.
+func TestLocksMatchModel(t *testing.T) {
 	const size = 24
 	type mark struct {
 		owner Owner

@@ -2,8 +2,7 @@ package csv
 
 import "time"
 
-// PauseBounds are the upper bounds of a histogram of pauses; the last count of one is
-// of those above them all.
+// PauseBounds are the upper bounds of the pause histogram's buckets; an extra bucket counts longer pauses.
 var PauseBounds = [...]time.Duration{
 	10 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond,
 	time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second,
@@ -12,10 +11,10 @@ var PauseBounds = [...]time.Duration{
 // Pauses counts how long a node's operations waited while a volume changed its coordinator, or
 // while the coordinator could not be reached.
 type Pauses struct {
-	// Counts has one more than PauseBounds.
+	// Counts has one bucket per entry of PauseBounds, plus an overflow bucket.
 	Counts        [len(PauseBounds) + 1]uint32
 	Last, Longest time.Duration
-	// Time is how long all of them took together.
+	// Time is the total duration of the pauses.
 	Time time.Duration
 }
 

@@ -2,9 +2,8 @@ package csv
 
 import "time"
 
-// Silence measures for how long each node has owed a coordinator the same answer. Whoever checks
-// the coordinator periodically reports what it saw. Time in which the coordinator itself was
-// blocked is not reported, and counts for no node.
+// Silence measures how long each node has left the same recall unanswered. The caller polls the coordinator
+// and calls Tick. Time in which the coordinator itself was blocked is not charged to any node.
 type Silence struct{ of map[NodeID]owed }
 
 type owed struct {

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// TestSilenceIsOfOneAnswer: a node that answers one recall after the other is not
-// silent, one that answers none is, and so is one that answers all but one.
-func TestSilenceIsOfOneAnswer(t *testing.T) {
+// TestSilenceIsPerRecall checks that a node is silent if it leaves any one recall unanswered, but not if it
+// answers successive recalls.
+func TestSilenceIsPerRecall(t *testing.T) {
 	leases := NewLeases()
 	for _, n := range []NodeID{1, 2} {
 		for ino := range uint64(3) {
@@ -22,11 +22,11 @@ func TestSilenceIsOfOneAnswer(t *testing.T) {
 	if got := tick(); len(got) != 0 {
 		t.Fatalf("nobody was asked, and %v", got)
 	}
-	leases.Blockers(3, 0, Exclusive) // both are asked, and owe that from the first look on
+	leases.Blockers(3, 0, Exclusive) // both nodes get a recall, which is pending from the first poll
 	tick()
 	for i := range 5 {
 		seen := leases.Grant(1, 1, Shared)
-		leases.Settle(1, 0, None, seen) // node 1 answers, and is asked for something else
+		leases.Settle(1, 0, None, seen) // node 1 responds, and gets another recall
 		leases.Settle(1, 1, None, seen)
 		leases.Grant(1, 1, Shared)
 		leases.Blockers(3, 1, Exclusive)

@@ -5,16 +5,15 @@ import (
 	"testing"
 )
 
-// TestWhoComesBackHoldsWhatItSays: a holder that has come back holds what it
-// claims and nothing else; what stands against another is asked for again, and owed
-// since it was asked for first. Where it holds less it owes nothing.
-func TestWhoComesBackHoldsWhatItSays(t *testing.T) {
+// TestReconnectReplacesLeases checks that a reconnected holder has exactly the leases that it claims.
+// Conflicting leases are recalled again under their original number, and released ones are not.
+func TestReconnectReplacesLeases(t *testing.T) {
 	l := NewLeases()
 	l.Grant(1, 7, Exclusive)
 	l.Grant(1, 8, Shared)
 	l.Grant(2, 8, Shared)
 	if ask, ok := l.Blockers(2, 7, Shared); ok || !slices.Equal(ask, []Recall{{Holder: 1, Ino: 7, Keep: Shared}}) {
-		t.Fatalf("%v, %v", ask, ok)
+		t.Fatalf("Blockers = %v, %v, want a recall of inode 7 from node 1", ask, ok)
 	}
 	if ask, ok := l.Blockers(2, 7, Shared); ok || len(ask) != 0 {
 		t.Fatalf("asked twice: %v, %v", ask, ok)
@@ -27,12 +26,12 @@ func TestWhoComesBackHoldsWhatItSays(t *testing.T) {
 		t.Errorf("it owes %d, and %d before it came back", got, owed)
 	}
 	if l.Mode(1, 7) != Exclusive || l.Mode(1, 8) != None || l.Mode(1, 9) != None || l.Mode(2, 8) != Shared {
-		t.Errorf("%v", l.byIno)
+		t.Errorf("leases after Replace = %v, want node 1 exclusive on 7 and node 2 shared on 8", l.byIno)
 	}
 	if ask, ok := l.Blockers(2, 7, Shared); ok || len(ask) != 0 {
 		t.Errorf("asked twice when it came back: %v, %v", ask, ok)
 	}
-	l.Settle(1, 7, Shared, 0) // it has seen what it claims
+	l.Settle(1, 7, Shared, 0) // the holder has seen all grants that it claims
 	if l.Exclude(7); l.Owing()[1] == 0 || l.Replace(1, []Claim{{Ino: 7, Mode: None}}) != nil || len(l.Owing()) != 0 {
 		t.Errorf("it holds nothing any more, and owes %v", l.Owing())
 	}
@@ -41,7 +40,7 @@ func TestWhoComesBackHoldsWhatItSays(t *testing.T) {
 		t.Error("what was given up still stands against another")
 	}
 	if ask, ok := l.Exclude(8); ok || !slices.Equal(ask, []Recall{{Holder: 2, Ino: 8, Keep: None}}) {
-		t.Errorf("%v, %v", ask, ok)
+		t.Errorf("Exclude(8) = %v, %v, want a recall from node 2", ask, ok)
 	}
 	l.Drop(2)
 	if _, ok := l.Exclude(8); !ok || l.Mode(2, 8) != None {
@@ -52,8 +51,8 @@ func TestWhoComesBackHoldsWhatItSays(t *testing.T) {
 	}
 }
 
-// TestLocksGoWithTheirOwners: an owner's locks of both classes go with it, and a
-// node's with the node.
+// TestLocksGoWithTheirOwners checks that Release removes an owner's locks of both classes, and Drop those of
+// a node.
 func TestLocksGoWithTheirOwners(t *testing.T) {
 	l := NewLocks()
 	a, b, c := Owner{1, 1}, Owner{1, 2}, Owner{2, 1}
@@ -63,7 +62,7 @@ func TestLocksGoWithTheirOwners(t *testing.T) {
 	l.Set(Lock{Ino: 5, Class: WholeFile, Owner: a, Type: WriteLock, End: MaxOffset})
 	l.Set(Lock{Ino: 6, Owner: a, Type: WriteLock, End: MaxOffset})
 	if l.Count() != 5 || !l.Holds(5, a) || l.Holds(6, b) {
-		t.Fatalf("%v", l.All())
+		t.Fatalf("locks = %v, want 5, with a holding inode 5 and b not holding inode 6", l.All())
 	}
 	if _, conflict := l.Conflict(Lock{Ino: 5, Class: WholeFile, Owner: b, Type: ReadLock}); !conflict {
 		t.Error("a lock of the whole file keeps nobody out")

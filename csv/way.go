@@ -8,15 +8,16 @@ const RedirectAfter = 500 * time.Millisecond
 
 // Way is the state of a node's access to a volume's LUN.
 type Way struct {
-	// Lost is for how long the LUN has not answered this node, as far as known; 0 while it answers.
+	// Lost is how long the LUN has been unreachable from this node; 0 while it responds.
 	Lost time.Duration
-	// Redirected: the coordinator has ended this node's commands in progress, and executes its I/O.
+	// Redirected is true if the coordinator has aborted this node's outstanding commands and executes its
+	// I/O.
 	Redirected bool
-	// Withdrawn: the node's gate is shut until a coordinator restores its access.
+	// Withdrawn is true if the node's I/O gate is closed until a coordinator restores its access.
 	Withdrawn bool
-	// Lingers: commands that the node gave up earlier may still reach the LUN.
+	// Lingers is true if commands that the node abandoned may still reach the LUN.
 	Lingers bool
-	// Refused: it recently failed to return to direct access.
+	// Refused is true if a recent attempt to return to direct access failed.
 	Refused bool
 }
 
@@ -25,17 +26,17 @@ type Turn uint8
 
 // The possible steps.
 const (
-	// TurnDirect: it executes the I/O itself.
+	// TurnDirect: the node executes the I/O itself.
 	TurnDirect Turn = iota
-	// TurnThrough: the coordinator executes it.
+	// TurnThrough: the coordinator executes the I/O.
 	TurnThrough
-	// TurnLeave: first the coordinator ends this node's commands in progress.
+	// TurnLeave: the coordinator must first abort this node's outstanding commands.
 	TurnLeave
-	// TurnReturn: it asks the coordinator for direct access, once no operation on its behalf is in progress.
+	// TurnReturn: the node requests direct access once no redirected operation is in progress.
 	TurnReturn
 )
 
-// Turn decides the next step. uncertain tells whether the I/O is a write that this node has already
+// Turn decides the next step. uncertain reports whether the I/O is a write that this node has already
 // tried, and that may still take effect. A node never returns to direct access by itself, even if
 // nobody has ended its commands: the coordinator that it has asked may be about to do that.
 func (w Way) Turn(uncertain bool) Turn {

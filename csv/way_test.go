@@ -2,7 +2,7 @@ package csv
 
 import "testing"
 
-// TestTurns: every way that a node can stand to a LUN, with what it does next.
+// TestTurns checks the next step for every state of a node's access to a LUN.
 func TestTurns(t *testing.T) {
 	for _, c := range []struct {
 		name      string

@@ -5,9 +5,9 @@ package csv
 // length of the file.
 type Written struct {
 	Ino, File, Phys uint64
-	// N is 0 where only the file's end moved.
+	// N is 0 if only the file size changed.
 	N uint32
-	// Size is in bytes, 0 where the file got no longer.
+	// Size is the new file size in bytes, or 0 if the file did not grow.
 	Size int64
 	// Mtime is in nanoseconds since 1970.
 	Mtime int64

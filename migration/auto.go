@@ -5,24 +5,23 @@ import (
 	"strings"
 )
 
-// AutoModel is the setting of a cluster whose machines get the result of Auto when they start.
+// AutoModel is the cluster setting with which VMs start with the CPU model that Auto returns.
 const AutoModel = "auto"
 
-// Auto returns the newest model that all nodes support, with the features that a guest's kernel
-// needs against processor flaws, as far as all nodes have them. There always is one. Nodes that
-// have not reported their features are ignored. If no running machine could migrate between the
-// nodes anyway, it is a model for any vendor.
+// Auto returns the newest CPU model that all nodes support, plus the vulnerability mitigation features that
+// all nodes have. It always returns a model. Nodes that have not reported their features are ignored. If live
+// migration between the nodes is impossible anyway, the model is vendor-neutral.
 func Auto(nodes []Processor) string {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(p Processor) bool { return len(p.Models) == 0 })
 	if len(nodes) == 0 {
 		return DefaultModel
 	}
 	if slices.ContainsFunc(nodes, func(p Processor) bool { return !p.KVM }) {
-		return plain(nodes, DefaultModel) // emulated: newer instructions are slower, and there are no flaws to defend against
+		return bestGenericModel(nodes, DefaultModel) // under emulation newer instructions are slower, and no mitigations are needed
 	}
 	model, err := Baseline(nodes)
 	if err != nil {
-		model = plain(nodes, "")
+		model = bestGenericModel(nodes, "")
 	}
 	for _, f := range Guards() {
 		of := slices.ContainsFunc(nodes, func(p Processor) bool { return slices.Contains(guards[p.Vendor], f) })
@@ -33,11 +32,11 @@ func Auto(nodes []Processor) string {
 	return model
 }
 
-// plain returns the vendor-independent model with the most features that all nodes support, up to
-// one; DefaultModel if there is none, without the features that a node lacks.
-func plain(nodes []Processor, most string) string {
+// bestGenericModel returns the richest vendor-neutral CPU model that all nodes support, up to most. It
+// returns DefaultModel if there is none.
+func bestGenericModel(nodes []Processor, most string) string {
 	best := DefaultModel
-	for _, r := range ladder {
+	for _, r := range baselineModels {
 		if r.vendor == "" && len(Lacking(r.model, nodes)) == 0 {
 			best = r.model
 		}
@@ -48,8 +47,8 @@ func plain(nodes []Processor, most string) string {
 	return best
 }
 
-// Same tells whether a machine that was started with a model has everything of another setting,
-// except for what its node lacked.
+// Same reports whether the CPU model started equals the model set, apart from features that were disabled
+// because the node lacked them.
 func Same(started, set string) bool {
 	rest, is := strings.CutPrefix(started, set)
 	return is && (rest == "" || strings.HasPrefix(rest, ",-"))

@@ -6,18 +6,19 @@ import (
 	"testing"
 )
 
-// guarded is a node with these features that guests need to defend themselves.
+// guarded returns p with the given mitigation features.
 func guarded(p Processor, guards string) Processor {
 	p.Guards = strings.Fields(guards)
 	return p
 }
 
-// TestAutoIsWhatAllNodesHave, with all that guests need to defend themselves and that all nodes have.
-func TestAutoIsWhatAllNodesHave(t *testing.T) {
+// TestAutoUsesCommonFeatures checks that Auto returns the model and the mitigation features that all nodes
+// support.
+func TestAutoUsesCommonFeatures(t *testing.T) {
 	corrected := guarded(node("s1", intel, true), "pcid spec-ctrl stibp ssbd md-clear pdpe1gb")
 	sandy := guarded(node("s2", intel, true, "IvyBridge:f16c", "IvyBridge-IBRS:f16c", "x86-64-v3:avx2", "Haswell-noTSX:avx2", "Haswell-noTSX-IBRS:avx2", "Broadwell-noTSX:avx2",
 		"Broadwell-noTSX-IBRS:avx2", "Skylake-Client-noTSX-IBRS:avx2", "Skylake-Server-noTSX-IBRS:avx2", "Cascadelake-Server-noTSX:avx2", "Icelake-Server-noTSX:avx2"), "pcid spec-ctrl ssbd")
-	never := sandy // without the corrections of its microcode
+	never := sandy // without microcode updates
 	never.Node, never.Guards, never.Models = "s3", []string{"pcid"}, map[string][]string{}
 	for m, lacks := range sandy.Models {
 		if strings.HasSuffix(m, "-IBRS") {
@@ -52,14 +53,15 @@ func TestAutoIsWhatAllNodesHave(t *testing.T) {
 			t.Errorf("%s: %s does not suit: %v", tc.name, got, lacks)
 		}
 	}
-	// A machine that was started before the older node joined cannot go there.
+	// A VM that was started before the older node joined cannot go there.
 	if lacks := Lacking(Auto([]Processor{corrected}), []Processor{sandy}); len(lacks) != 1 || !strings.Contains(lacks[0], "s2 lacks avx2, md-clear, pdpe1gb, stibp") {
-		t.Errorf("%v", lacks)
+		t.Errorf("Lacking = %v, want one entry with the features that s2 lacks", lacks)
 	}
 }
 
-// TestNoNodeLacksWhatIsNoFeature: how QEMU makes a processor is not switched off.
-func TestNoNodeLacksWhatIsNoFeature(t *testing.T) {
+// TestFitKeepsNonFeatureProperties checks that Fit does not disable properties that only affect how QEMU
+// implements the CPU.
+func TestFitKeepsNonFeatureProperties(t *testing.T) {
 	p := node("s1", intel, true)
 	p.Features = []string{"aes"}
 	for _, model := range []string{
@@ -70,7 +72,7 @@ func TestNoNodeLacksWhatIsNoFeature(t *testing.T) {
 		}
 	}
 	if got := p.Fit("EPYC,+avx2,+pmu"); got != "EPYC,+avx2,+pmu,-avx2" {
-		t.Error(got)
+		t.Errorf("Fit = %q, want only avx2 disabled", got)
 	}
 }
 
@@ -79,7 +81,7 @@ func TestStartedWithTheSameModel(t *testing.T) {
 		"IvyBridge": true, "IvyBridge,-avx": true, "IvyBridge-IBRS": false, "IvyBridge,+ssbd": false, "": false, "x86-64-v2": false,
 	} {
 		if got := Same(started, "IvyBridge"); got != want {
-			t.Errorf("%s: %v", started, got)
+			t.Errorf("Same(%q, IvyBridge) = %v, want %v", started, got, want)
 		}
 	}
 }

@@ -7,33 +7,33 @@ import (
 	"strings"
 )
 
-// Models that cannot be a baseline: the processor of the node itself, and everything that its QEMU supports.
+// Models that cannot be a baseline: the CPU of the node itself, and everything that its QEMU supports.
 const (
 	HostModel = "host"
 	MaxModel  = "max"
 )
 
-// DefaultModel is the model of a cluster without a setting: all processors since 2009 support it.
+// DefaultModel is the model of a cluster without a setting: all CPUs since 2009 support it.
 const DefaultModel = "x86-64-v2"
 
-// Vendors of processors, as in /proc/cpuinfo.
+// Vendors of CPUs, as in /proc/cpuinfo.
 const (
 	intel = "GenuineIntel"
 	amd   = "AuthenticAMD"
 )
 
-// rung is a model that can be a cluster's baseline.
-type rung struct {
+// baselineModel is a CPU model that can be a cluster's baseline.
+type baselineModel struct {
 	model  string
 	vendor string // vendor; empty: any
 }
 
-// ladder has these models, each before those that have more features. Those of a vendor are QEMU's,
-// without TSX. Models with a variant that protects against branch injection (-IBRS, -IBPB) are here
-// in both forms: a processor without its vendor's updates of 2018 supports only the plain one.
-// x86-64-v2 and v3 are levels of the x86-64 ABI. resources/vm defines those, and the -noTSX models
-// after Icelake-Server-v3. A new model must also be added to the list of its format in package cluster.
-var ladder = []rung{
+// baselineModels lists the baseline CPU models from fewest to most features. The vendor models are QEMU's,
+// without TSX. Models with a variant that mitigates branch target injection (-IBRS, -IBPB) are listed in both
+// forms, because a CPU without the 2018 microcode updates supports only the plain one. x86-64-v2 and v3 are
+// levels of the x86-64 ABI. resources/vm defines those, and the -noTSX models after Icelake-Server-v3. A new
+// model must also be added to the list of its format in package cluster.
+var baselineModels = []baselineModel{
 	{"qemu64", ""},
 	{"Nehalem", intel},
 	{"Nehalem-IBRS", intel},
@@ -68,26 +68,27 @@ var ladder = []rung{
 	{"EPYC-Turin", amd},
 }
 
-// Models are the models that can be a cluster's baseline, each before those that have more features.
+// Models returns the CPU models that can be a cluster's baseline, from fewest to most features.
 func Models() []string {
 	var out []string
-	for _, r := range ladder {
+	for _, r := range baselineModels {
 		out = append(out, r.model)
 	}
 	return out
 }
 
-// Processor describes which processor models a node supports.
+// Processor describes which CPU models a node supports.
 type Processor struct {
 	Node   string
 	Vendor string // as in /proc/cpuinfo
-	KVM    bool   // false: processors are emulated, and the vendor does not matter
-	// Models has the features that the node lacks for each model that its QEMU knows. If it is
-	// empty, nothing is known.
+	KVM    bool   // false: CPUs are emulated, and the vendor does not matter
+	// Models maps each CPU model that the node's QEMU knows to the features that the node lacks for it. It is
+	// empty if the node has not reported.
 	Models map[string][]string
-	// Features are all features that it supports; nil if unknown.
+	// Features lists all CPU features that the node supports; nil if unknown.
 	Features []string
-	// Guards are those of the function Guards that it supports. They are known of all nodes.
+	// Guards lists the mitigation features (see the function Guards) that the node supports. All nodes report
+	// it.
 	Guards []string
 }
 
@@ -111,7 +112,7 @@ func (p Processor) Lacks(model string) (missing []string, known bool) {
 }
 
 // Fit returns a model without the features that the node lacks, so that its name describes what a
-// machine really has when it is started there. QEMU would omit them silently.
+// VM really has when it is started there. QEMU would omit them silently.
 func (p Processor) Fit(model string) string {
 	missing, known := p.Lacks(model)
 	if !known {
@@ -150,15 +151,15 @@ func splitModel(model string) (base string, on, off []string) {
 func BaseOf(model string) string { return strings.SplitN(model, ",", 2)[0] }
 
 // ErrNoBaseline means that no model is supported by all nodes; the error also has the reason.
-var ErrNoBaseline = errors.New("no processor model is supported by all nodes")
+var ErrNoBaseline = errors.New("no CPU model is supported by all nodes")
 
 // Baseline returns the model with the most features that all these nodes support, so that every
-// machine that is started with it can migrate to each of them.
+// VM that is started with it can migrate to each of them.
 func Baseline(nodes []Processor) (string, error) {
-	if err := unlike(nodes); err != nil {
+	if err := checkComparable(nodes); err != nil {
 		return "", err
 	}
-	for _, r := range slices.Backward(ladder) {
+	for _, r := range slices.Backward(baselineModels) {
 		if r.vendor != "" && (!nodes[0].KVM || r.vendor != nodes[0].Vendor) {
 			continue
 		}
@@ -166,11 +167,11 @@ func Baseline(nodes []Processor) (string, error) {
 			return r.model, nil
 		}
 	}
-	return "", fmt.Errorf("%w: the processors are %s, and each model lacks something on some node", ErrNoBaseline, by(nodes, vendorOf))
+	return "", fmt.Errorf("%w: the CPUs are %s, and each model lacks something on some node", ErrNoBaseline, groupNodes(nodes, vendorOf))
 }
 
-// unlike returns why these nodes cannot have a model in common.
-func unlike(nodes []Processor) error {
+// checkComparable returns an error if the nodes cannot have a CPU model in common.
+func checkComparable(nodes []Processor) error {
 	if len(nodes) == 0 {
 		return fmt.Errorf("%w: there are no nodes", ErrNoBaseline)
 	}
@@ -184,11 +185,11 @@ func unlike(nodes []Processor) error {
 	differs := func(f func(Processor) bool) bool { return slices.ContainsFunc(nodes, f) }
 	switch {
 	case len(silent) > 0:
-		return fmt.Errorf("%w: %s did not report its models; check that QEMU and the present version of Quorate are installed there", ErrNoBaseline, strings.Join(silent, ", "))
+		return fmt.Errorf("%w: %s did not report its models; check that QEMU and the current version of Quorate are installed there", ErrNoBaseline, strings.Join(silent, ", "))
 	case differs(func(p Processor) bool { return p.KVM != first.KVM }):
-		return fmt.Errorf("%w: some nodes have KVM and others emulate, and a running machine cannot migrate between them: %s", ErrNoBaseline, by(nodes, vendorOf))
+		return fmt.Errorf("%w: some nodes have KVM and others emulate, and a running VM cannot migrate between them: %s", ErrNoBaseline, groupNodes(nodes, vendorOf))
 	case first.KVM && differs(func(p Processor) bool { return p.Vendor != first.Vendor }):
-		return fmt.Errorf("%w: a running machine cannot migrate between processors of different vendors: %s", ErrNoBaseline, by(nodes, vendorOf))
+		return fmt.Errorf("%w: a running VM cannot migrate between CPUs of different vendors: %s", ErrNoBaseline, groupNodes(nodes, vendorOf))
 	}
 	return nil
 }
@@ -200,8 +201,8 @@ func vendorOf(p Processor) string {
 	return p.Vendor
 }
 
-// by groups nodes by a property.
-func by(nodes []Processor, what func(Processor) string) string {
+// groupNodes groups nodes by a property.
+func groupNodes(nodes []Processor, what func(Processor) string) string {
 	var order []string
 	names := map[string][]string{}
 	for _, p := range nodes {
@@ -217,8 +218,8 @@ func by(nodes []Processor, what func(Processor) string) string {
 	return strings.Join(order, " and ")
 }
 
-// Lacking returns for each node that does not fully support a model what it lacks. Nodes about
-// which nothing is known are ignored.
+// Lacking describes the missing features of each node that does not fully support a CPU model. Nodes that
+// have not reported are ignored.
 func Lacking(model string, nodes []Processor) (out []string) {
 	base := BaseOf(model)
 	for _, p := range nodes {
@@ -227,7 +228,7 @@ func Lacking(model string, nodes []Processor) (out []string) {
 		}
 		switch missing, known := p.Lacks(model); {
 		case !known:
-			out = append(out, fmt.Sprintf("the QEMU of %s does not know it", p.Node))
+			out = append(out, fmt.Sprintf("QEMU on %s does not know this model", p.Node))
 		case len(missing) > 0:
 			out = append(out, fmt.Sprintf("%s lacks %s", p.Node, Some(missing)))
 		}
@@ -249,7 +250,7 @@ func Some(features []string) string {
 // LacksOfOthers returns the smallest model that another node supports and the i-th does not, with
 // the missing features, or nothing.
 func LacksOfOthers(nodes []Processor, i int) (model string, missing []string) {
-	for _, r := range ladder {
+	for _, r := range baselineModels {
 		lacks, known := nodes[i].Lacks(r.model)
 		if !known || len(lacks) == 0 {
 			continue

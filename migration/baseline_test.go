@@ -15,8 +15,8 @@ var recentModels = []string{
 	"EPYC-Rome-v4", "EPYC-Milan-v2", "EPYC-Turin",
 }
 
-// node is one whose QEMU knows all other models; lacking has what it lacks of some, by
-// commas: "EPYC:avx2 sha-ni".
+// node returns a node whose QEMU knows all models but recentModels. Each entry of lacking names a model and
+// its missing features: "EPYC:avx2 sha-ni".
 func node(name, vendor string, kvm bool, lacking ...string) Processor {
 	p := Processor{Node: name, Vendor: vendor, KVM: kvm, Models: map[string][]string{}}
 	for _, m := range Models() {
@@ -42,7 +42,7 @@ func TestBaseline(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		nodes []Processor
-		want  string // or what the error says
+		want  string // the model, or the error text
 	}{
 		{"the best of a vendor", []Processor{node("s9", intel, true)}, "Icelake-Server-noTSX"},
 		{"the best of the other", []Processor{node("s9", amd, true)}, "EPYC-Genoa"},
@@ -60,7 +60,7 @@ func TestBaseline(t *testing.T) {
 		got, err := Baseline(tc.nodes)
 		if err != nil {
 			if !errors.Is(err, ErrNoBaseline) {
-				t.Errorf("%s: %v", tc.name, err)
+				t.Errorf("%s: Baseline = %v, want ErrNoBaseline", tc.name, err)
 			}
 			got = err.Error()
 		}
@@ -70,9 +70,9 @@ func TestBaseline(t *testing.T) {
 	}
 }
 
-// TestBaselineSuitsAllAndNeverGrows, for thousands of random clusters: every node can
-// give all of it to machines, no rung above it does, the order of the nodes does not
-// matter, and a node that is added never enlarges it.
+// TestBaselineSuitsAllAndNeverGrows checks, for thousands of random clusters, that every node supports the
+// baseline, that no richer model qualifies, that node order is irrelevant, and that adding a node never
+// raises the baseline.
 func TestBaselineSuitsAllAndNeverGrows(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	features := []string{"aes", "avx", "avx2", "avx512f", "rdseed"}
@@ -98,7 +98,7 @@ func TestBaselineSuitsAllAndNeverGrows(t *testing.T) {
 	found := 0
 	for range 3000 {
 		var nodes []Processor
-		before := len(ladder)
+		before := len(baselineModels)
 		for i := range 1 + r.IntN(5) {
 			nodes = append(nodes, one(i))
 			model, err := Baseline(nodes)
@@ -114,7 +114,7 @@ func TestBaselineSuitsAllAndNeverGrows(t *testing.T) {
 			if lacking := Lacking(model, nodes); len(lacking) > 0 {
 				t.Fatalf("%s does not suit: %v", model, lacking)
 			}
-			for _, higher := range ladder[now+1:] {
+			for _, higher := range baselineModels[now+1:] {
 				if (higher.vendor == "" || nodes[0].KVM && higher.vendor == nodes[0].Vendor) && len(Lacking(higher.model, nodes)) == 0 {
 					t.Fatalf("%s suits too, and %s was chosen: %+v", higher.model, model, nodes)
 				}
@@ -130,8 +130,7 @@ func TestBaselineSuitsAllAndNeverGrows(t *testing.T) {
 	}
 }
 
-// TestModelIsFitted: what a node lacks is switched off by name, and nothing is lacking
-// then.
+// TestModelIsFitted checks that Fit disables exactly the features that the node lacks.
 func TestModelIsFitted(t *testing.T) {
 	p := node("s1", intel, true, "Haswell-noTSX:avx2 pcid", "x86-64-v2:")
 	p.Features = []string{"aes", "vmx"}
@@ -154,20 +153,20 @@ func TestModelIsFitted(t *testing.T) {
 		}
 	}
 	if got := Some(strings.Fields("a b c d e f g h i j")); got != "a, b, c, d, e, f, g, h and 2 more" {
-		t.Error(got)
+		t.Errorf("Some of 10 features = %q, want 8 names and 2 more", got)
 	}
 }
 
-// TestCheckGoesByTheModelThatAMachineWasStartedWith, not by all that the processors of
-// the two nodes have.
-func TestCheckGoesByTheModelThatAMachineWasStartedWith(t *testing.T) {
+// TestCheckUsesStartedCPUModel checks that Check compares the CPU model that the VM was started with, not all
+// features of the two nodes.
+func TestCheckUsesStartedCPUModel(t *testing.T) {
 	says := func(known bool, missing, features string) *CPUVerdict {
 		return &CPUVerdict{Known: known, Missing: strings.Fields(missing), Features: strings.Fields(features)}
 	}
 	for _, tc := range []struct {
 		name, model string
 		change      func(from, to *NodeFacts)
-		want        string // of the one finding; empty: there are no nodes
+		want        string // text of the only finding; empty: no findings
 	}{
 		{"all of it is there", "EPYC", func(_, to *NodeFacts) { to.CPUFamily = 26 }, ""},
 		{"something is not", "EPYC", func(_, to *NodeFacts) { to.CPU = says(true, "sha-ni avx2", "") }, "but s2 lacks sha-ni, avx2; choose another node"},

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// MaxStreams limits the streams for a machine's memory; more have no advantage.
+// MaxStreams limits the streams for a VM's memory; more have no advantage.
 const MaxStreams = 16
 
-// Carriage is how a machine's memory is transferred. The two ends agree on it before the first byte.
+// Carriage is how a VM's memory is transferred. The two ends agree on it before the first byte.
 type Carriage struct {
 	// Streams transfer memory in addition to QEMU's main channel (its multifd-channels); 0: only
 	// the main channel is used.
@@ -31,7 +31,7 @@ func (c Carriage) String() string {
 	return text
 }
 
-// Validate returns what no QEMU supports.
+// Validate returns an error for settings that QEMU does not support.
 func (c Carriage) Validate() error {
 	var faults []error
 	if c.Streams < 0 || c.Streams > MaxStreams {
@@ -68,25 +68,25 @@ func ParseCompression(s string) (Compression, error) {
 type Measured struct {
 	// Link is the speed of the path, encrypted in the same way as memory.
 	Link int64
-	// IdleHere and IdleThere are how many processors are idle on the source and on the target.
+	// IdleHere and IdleThere are how many CPUs are idle on the source and on the target.
 	IdleHere, IdleThere float64
 	// Limit is the bandwidth limit of the administrator.
 	Limit int64
 }
 
-// The criteria of Choose.
+// Thresholds used by Choose.
 const (
-	// zstdRate is how much one processor compresses per second at least (level 1). Compression is
+	// zstdRate is how much one CPU compresses per second at least (level 1). Compression is
 	// useful only if it is faster than the link by the factor zstdLead.
 	zstdRate = 200 << 20
 	zstdLead = 1.3
-	// oneStream is the encrypted speed of one stream, which is limited by its processor. A machine
-	// with less than manyMiB is transferred too quickly to need more.
+	// oneStream is the CPU-bound throughput of one encrypted stream. A VM with less memory than manyMiB
+	// migrates too quickly to need more streams.
 	oneStream = 400 << 20
 	manyMiB   = 2048
 )
 
-// Choose decides how the memory of a machine is transferred. With streams 0 it also chooses their
+// Choose decides how the memory of a VM is transferred. With streams 0 it also chooses their
 // number. why explains the decision for the operator.
 func Choose(streams int, want Compression, memoryMiB int64, m Measured) (c Carriage, why string) {
 	rate := m.Link
@@ -99,7 +99,7 @@ func Choose(streams int, want Compression, memoryMiB int64, m Measured) (c Carri
 	if streams == 0 {
 		switch {
 		case memoryMiB < manyMiB:
-			said = append(said, "one stream because the machine has little memory")
+			said = append(said, "one stream because the VM has little memory")
 		case rate > 0 && rate < oneStream:
 			said = append(said, fmt.Sprintf("one stream is enough for %d MiB/s", rate>>20))
 		default:
@@ -115,12 +115,12 @@ func Choose(streams int, want Compression, memoryMiB int64, m Measured) (c Carri
 		case rate == 0:
 			said = append(said, "not compressed because the link was not measured")
 		case idle < 1:
-			said = append(said, fmt.Sprintf("not compressed because the processors are busy (%.1f idle)", idle))
+			said = append(said, fmt.Sprintf("not compressed because the CPUs are busy (%.1f idle)", idle))
 		case float64(rate)*zstdLead <= zstdRate*float64(compressors(streams, idle)):
 			c.Compress = true
-			said = append(said, fmt.Sprintf("compressed because %.1f idle processors are faster than %d MiB/s", idle, rate>>20))
+			said = append(said, fmt.Sprintf("compressed because %.1f idle CPUs compress faster than the link's %d MiB/s", idle, rate>>20))
 		default:
-			said = append(said, fmt.Sprintf("not compressed because %d MiB/s are faster than %.1f idle processors", rate>>20, idle))
+			said = append(said, fmt.Sprintf("not compressed because the link's %d MiB/s is faster than %.1f idle CPUs can compress", rate>>20, idle))
 		}
 	}
 	if c.Compress {
@@ -129,7 +129,7 @@ func Choose(streams int, want Compression, memoryMiB int64, m Measured) (c Carri
 	return c, strings.Join(said, "; ")
 }
 
-// compressors is how many streams compress at once: the requested number, or the number of idle processors.
+// compressors is how many streams compress at once: the requested number, or the number of idle CPUs.
 func compressors(streams int, idle float64) int {
 	if streams > 0 {
 		return streams

@@ -19,13 +19,13 @@ const (
 // Finding is a difference between two nodes that affects a migration.
 type Finding struct {
 	Severity Severity
-	// The subject: processor, memory, volume, network, file, qemu, machine.
+	// The subject: CPU, memory, volume, network, file, qemu, VM.
 	What string
 	// Text describes the problem and a solution.
 	Text string
 }
 
-// Needs is what a machine needs from its target node.
+// Needs is what a VM needs from its target node.
 type Needs struct {
 	Name        string
 	MemoryMiB   int64
@@ -33,9 +33,9 @@ type Needs struct {
 	MachineType string
 	Volume      string
 	Networks    []string
-	// Files are the files outside its folder that its QEMU opens, such as a medium in its drive.
+	// Files are the files outside the VM's directory that QEMU opens, such as an ISO image.
 	Files []string
-	// Medium is the one of Files that is in its drive.
+	// Medium is the entry of Files that is in the VM's CD drive.
 	Medium string
 }
 
@@ -47,26 +47,26 @@ type NodeFacts struct {
 	CPUFamily, CPUModelNumber int
 	KVM                       bool
 	FreeMemoryMiB             int64
-	// QEMU is major, minor and micro of its version.
+	// QEMU is the QEMU version: major, minor and micro.
 	QEMU         [3]int
 	MachineTypes []string
 	Volumes      []string
 	Networks     []string
 	// NetworkNotes are the problems with networks, by their names.
 	NetworkNotes map[string]string
-	// Files are the sizes of the machine's files, in bytes, -1 for a missing one. It is empty if an
+	// Files are the sizes of the VM's files, in bytes, -1 for a missing one. It is empty if an
 	// older version of the node does not report them.
 	Files map[string]int64
-	// CPU is what the node reports about the machine's processor model; nil if an older version
+	// CPU is what the node reports about the VM's CPU model; nil if an older version
 	// does not report it.
 	CPU *CPUVerdict
 }
 
-// CPUVerdict is what a node reports about a processor model.
+// CPUVerdict is what a node reports about a CPU model.
 type CPUVerdict struct {
 	Known   bool     // its QEMU knows the model
 	Missing []string // features that the node lacks
-	// Features are all features that it supports, if the model is not a fixed one: host, max.
+	// Features lists all features that the node supports. It is set only for the models host and max.
 	Features []string
 }
 
@@ -77,7 +77,7 @@ func Check(m Needs, from, to NodeFacts) []Finding {
 		all = append(all, Finding{s, what, fmt.Sprintf(format, args...)})
 	}
 	if from.KVM != to.KVM {
-		add(Fault, "processor", "%s runs machines on %s and %s on %s; a running machine cannot migrate between them", from.Name, accelName(from), to.Name, accelName(to))
+		add(Fault, "processor", "%s runs VMs on %s and %s on %s; a running VM cannot migrate between them", from.Name, accelName(from), to.Name, accelName(to))
 	}
 	checkCPU(m, from, to, add)
 	if to.FreeMemoryMiB < m.MemoryMiB {
@@ -114,20 +114,20 @@ func Check(m Needs, from, to NodeFacts) []Finding {
 		add(Fault, "machine", "%s has the machine type %s, which the QEMU of %s does not support; upgrade QEMU there", m.Name, m.MachineType, to.Name)
 	}
 	if slices.Compare(to.QEMU[:], from.QEMU[:]) < 0 {
-		add(Warning, "qemu", "%s has QEMU %s, older than %s on %s; the migration may fail, and the machine then stays where it is", to.Name, dotted(to.QEMU), dotted(from.QEMU), from.Name)
+		add(Warning, "qemu", "%s has QEMU %s, older than %s on %s; the migration may fail, and the VM then stays where it is", to.Name, dotted(to.QEMU), dotted(from.QEMU), from.Name)
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return int(b.Severity) - int(a.Severity) })
 	return all
 }
 
-// checkCPU checks whether the target supports the processor with which the machine was started.
+// checkCPU checks whether the target supports the CPU with which the VM was started.
 func checkCPU(m Needs, from, to NodeFacts, add func(Severity, string, string, ...any)) {
 	base := BaseOf(m.CPUModel)
 	own := base == HostModel || base == MaxModel
 	kvm := from.KVM && to.KVM
 	lacks := ""
 	if to.CPU != nil && from.CPU != nil {
-		lacks = Some(without(to.CPU.Missing, from.CPU.Missing)) // what the source also lacks, the machine never had
+		lacks = Some(without(to.CPU.Missing, from.CPU.Missing)) // the VM never had features that the source also lacks
 		if own {
 			lacks = Some(without(from.CPU.Features, to.CPU.Features))
 		}
@@ -135,19 +135,19 @@ func checkCPU(m Needs, from, to NodeFacts, add func(Severity, string, string, ..
 	switch {
 	case from.KVM != to.KVM: // this was reported already
 	case kvm && from.CPUVendor != to.CPUVendor:
-		add(Fault, "processor", "%s has a processor of %s and %s one of %s; a running machine cannot migrate between them", from.Name, from.CPUVendor, to.Name, to.CPUVendor)
+		add(Fault, "processor", "%s has a CPU from %s and %s has one from %s; a running VM cannot migrate between them", from.Name, from.CPUVendor, to.Name, to.CPUVendor)
 	case kvm && own && (from.CPUFamily != to.CPUFamily || from.CPUModelNumber != to.CPUModelNumber):
-		add(Fault, "processor", "%s uses the host processor of %s (family %d, model %d), but %s has family %d, model %d; set a processor model that both support (`clusterctl cluster cpu show`), then stop and start the machine", m.Name, from.Name, from.CPUFamily, from.CPUModelNumber, to.Name, to.CPUFamily, to.CPUModelNumber)
+		add(Fault, "processor", "%s uses the host CPU of %s (family %d, model %d), but %s has family %d, model %d; set a CPU model that both support (`clusterctl cluster cpu show`), then stop and start the VM", m.Name, from.Name, from.CPUFamily, from.CPUModelNumber, to.Name, to.CPUFamily, to.CPUModelNumber)
 	case own && lacks != "":
-		add(Fault, "processor", "%s uses the host processor of %s, but %s lacks %s; set a processor model that both support (`clusterctl cluster cpu show`), then stop and start the machine", m.Name, from.Name, to.Name, lacks)
+		add(Fault, "processor", "%s uses the host CPU of %s, but %s lacks %s; set a CPU model that both support (`clusterctl cluster cpu show`), then stop and start the VM", m.Name, from.Name, to.Name, lacks)
 	case own:
 	case to.CPU == nil && kvm && from.CPUFamily != to.CPUFamily:
-		add(Warning, "processor", "%s has a processor of family %d and %s of family %d; both must support the machine's model %s", from.Name, from.CPUFamily, to.Name, to.CPUFamily, m.CPUModel)
+		add(Warning, "processor", "%s has a CPU of family %d and %s of family %d; both must support the VM's model %s", from.Name, from.CPUFamily, to.Name, to.CPUFamily, m.CPUModel)
 	case to.CPU == nil:
 	case !to.CPU.Known:
-		add(Fault, "processor", "%s was started with the processor model %s, which the QEMU of %s does not know; upgrade QEMU there, or choose another node", m.Name, m.CPUModel, to.Name)
+		add(Fault, "processor", "%s was started with the CPU model %s, which the QEMU of %s does not know; upgrade QEMU there, or choose another node", m.Name, m.CPUModel, to.Name)
 	case lacks != "":
-		add(Fault, "processor", "%s was started with the processor model %s, but %s lacks %s; choose another node, or set a model that all nodes support (`clusterctl cluster cpu set auto`), then stop and start the machine", m.Name, m.CPUModel, to.Name, lacks)
+		add(Fault, "processor", "%s was started with the CPU model %s, but %s lacks %s; choose another node, or set a model that all nodes support (`clusterctl cluster cpu set auto`), then stop and start the VM", m.Name, m.CPUModel, to.Name, lacks)
 	}
 }
 

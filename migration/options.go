@@ -10,7 +10,7 @@ import (
 type SourceOptions struct {
 	// PauseLimit is the pause that QEMU aims at (15 ms).
 	PauseLimit time.Duration
-	// MaxPause is the maximum to which PauseLimit is raised, doubled each time, while the machine
+	// MaxPause is the maximum to which PauseLimit is raised, doubled each time, while the VM
 	// changes memory faster than it is copied (500 ms).
 	MaxPause time.Duration
 	// Remedies are applied one after the other while the copy does not converge, each after
@@ -25,7 +25,7 @@ type SourceOptions struct {
 	Timeout time.Duration
 	// PrepareTimeout is how long the target may take to become ready (60 s).
 	PrepareTimeout time.Duration
-	// FinishTimeout is how long the last part may take, while the machine is paused (15 s).
+	// FinishTimeout limits the final transfer, during which the VM is paused (15 s).
 	FinishTimeout time.Duration
 	// KillTimeout is how long to wait for the end of a target's process (5 s).
 	KillTimeout time.Duration
@@ -33,7 +33,7 @@ type SourceOptions struct {
 	ResumeGrace time.Duration
 	// AbortTimeout is how long a source may take to run again (60 s).
 	AbortTimeout time.Duration
-	// RunTimeout is how long a target that owns the machine may take to report that it runs (20 s).
+	// RunTimeout is how long a target that owns the VM may take to report that it runs (20 s).
 	RunTimeout time.Duration
 	// Retry is the time between two attempts of the same operation (250 ms).
 	Retry time.Duration
@@ -41,10 +41,10 @@ type SourceOptions struct {
 
 // TargetOptions are the limits on the target. Zero fields get defaults.
 type TargetOptions struct {
-	// Patience is how long a complete target keeps the machine without a message from the source,
-	// which still owns it (60 s).
+	// Patience is how long a fully loaded target keeps the VM while the source, which still owns it, is
+	// silent (60 s).
 	Patience time.Duration
-	// StartTimeout is how long an owner tries to resume the machine (15 s).
+	// StartTimeout is how long an owner tries to resume the VM (15 s).
 	StartTimeout time.Duration
 	// Retry is the time between two attempts of the same operation (250 ms).
 	Retry time.Duration

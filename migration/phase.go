@@ -5,11 +5,11 @@ type Phase int
 
 // The phases, in their order.
 const (
-	// PhasePrepare: checks; the target creates the machine and waits.
+	// PhasePrepare: checks; the target creates the VM and waits.
 	PhasePrepare Phase = iota
 	// PhaseCopy: memory is sent, in rounds that repeat what has changed meanwhile.
 	PhaseCopy
-	// PhaseSettle: the rest is small enough for the allowed pause.
+	// PhaseSettle: the remaining memory is small enough to be sent within the allowed pause.
 	PhaseSettle
 	// PhaseFinish: the source is paused; the rest is sent.
 	PhaseFinish
@@ -17,7 +17,7 @@ const (
 	PhaseSwitch
 	// PhaseAnnounce: the target runs and announces itself; the source is removed.
 	PhaseAnnounce
-	// PhaseOver: it has ended, with or without success.
+	// PhaseOver: the migration has ended, successfully or not.
 	PhaseOver
 )
 
@@ -31,22 +31,22 @@ func (p Phase) String() string {
 	return phaseNames[p]
 }
 
-// Run is the run state of a machine, as far as a migration needs it.
+// Run is the run state of a VM, as far as a migration needs it.
 type Run int
 
-// The states of a machine.
+// The states of a VM.
 const (
 	// RunOther is any other state, such as a disk error.
 	RunOther Run = iota
-	// Running machines run.
+	// Running VMs run.
 	Running
-	// Paused machines are paused and could be resumed.
+	// Paused VMs are paused and could be resumed.
 	Paused
-	// Awaiting machines are waiting for an incoming migration.
+	// Awaiting VMs are waiting for an incoming migration.
 	Awaiting
-	// Finishing machines were paused by a migration that has not ended.
+	// Finishing VMs were paused by a migration that has not ended.
 	Finishing
-	// Sent machines are paused and were sent completely.
+	// Sent VMs are paused and were sent completely.
 	Sent
 )
 
@@ -55,7 +55,7 @@ type Transfer int
 
 // The states of a transfer.
 const (
-	// TransferNone: there was none.
+	// TransferNone: no transfer has started.
 	TransferNone Transfer = iota
 	// TransferActive: memory is sent.
 	TransferActive
@@ -65,16 +65,16 @@ const (
 	TransferDevice
 	// TransferCompleted: everything was sent, or was loaded.
 	TransferCompleted
-	// TransferFailed: it failed or was cancelled.
+	// TransferFailed: the transfer failed or was cancelled.
 	TransferFailed
 )
 
-// inFlight tells whether a transfer has started and not ended.
+// inFlight reports whether a transfer has started and not ended.
 func (t Transfer) inFlight() bool {
 	return t == TransferActive || t == TransferWaiting || t == TransferDevice
 }
 
-// Owner is who may run the machine according to the database, from the point of view of one end.
+// Owner is who may run the VM according to the database, from the point of view of one end.
 type Owner int
 
 // The possible owners.

@@ -9,7 +9,7 @@ const smoothing = 0.3
 type Sample struct {
 	// Transferred was sent so far, Remaining is left of this round.
 	Transferred, Remaining, Total int64
-	// Dirty is how fast the machine changes its memory, in bytes per second.
+	// Dirty is how fast the VM changes its memory, in bytes per second.
 	Dirty int64
 	// Rounds is the number of rounds that have begun.
 	Rounds int64
@@ -23,8 +23,8 @@ type Progress struct {
 	Rounds                 int64
 	PauseLimit             time.Duration
 	Elapsed                time.Duration
-	// Expected is the time until the rest is small enough for the pause; -1 if that never happens
-	// at these rates.
+	// Expected is the estimated time until the remaining memory can be sent within the pause; -1 if the copy
+	// does not converge at these rates.
 	Expected time.Duration
 }
 
@@ -36,7 +36,7 @@ type meter struct {
 	dirty int64
 }
 
-// add adds a sample. One without a total is ignored.
+// add records a sample. Samples without a total are ignored.
 func (m *meter) add(now time.Time, s Sample) {
 	if s.Total <= 0 {
 		return
@@ -51,7 +51,7 @@ func (m *meter) add(now time.Time, s Sample) {
 	m.last, m.at, m.dirty = s, now, s.Dirty
 }
 
-// fits tells whether the rest can be sent within a pause.
+// fits reports whether the rest can be sent within a pause.
 func (m *meter) fits(limit time.Duration) bool {
 	return m.rate > 0 && float64(m.last.Remaining) <= float64(m.rate)*limit.Seconds()
 }

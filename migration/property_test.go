@@ -21,8 +21,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestNeverBothNeverNone lets everything happen in any order, then lets the
-// dust settle, and looks where the machine is.
+// TestNeverBothNeverNone checks that the VM runs on exactly one node after random events and faults in any
+// order.
 func TestNeverBothNeverNone(t *testing.T) {
 	outcomes := map[Outcome]int{}
 	rapid.Check(t, func(t *rapid.T) {
@@ -32,7 +32,7 @@ func TestNeverBothNeverNone(t *testing.T) {
 			w.step(rapid.IntRange(0, 99).Draw(t, "what"))
 		}
 		w.settle()
-		w.judge()
+		w.checkFinalState()
 		outcomes[w.srcOutcome]++
 	})
 	for _, o := range []Outcome{Moved, MovedUnseen, Stayed, Superseded, Lost} {
@@ -43,7 +43,7 @@ func TestNeverBothNeverNone(t *testing.T) {
 	t.Logf("%v", outcomes)
 }
 
-// step does one thing, mostly something that goes well.
+// step performs one random event, usually not a fault.
 func (w *world) step(what int) {
 	switch {
 	case what < 25:
@@ -94,12 +94,12 @@ func (w *world) step(what int) {
 	}
 }
 
-// settle lets everything that can still happen happen, without new faults.
+// settle runs all pending events without injecting new faults.
 func (w *world) settle() {
 	w.note("settling")
 	w.tgtHung = false
 	if !w.relayOpen && w.tgtTransfer.inFlight() {
-		w.tgtTransfer = TransferFailed // it wakes and sees the broken stream
+		w.tgtTransfer = TransferFailed // the target wakes up and sees the broken stream
 	}
 	for range 3000 {
 		w.deliver()
@@ -119,13 +119,13 @@ func (w *world) settle() {
 	w.fail("it never ends")
 }
 
-// judge says where the machine must be by now.
-func (w *world) judge() {
+// checkFinalState checks that the VM runs on its owner.
+func (w *world) checkFinalState() {
 	src := w.srcRun == Running && !w.srcDead
 	tgt := w.tgtRun == Running && !w.tgtDead
 	switch {
 	case w.usurped:
-		// Whoever lost it is stopped by its lease; here only: not both.
+		// A node that lost ownership is stopped by its lease, so check only that both do not run.
 	case w.owner == OwnerPeer:
 		if !tgt && w.tgtOutcome != TargetFromDisk && !w.murdered {
 			w.fail("the target owns the machine; it neither runs it nor knows to start it from its disk")

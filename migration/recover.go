@@ -1,18 +1,18 @@
 package migration
 
-// Action is what to do with a machine's process that was found after a restart of the migration's agent.
+// Action is what to do with a VM's process that was found after a restart of the migration's agent.
 type Action int
 
 // The actions.
 const (
-	// ActLeave: it is in the right state.
+	// ActLeave: the process is already in the right state.
 	ActLeave Action = iota
-	// ActResume: resume it.
+	// ActResume: resume the VM.
 	ActResume
-	// ActKill: end it; the machine does not belong to this node.
+	// ActKill: kill the process, because this node does not own the VM.
 	ActKill
-	// ActRestart: end it and start the machine from its disk: the machine belongs to this node, but
-	// its memory is incomplete here.
+	// ActRestart: kill the process and boot the VM from disk. This node owns the VM, but its memory is
+	// incomplete.
 	ActRestart
 	// ActWait: nothing yet; check again later.
 	ActWait
@@ -29,13 +29,13 @@ func (a Action) String() string {
 }
 
 // Recover decides what to do with a process from its run state, the state of its latest transfer,
-// and the owner of the machine. incoming tells that it was started as the target of a migration.
+// and the owner of the VM. incoming tells that it was started as the target of a migration.
 //
 // If the process is Sent, OwnerSelf must not come from reading the database, because an earlier
 // proposal to switch may still be committed. It must come from a commit that invalidates all
 // earlier proposals (a raised epoch).
 func Recover(incoming bool, run Run, t Transfer, owner Owner) Action {
-	// A target that was later migrated on is a source, paused or not.
+	// A former target that has since started another migration is treated as a source, paused or not.
 	if incoming && (run == Awaiting || run == Paused && (t == TransferCompleted || t == TransferNone)) {
 		return recoverTarget(run, t, owner)
 	}
@@ -44,7 +44,7 @@ func Recover(incoming bool, run Run, t Transfer, owner Owner) Action {
 	}
 	switch {
 	case run == Finishing, run == Paused && t.inFlight():
-		return ActWait // its stream is broken; it fails or completes immediately
+		return ActWait // the stream is broken, so the transfer is about to fail or complete
 	case run != Sent && run != Paused:
 		return ActLeave // running, or in a state that does not belong to a migration
 	case owner == OwnerSelf:
@@ -63,10 +63,10 @@ func recoverTarget(run Run, t Transfer, owner Owner) Action {
 		case OwnerElse:
 			return ActKill
 		}
-		return ActWait // the source may be switching it over at this moment
+		return ActWait // the source may be committing the switch right now
 	}
 	if owner == OwnerSelf {
 		return ActRestart
 	}
-	return ActKill // incomplete: it can never belong to this node
+	return ActKill // an incomplete target can never become the owner
 }

@@ -17,7 +17,7 @@ const (
 	RemedyPause Remedy = "pause"
 	// RemedyBandwidth raises the bandwidth limit to MaxBandwidth.
 	RemedyBandwidth Remedy = "bandwidth"
-	// RemedyThrottle throttles the machine's processors, step by step.
+	// RemedyThrottle throttles the VM's CPUs, step by step.
 	RemedyThrottle Remedy = "throttle"
 )
 
@@ -41,24 +41,24 @@ func ParseRemedies(s string) ([]Remedy, error) {
 	return out, nil
 }
 
-// throttles are the shares of processor time, in percent, that are taken from a machine one after
+// throttles are the shares of CPU time, in percent, that are taken from a VM one after
 // the other (QEMU's max-cpu-throttle).
 var throttles = [...]int{20, 40, 60, 80, 95}
 
-// remedies applies them in turn.
+// remedies tracks which convergence remedies have been applied.
 type remedies struct {
 	list []Remedy
-	at   int   // the next in the list
+	at   int   // index of the next remedy in list
 	rate int64 // the bandwidth limit, bytes per second; 0: none
-	// lifted: the limit was raised, and is not lowered again.
-	lifted bool
-	took   int // steps of the throttling
+	// lifted is true once the bandwidth limit was raised. The limit is not lowered again.
+	lifted        bool
+	throttleSteps int // number of throttling steps applied
 	// round and since are when the last remedy was applied.
 	round int64
 	since time.Time
 }
 
-// due tells whether enough time has passed since the last remedy to apply another one.
+// due reports whether enough time has passed since the last remedy to apply another one.
 func (r *remedies) due(now time.Time, round int64, o SourceOptions) bool {
 	if r.since.IsZero() {
 		r.since, r.round = now, round
@@ -86,10 +86,10 @@ func (r *remedies) next(now time.Time, round int64, limit time.Duration, o Sourc
 				return []SourceEffect{SetBandwidth{Rate: r.rate}, Note{"memory changes faster than it is copied: " + bandwidthText(r.rate)}}
 			}
 		case RemedyThrottle:
-			if r.took < len(throttles) {
-				step := throttles[r.took]
-				r.took++
-				return []SourceEffect{SetThrottle{Percent: step}, Note{fmt.Sprintf("memory changes faster than it is copied: throttling the machine's processors by up to %d %%", step)}}
+			if r.throttleSteps < len(throttles) {
+				step := throttles[r.throttleSteps]
+				r.throttleSteps++
+				return []SourceEffect{SetThrottle{Percent: step}, Note{fmt.Sprintf("memory changes faster than it is copied: throttling the VM's CPUs by up to %d %%", step)}}
 			}
 		}
 	}

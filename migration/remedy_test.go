@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// copyOf drives a copy that changes memory as fast as it is carried, a round each
-// second, and returns what was done, with the round.
+// copyOf simulates a copy that never converges, at one round per second, and returns the remedies applied
+// with their rounds.
 func copyOf(o SourceOptions, rounds int64) string {
 	s := NewSource(o)
 	at := time.Unix(0, 0)
@@ -38,8 +38,7 @@ func copyOf(o SourceOptions, rounds int64) string {
 	return strings.Join(said, " ")
 }
 
-// TestRemediesInTheirOrder: what is done when a copy does not settle is what the
-// administrator wants, in that order, and ends where nothing is left.
+// TestRemediesInTheirOrder checks that the configured remedies are applied in order until none is left.
 func TestRemediesInTheirOrder(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -70,29 +69,29 @@ func TestRemediesInTheirOrder(t *testing.T) {
 	}
 }
 
-// TestBandwidthIsShared: what a copy may use changes while it runs, and not any more
-// once it was lifted for a copy that does not settle.
+// TestBandwidthIsShared checks that the bandwidth limit can change during a copy, but not after a remedy has
+// raised it.
 func TestBandwidthIsShared(t *testing.T) {
 	s := NewSource(SourceOptions{Bandwidth: 100, Remedies: []Remedy{RemedyBandwidth}})
 	running := SourceStatus{Run: Running}
 	if got := drive(s, running, Begin{}, LimitBandwidth{50}, TargetReady{Carriage{Streams: 3}}); got != "PrepareTarget AwaitTurn" {
-		t.Error(got)
+		t.Errorf("effects = %q, want PrepareTarget AwaitTurn", got)
 	}
 	var start StartTransfer
 	for _, e := range s.Step(time.Unix(1, 0), ItsTurn{}) {
 		start, _ = e.(StartTransfer)
 	}
 	if start.Bandwidth != 50 || start.Carriage.Streams != 3 || start.Throttle {
-		t.Errorf("%+v", start)
+		t.Errorf("StartTransfer = %+v, want bandwidth 50, 3 streams and no throttling", start)
 	}
 	if got := drive(s, LimitBandwidth{50}, LimitBandwidth{100}); got != "SetBandwidth" {
-		t.Error(got)
+		t.Errorf("effects of a new limit = %q, want SetBandwidth", got)
 	}
 	busy := func(round int64) SourceStatus {
 		return SourceStatus{Run: Running, Transfer: TransferActive, Sample: Sample{Remaining: 1 << 30, Total: 1 << 30, Rounds: round}}
 	}
 	if got := drive(s, busy(0), busy(10), LimitBandwidth{50}); got != "SetBandwidth Note" {
-		t.Error(got)
+		t.Errorf("effects without convergence = %q, want SetBandwidth Note", got)
 	}
 }
 
@@ -131,21 +130,21 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-func TestWordsOfACopy(t *testing.T) {
+func TestParseMigrationSettings(t *testing.T) {
 	if _, err := ParseRemedies("pause, shoot"); err == nil || !strings.Contains(err.Error(), "shoot") {
-		t.Error(err)
+		t.Errorf("ParseRemedies = %v, want an error that names the unknown remedy", err)
 	}
 	if r, err := ParseRemedies(" wait,throttle"); err != nil || fmt.Sprint(r) != "[wait throttle]" {
-		t.Error(r, err)
+		t.Errorf("ParseRemedies = %v, %v, want [wait throttle]", r, err)
 	}
 	if r, err := ParseRemedies(""); err != nil || len(r) != len(DefaultRemedies()) {
-		t.Error(r, err)
+		t.Errorf("ParseRemedies of an empty string = %v, %v, want the defaults", r, err)
 	}
 	if _, err := ParseCompression("maybe"); err == nil {
 		t.Error("maybe was taken")
 	}
 	if c, err := ParseCompression(""); c != CompressAuto || err != nil {
-		t.Error(c, err)
+		t.Errorf("ParseCompression of an empty string = %v, %v, want auto", c, err)
 	}
 	for _, c := range []Carriage{{-1, false}, {17, false}, {0, true}} {
 		if c.Validate() == nil {

@@ -11,12 +11,12 @@ type stage int
 
 const (
 	stageIdle      stage = iota
-	stagePreparing       // the target creates the machine
+	stagePreparing       // the target creates the VM
 	stageReady           // the target is ready, and this migration waits for its turn
 	stageCopying         // until both are complete and paused
-	stageAborting        // the source owns the machine; it must run again
-	stageSwitching       // proposed: only the answer decides
-	stageCommitted       // the target owns the machine
+	stageAborting        // the source still owns the VM and must resume it
+	stageSwitching       // the switch was proposed, and only its result decides
+	stageCommitted       // the target owns the VM
 	stageOver
 )
 
@@ -32,25 +32,25 @@ type Source struct {
 	reason   string // the first error
 	relay    string // why the relay broke, which explains QEMU's error
 	outcome  Outcome
-	status   SourceStatus // the latest
-	fresh    bool         // it arrived after the migration was aborted
+	status   SourceStatus // the latest status from QEMU
+	fresh    bool         // status arrived after the migration was aborted
 	sent     bool         // the source is complete and paused
 	loaded   bool         // the target is complete and paused
 	qemuGone bool         // the source's process has ended
 	peerGone bool         // the target's process has ended, or cannot be reached
 	started  bool         // QEMU was told to send
-	// pauseFirst: the machine is paused during the whole migration. QEMU does not resume it,
+	// pauseFirst: the VM is paused during the whole migration. QEMU does not resume it,
 	// because it was already paused.
 	pauseFirst bool
 	continued  bool // QEMU was told to send the last part
 
-	asked   bool      // a proposal is waiting for its answer
-	askNext time.Time // when to propose again
-	resumed time.Time // when the source was last told to resume
-	limit   time.Duration
-	carries Carriage // as the target supports it
-	remedy  remedies
-	meter   meter
+	asked    bool      // a proposal is waiting for its answer
+	askNext  time.Time // when to propose again
+	resumed  time.Time // when the source was last told to resume
+	limit    time.Duration
+	carriage Carriage // the transfer settings that the target accepted
+	remedy   remedies
+	meter    meter
 }
 
 // NewSource returns a source that waits for Begin. The options must be valid.
@@ -107,13 +107,13 @@ func (s *Source) enter(now time.Time, st stage, p Phase) {
 	s.stage, s.phase, s.since = st, p, now
 }
 
-// trouble returns why an input ends the migration before the switch.
-func (s *Source) trouble(in SourceInput) string {
+// abortReason returns why an input aborts the migration before the switch, or "".
+func (s *Source) abortReason(in SourceInput) string {
 	switch in := in.(type) {
 	case TargetFailed:
 		return "the target failed: " + in.Reason
 	case TargetGone:
-		return "the target's process ended"
+		return "the QEMU process on the target exited"
 	case ControlLost:
 		return "the target cannot be reached: " + in.Reason
 	case TransferRefused:
@@ -121,18 +121,18 @@ func (s *Source) trouble(in SourceInput) string {
 	case Cancel:
 		return "cancelled: " + in.Reason
 	case SourceLost:
-		return "the machine's process on the source ended: " + in.Reason
+		return "the QEMU process on the source exited: " + in.Reason
 	}
 	return ""
 }
 
 func (s *Source) preparing(now time.Time, in SourceInput) []SourceEffect {
 	if ready, ok := in.(TargetReady); ok {
-		s.carries = ready.Carriage
+		s.carriage = ready.Carriage
 		s.enter(now, stageReady, PhasePrepare)
 		return []SourceEffect{AwaitTurn{}}
 	}
-	why := s.trouble(in)
+	why := s.abortReason(in)
 	if why == "" && now.Sub(s.since) > s.o.PrepareTimeout {
 		why = fmt.Sprintf("the target was not ready within %v", s.o.PrepareTimeout)
 	}
@@ -145,19 +145,19 @@ func (s *Source) preparing(now time.Time, in SourceInput) []SourceEffect {
 // ready waits for the migration's turn, however long that takes.
 func (s *Source) ready(now time.Time, in SourceInput) []SourceEffect {
 	if _, ok := in.(ItsTurn); !ok {
-		if why := s.trouble(in); why != "" {
+		if why := s.abortReason(in); why != "" {
 			return s.abort(now, why)
 		}
 		return nil
 	}
 	if s.status.Run != Running {
-		return s.abort(now, "the machine is not running on the source; only a running machine can migrate live")
+		return s.abort(now, "the VM is not running on the source; only a running VM can migrate live")
 	}
 	s.began = s.began.Add(now.Sub(s.since)) // waiting for other migrations does not count
 	s.started = true
 	s.enter(now, stageCopying, PhaseCopy)
 	s.limit = s.o.PauseLimit
-	start := StartTransfer{PauseLimit: s.limit, Carriage: s.carries, Bandwidth: s.remedy.rate, Throttle: slices.Contains(s.o.Remedies, RemedyThrottle) && !s.pauseFirst}
+	start := StartTransfer{PauseLimit: s.limit, Carriage: s.carriage, Bandwidth: s.remedy.rate, Throttle: slices.Contains(s.o.Remedies, RemedyThrottle) && !s.pauseFirst}
 	if s.pauseFirst {
 		return []SourceEffect{PauseSource{}, start}
 	}
@@ -174,7 +174,7 @@ func (s *Source) copying(now time.Time, in SourceInput) []SourceEffect {
 	}
 	if s.loaded && (s.sent || s.qemuGone) && !s.peerGone {
 		// If a source dies after the target has everything, nothing changes: the target has the
-		// complete machine.
+		// complete VM.
 		s.enter(now, stageSwitching, PhaseSwitch)
 		s.asked = true
 		return []SourceEffect{ProposeSwitch{}}
@@ -200,7 +200,7 @@ func (s *Source) copying(now time.Time, in SourceInput) []SourceEffect {
 	return nil
 }
 
-// finishing records that the machine is paused by now.
+// finishing records that the VM is paused by now.
 func (s *Source) finishing(now time.Time) {
 	if s.phase != PhaseFinish {
 		s.enter(now, stageCopying, PhaseFinish)
@@ -209,7 +209,7 @@ func (s *Source) finishing(now time.Time) {
 
 // failure returns why copying cannot continue, or nothing.
 func (s *Source) failure(now time.Time, in SourceInput) string {
-	if why := s.trouble(in); why != "" {
+	if why := s.abortReason(in); why != "" {
 		return why
 	}
 	if s.status.Transfer == TransferFailed {
@@ -220,10 +220,10 @@ func (s *Source) failure(now time.Time, in SourceInput) string {
 		return why
 	}
 	if s.phase == PhaseFinish && now.Sub(s.since) > s.o.FinishTimeout {
-		return fmt.Sprintf("the last part took longer than %v after the machine was paused", s.o.FinishTimeout)
+		return fmt.Sprintf("the final transfer took longer than %v after the VM was paused", s.o.FinishTimeout)
 	}
 	if now.Sub(s.began) > s.o.Timeout {
-		return fmt.Sprintf("it did not finish within %v; the machine changes %d MiB/s, and %d MiB/s are copied", s.o.Timeout, s.meter.dirty>>20, s.meter.rate>>20)
+		return fmt.Sprintf("the migration did not finish within %v; the VM changes %d MiB/s, and %d MiB/s are copied", s.o.Timeout, s.meter.dirty>>20, s.meter.rate>>20)
 	}
 	return ""
 }

@@ -7,7 +7,7 @@ import (
 	"quorate/internal/mutant"
 )
 
-// abort ends the migration while the source certainly owns the machine.
+// abort ends the migration while the source certainly owns the VM.
 func (s *Source) abort(now time.Time, why string) []SourceEffect {
 	s.reason, s.fresh = why, false
 	s.enter(now, stageAborting, s.phase)
@@ -29,7 +29,7 @@ func (s *Source) aborting(now time.Time) []SourceEffect {
 	case !s.started:
 		return s.finish(now, Stayed) // QEMU never got a command
 	case waited > s.o.AbortTimeout:
-		s.reason += fmt.Sprintf("; the machine did not resume on the source within %v", s.o.AbortTimeout)
+		s.reason += fmt.Sprintf("; the VM did not resume on the source within %v", s.o.AbortTimeout)
 		return s.finish(now, StayedUnseen)
 	}
 	complete := st.Transfer == TransferCompleted && st.Run == Sent
@@ -48,7 +48,7 @@ func (s *Source) aborting(now time.Time) []SourceEffect {
 	return []SourceEffect{ResumeSource{}}
 }
 
-// switching waits for the answer to the proposal. Nothing else decides.
+// switching waits for the result of the switch proposal and ignores all other inputs.
 func (s *Source) switching(now time.Time, in SourceInput) []SourceEffect {
 	a, ok := in.(Answered)
 	if !ok || !s.asked {
@@ -69,7 +69,7 @@ func (s *Source) switching(now time.Time, in SourceInput) []SourceEffect {
 	case AnswerRefused:
 		return s.abort(now, "the switch was refused: "+a.Reason)
 	case AnswerSuperseded:
-		s.reason = "neither node owns the machine any more: " + a.Reason
+		s.reason = "neither node owns the VM any more: " + a.Reason
 		return append([]SourceEffect{CloseRelay{}, KillTarget{}, KillSource{}}, s.finish(now, Superseded)...)
 	default:
 		s.reason = "the database did not answer for a while: " + a.Reason
@@ -78,7 +78,7 @@ func (s *Source) switching(now time.Time, in SourceInput) []SourceEffect {
 	}
 }
 
-// committed waits until the target runs, and ends the source in any case, because the machine no
+// committed waits until the target runs, and ends the source in any case, because the VM no
 // longer belongs to it.
 func (s *Source) committed(now time.Time, in SourceInput) []SourceEffect {
 	if _, ok := in.(TargetRunning); ok {
@@ -86,18 +86,18 @@ func (s *Source) committed(now time.Time, in SourceInput) []SourceEffect {
 	}
 	why := ""
 	if in != nil {
-		why = s.trouble(in)
+		why = s.abortReason(in)
 		if _, cancelled := in.(Cancel); cancelled {
-			why = "" // too late
+			why = "" // too late to cancel
 		}
 		if _, lost := in.(SourceLost); lost {
-			why = "" // it is no longer needed
+			why = "" // the source process is no longer needed
 		}
 	} else if s.peerGone {
 		why = "the connection to the target was lost during the switch"
 	}
 	if why == "" && now.Sub(s.since) > s.o.RunTimeout {
-		why = fmt.Sprintf("the target did not run the machine within %v", s.o.RunTimeout)
+		why = fmt.Sprintf("the target did not run the VM within %v", s.o.RunTimeout)
 	}
 	if why == "" {
 		return nil

@@ -7,26 +7,27 @@ type SourceInput interface{ sourceInput() }
 
 // Inputs of a Source. Reasons are texts for the operator.
 type (
-	// Begin starts the migration. With PauseFirst the machine is paused while its memory is copied,
-	// for a QEMU that does not track all changes of a running machine.
+	// Begin starts the migration. With PauseFirst the VM is paused while its memory is copied,
+	// for a QEMU that does not track all changes of a running VM.
 	Begin struct{ PauseFirst bool }
-	// TargetReady means that the target is ready for the machine, and which way of transfer it
+	// TargetReady means that the target is ready for the VM, and which way of transfer it
 	// supports: the offered one, or a simpler one.
 	TargetReady struct{ Carriage Carriage }
 	// ItsTurn answers AwaitTurn: the copy may begin.
 	ItsTurn struct{}
-	// TargetFailed means that the target could not create, load or run the machine; its process has
+	// TargetFailed means that the target could not create, load or run the VM; its process has
 	// ended or is ending.
 	TargetFailed struct{ Reason string }
 	// TargetLoaded means that the target is complete and paused.
 	TargetLoaded struct{}
-	// TargetRunning means that the machine runs on the target.
+	// TargetRunning means that the VM runs on the target.
 	TargetRunning struct{}
 	// TargetGone means that the target's process has ended, as requested.
 	TargetGone struct{}
 	// ControlLost means that there will be no more messages from the target.
 	ControlLost struct{ Reason string }
-	// RelayBroken means that the stream broke. QEMU notices that itself; this has the reason.
+	// RelayBroken means that the migration stream broke. QEMU notices that itself; this input only supplies
+	// the reason.
 	RelayBroken struct{ Reason string }
 	// TransferRefused means that QEMU refused to start.
 	TransferRefused struct{ Reason string }
@@ -36,7 +37,7 @@ type (
 	SourceStatus struct {
 		Run      Run
 		Transfer Transfer
-		Reason   string // of a failure
+		Reason   string // why the transfer failed
 		Sample   Sample
 	}
 	// SourceLost means that the source's process has ended.
@@ -78,11 +79,11 @@ type Answer int
 const (
 	// AnswerUnknown: the proposal may or may not be, or become, committed.
 	AnswerUnknown Answer = iota
-	// AnswerCommitted: the target owns the machine.
+	// AnswerCommitted: the target owns the VM.
 	AnswerCommitted
-	// AnswerRefused: the source owns it, and no earlier proposal can change that.
+	// AnswerRefused: the source owns the VM, and no earlier proposal can change that.
 	AnswerRefused
-	// AnswerSuperseded: neither of them owns it.
+	// AnswerSuperseded: neither end owns the VM.
 	AnswerSuperseded
 )
 
@@ -91,15 +92,15 @@ type SourceEffect interface{ sourceEffect() }
 
 // Effects of a Source. They are executed in this order.
 type (
-	// PrepareTarget means: tell the target to create the machine.
+	// PrepareTarget means: tell the target to create the VM.
 	PrepareTarget struct{}
 	// AwaitTurn means: answer with ItsTurn once the copy may begin, or with Cancel.
 	AwaitTurn struct{}
-	// PauseSource means: pause the source's processors. It comes before StartTransfer.
+	// PauseSource means: pause the source's CPUs. It comes before StartTransfer.
 	PauseSource struct{}
 	// StartTransfer means: open the relay, configure QEMU and make it send, with the given allowed
 	// pause and the way of transfer agreed with the target, within a bandwidth limit (bytes per
-	// second, 0: none). Throttle: the machine may be throttled later, which QEMU must know in
+	// second, 0: none). Throttle: the VM may be throttled later, which QEMU must know in
 	// advance.
 	StartTransfer struct {
 		PauseLimit time.Duration
@@ -111,7 +112,7 @@ type (
 	SetPauseLimit struct{ PauseLimit time.Duration }
 	// SetBandwidth means: limit QEMU to this number of bytes per second; 0: no limit.
 	SetBandwidth struct{ Rate int64 }
-	// SetThrottle means: let QEMU take up to this share of its processor time from the machine, in percent.
+	// SetThrottle means: let QEMU take up to this share of its CPU time from the VM, in percent.
 	SetThrottle struct{ Percent int }
 	// Note is a message for the operator.
 	Note struct{ Text string }
@@ -124,9 +125,9 @@ type (
 	// ProposeSwitch means: propose that ownership passes, and report the answer. It is repeated
 	// after AnswerUnknown.
 	ProposeSwitch struct{}
-	// TellRun means: tell the target that it owns the machine.
+	// TellRun means: tell the target that it owns the VM.
 	TellRun struct{}
-	// ResumeSource means: resume the machine on the source.
+	// ResumeSource means: resume the VM on the source.
 	ResumeSource struct{}
 	// KillSource means: end the source's process.
 	KillSource struct{}
@@ -159,20 +160,20 @@ type Outcome int
 
 // The outcomes.
 const (
-	// OutcomeNone: it has not ended.
+	// OutcomeNone: the migration has not ended.
 	OutcomeNone Outcome = iota
-	// Moved: the machine runs on the target.
+	// Moved: the VM runs on the target.
 	Moved
-	// MovedUnseen: the target owns the machine, but has not reported that it runs; it will run it,
+	// MovedUnseen: the target owns the VM, but has not reported that it runs; it will run it,
 	// or start it from its disk.
 	MovedUnseen
-	// Stayed: the machine runs on the source, as before.
+	// Stayed: the VM runs on the source, as before.
 	Stayed
-	// StayedUnseen: the source owns the machine, but its QEMU does not answer.
+	// StayedUnseen: the source owns the VM, but its QEMU does not answer.
 	StayedUnseen
-	// Superseded: neither end owns the machine; both processes were ended.
+	// Superseded: neither end owns the VM; both processes were ended.
 	Superseded
-	// Lost: the source's QEMU has ended, and the source still owns the machine.
+	// Lost: the source's QEMU has ended, and the source still owns the VM.
 	Lost
 )
 

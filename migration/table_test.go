@@ -37,22 +37,23 @@ func (wait) sourceInput() {}
 
 func status(r Run, tr Transfer) SourceInput { return SourceStatus{Run: r, Transfer: tr} }
 
-// What a source is told.
+// Inputs for a Source.
 var (
 	running = status(Running, TransferNone)
 	active  = status(Running, TransferActive)
 	failed  = status(Running, TransferFailed)
 	device  = status(Finishing, TransferDevice)
 	sent    = status(Sent, TransferCompleted)
-	// copying is all until the memory is copied, both until source and target have all of it.
+	// copying holds the inputs up to the start of the copy, and both those until source and target are
+	// complete.
 	copying = []SourceInput{running, Begin{}, TargetReady{}, ItsTurn{}, active}
 	both    = slices.Clip(slices.Concat(copying, []SourceInput{device, sent, TargetLoaded{}}))
 )
 
-// begun is what a source has done when it copies.
+// begun lists the effects of a source up to the start of the copy.
 const begun = "PrepareTarget AwaitTurn StartTransfer "
 
-// failures is the table of what QEMU does by itself.
+// failures lists failure scenarios with the expected effects.
 var failures = []struct {
 	name   string
 	inputs []SourceInput
@@ -157,7 +158,7 @@ var failures = []struct {
 	},
 }
 
-// TestFailures goes through the table, row by row.
+// TestFailures checks each row of failures.
 func TestFailures(t *testing.T) {
 	for _, c := range failures {
 		if got := drive(NewSource(SourceOptions{}), c.inputs...); got != c.want {
@@ -166,8 +167,8 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// TestTargetOfASilentSource keeps a whole machine until the move cannot be committed any
-// more: a source that hangs would pass it on when it wakes.
+// TestTargetOfASilentSource checks that a loaded target keeps the VM until the switch can no longer be
+// committed, because a hung source could still commit it.
 func TestTargetOfASilentSource(t *testing.T) {
 	now, target := time.Unix(10, 0), NewTarget(TargetOptions{})
 	for _, c := range []struct {
@@ -182,7 +183,7 @@ func TestTargetOfASilentSource(t *testing.T) {
 		{0, OwnerIs{OwnerPeer}, "[]"},
 		{time.Minute + time.Second, TargetTick{}, "[migration.AskOwner]"},
 		{0, OwnerIs{OwnerPeer}, "[migration.Renounce]"},
-		{0, OwnerIs{OwnerUnknown}, "[]"}, // nobody knows whether it is ended
+		{0, OwnerIs{OwnerUnknown}, "[]"}, // unknown whether the migration was aborted
 		{time.Second, TargetTick{}, "[migration.AskOwner]"},
 		{0, OwnerIs{OwnerPeer}, "[migration.Renounce]"},
 		{0, OwnerIs{OwnerElse}, "[migration.KillTargetQEMU migration.SendGone migration.TargetFinished]"},
@@ -205,14 +206,14 @@ func TestPauseLimitIsRaised(t *testing.T) {
 		in = append(in, SourceStatus{Run: Running, Transfer: TransferActive, Sample: Sample{Transferred: round << 20, Remaining: 1 << 30, Total: 1 << 30, Rounds: round, Dirty: 1 << 30}})
 	}
 	if got := drive(s, in...); got != "PrepareTarget AwaitTurn StartTransfer SetPauseLimit Note SetPauseLimit Note SetThrottle Note SetThrottle Note" {
-		t.Error(got)
+		t.Errorf("effects = %q, want the pause limit raised twice, then two throttling steps", got)
 	}
 	if s.Phase() != PhaseCopy || s.limit != 100*time.Millisecond {
 		t.Errorf("phase %v, limit %v", s.Phase(), s.limit)
 	}
 	p := s.Progress(time.Unix(10, 0))
 	if p.Rate != 10<<20 || p.Expected != -1 || p.Rounds != 49 {
-		t.Errorf("%+v", p)
+		t.Errorf("Progress = %+v, want 10 MiB/s, Expected -1 and 49 rounds", p)
 	}
 	drive(s, SourceStatus{Run: Running, Transfer: TransferActive, Sample: Sample{Transferred: 51 << 20, Remaining: 1000, Total: 1 << 30, Rounds: 51}})
 	if s.Phase() != PhaseSettle {
@@ -253,7 +254,7 @@ func TestOptionsValidate(t *testing.T) {
 	}
 }
 
-// TestRecover looks at every combination for what must never be.
+// TestRecover checks the invariants of Recover for every combination of inputs.
 func TestRecover(t *testing.T) {
 	for _, incoming := range []bool{false, true} {
 		for run := RunOther; run <= Sent; run++ {
@@ -300,7 +301,7 @@ func TestRecover(t *testing.T) {
 		{true, Awaiting, TransferActive, OwnerSelf, ActRestart},
 	} {
 		if got := Recover(c.incoming, c.run, c.t, c.owner); got != c.want {
-			t.Errorf("%+v: %v", c, got)
+			t.Errorf("Recover(%+v) = %v, want %v", c, got, c.want)
 		}
 	}
 }
@@ -337,8 +338,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestCheckLooksForTheFilesOfAMachine: one that the target lacks, or has another of, stands
-// against the move; of an earlier version, which does not say, nothing is known.
+// TestCheckLooksForTheFilesOfAMachine checks that a file that is missing or different on the target prevents
+// the migration, and that older nodes, which report no files, pass.
 func TestCheckLooksForTheFilesOfAMachine(t *testing.T) {
 	const iso = "/root/install.iso"
 	for what, c := range map[string]struct {
@@ -354,12 +355,12 @@ func TestCheckLooksForTheFilesOfAMachine(t *testing.T) {
 		got := ""
 		for _, f := range Check(Needs{Name: "sql01", Files: []string{iso}, Medium: iso, MachineType: "q35"}, NodeFacts{Name: "s1", Files: c.from}, NodeFacts{Name: "s2", Files: c.to, MachineTypes: []string{"q35"}}) {
 			if f.Severity != Fault || f.What != "file" {
-				t.Errorf("%s: %+v", what, f)
+				t.Errorf("%s: finding = %+v, want a fault about a file", what, f)
 			}
 			got += f.Text
 		}
 		if got != c.want {
-			t.Errorf("%s: %q", what, got)
+			t.Errorf("%s: Check = %q, want %q", what, got, c.want)
 		}
 	}
 }

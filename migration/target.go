@@ -15,7 +15,7 @@ const (
 	targetPreparing             // the process is being created
 	targetReceiving             // memory is arriving
 	targetLoaded                // complete and paused; waiting for ownership
-	targetStarting              // owns the machine; it must run
+	targetStarting              // the target owns the VM and must resume it
 	targetOver
 )
 
@@ -26,12 +26,12 @@ type Target struct {
 	stage   targetStage
 	since   time.Time // when the stage began
 	silent  time.Time // since when there are no messages from the source; otherwise zero
-	asked   time.Time // when it last asked for the owner
+	asked   time.Time // when the target last queried the owner
 	retried time.Time // when Continue was last tried
-	// renounced is when it last tried to end the migration in the database.
+	// renounced is when the target last tried to abort the migration in the database.
 	renounced time.Time
 	unsure    bool   // a Kill or silence came while the process was being created
-	failed    string // why QEMU did not run the machine
+	failed    string // why QEMU did not run the VM
 }
 
 // NewTarget returns a target that waits for Offered. The options must be valid.
@@ -64,14 +64,14 @@ func (t *Target) Step(now time.Time, in TargetInput) []TargetEffect {
 
 func (t *Target) enter(now time.Time, st targetStage) { t.stage, t.since = st, now }
 
-// end ends the process, informs the source, and finishes.
+// end kills the QEMU process, informs the source, and finishes.
 func (t *Target) end(now time.Time, o TargetOutcome, why string, tell ...TargetEffect) []TargetEffect {
 	t.enter(now, targetOver)
 	effects := append([]TargetEffect{KillTargetQEMU{}}, tell...)
 	return append(effects, TargetFinished{Outcome: o, Reason: why})
 }
 
-// preparing cannot end a process that is just being created: it waits for it.
+// preparing waits until the QEMU process has been created, because it cannot be killed before that.
 func (t *Target) preparing(now time.Time, in TargetInput) []TargetEffect {
 	switch in := in.(type) {
 	case ToldKill, SourceSilent:
@@ -80,7 +80,7 @@ func (t *Target) preparing(now time.Time, in TargetInput) []TargetEffect {
 		return t.end(now, TargetEnded, in.Reason, SendFailed(in))
 	case Prepared:
 		if t.unsure {
-			return t.end(now, TargetEnded, "cancelled while the machine was being created", SendGone{})
+			return t.end(now, TargetEnded, "cancelled while the VM was being created", SendGone{})
 		}
 		t.enter(now, targetReceiving)
 		return []TargetEffect{SendReady{}}
@@ -95,19 +95,19 @@ func (t *Target) receiving(now time.Time, in TargetInput) []TargetEffect {
 	case SourceSilent:
 		return t.end(now, TargetEnded, "the connection to the source was lost: "+in.Reason)
 	case TargetLost:
-		why := "the machine's process on the target ended: " + in.Reason
+		why := "the QEMU process on the target exited: " + in.Reason
 		return t.end(now, TargetEnded, why, SendFailed{Reason: why})
 	case ToldRun:
 		// This is always wrong: ownership passes only to a complete target.
-		const why = "told to run before the machine was complete"
+		const why = "the target was told to run the VM before the transfer was complete"
 		return t.end(now, TargetFromDisk, why, SendFailed{Reason: why})
 	case TargetStatus:
 		switch {
 		case in.Run == Running:
-			const why = "somebody resumed the machine before it was complete"
+			const why = "the VM was resumed before the transfer was complete"
 			return t.end(now, TargetEnded, why, SendFailed{Reason: why})
 		case in.Transfer == TransferFailed:
-			why := "the machine could not be loaded: " + in.Reason
+			why := "the VM could not be loaded: " + in.Reason
 			return t.end(now, TargetEnded, why, SendFailed{Reason: why})
 		case in.Transfer == TransferCompleted && in.Run == Paused:
 			t.enter(now, targetLoaded)
@@ -127,14 +127,14 @@ func (t *Target) loaded(now time.Time, in TargetInput) []TargetEffect {
 	case ToldKill:
 		return t.end(now, TargetEnded, "the source cancelled the migration", SendGone{})
 	case TargetLost:
-		why := "the machine's process on the target ended: " + in.Reason
+		why := "the QEMU process on the target exited: " + in.Reason
 		return t.end(now, TargetEnded, why, SendFailed{Reason: why})
 	case TargetStatus:
 		if mutant.On("target runs unasked") {
 			return t.start(now)
 		}
 		if in.Run == Running {
-			const why = "somebody resumed the machine before it belonged to this node"
+			const why = "the VM was resumed before this node owned it"
 			return t.end(now, TargetEnded, why, SendFailed{Reason: why})
 		}
 	case OwnerIs:
@@ -144,9 +144,9 @@ func (t *Target) loaded(now time.Time, in TargetInput) []TargetEffect {
 		case in.Owner == OwnerElse && !t.renounced.IsZero():
 			return t.end(now, TargetEnded, fmt.Sprintf("the source did not answer for %v, so the migration was ended", t.o.Patience), SendGone{})
 		case in.Owner == OwnerElse:
-			return t.end(now, TargetEnded, "the machine does not belong to this node, and this migration can no longer change that", SendGone{})
+			return t.end(now, TargetEnded, "the VM does not belong to this node, and this migration can no longer change that", SendGone{})
 		case in.Owner == OwnerPeer && !t.silent.IsZero() && now.Sub(t.silent) > t.o.Patience && now.Sub(t.renounced) >= t.o.Retry:
-			// A source that hangs could continue and still switch the machine over.
+			// A source that hangs could continue and still switch the VM over.
 			t.asked, t.renounced = now, now
 			return []TargetEffect{Renounce{}}
 		}
@@ -164,7 +164,7 @@ func (t *Target) start(now time.Time) []TargetEffect {
 	return []TargetEffect{Continue{}}
 }
 
-// starting owns the machine; messages of the source no longer matter.
+// starting resumes the VM, which the target now owns. Messages from the source are ignored.
 func (t *Target) starting(now time.Time, in TargetInput) []TargetEffect {
 	switch in := in.(type) {
 	case TargetStatus:
@@ -173,13 +173,13 @@ func (t *Target) starting(now time.Time, in TargetInput) []TargetEffect {
 			return []TargetEffect{SendRunning{}, Announce{}, TargetFinished{Outcome: TargetRuns}}
 		}
 	case TargetLost:
-		why := "the machine's process on the target ended: " + in.Reason
+		why := "the QEMU process on the target exited: " + in.Reason
 		return t.end(now, TargetFromDisk, why, SendFailed{Reason: why})
 	case ContinueFailed:
 		t.failed = in.Reason
 	}
 	if now.Sub(t.since) > t.o.StartTimeout {
-		why := fmt.Sprintf("the machine did not run within %v: %s", t.o.StartTimeout, t.failed)
+		why := fmt.Sprintf("the VM did not run within %v: %s", t.o.StartTimeout, t.failed)
 		return t.end(now, TargetFromDisk, why, SendFailed{Reason: why})
 	}
 	if now.Sub(t.retried) < t.o.Retry {

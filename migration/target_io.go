@@ -5,21 +5,21 @@ type TargetInput interface{ targetInput() }
 
 // Inputs of a Target.
 type (
-	// Offered means that the source asks for the machine to be created.
+	// Offered means that the source asks for the VM to be created.
 	Offered struct{}
-	// Prepared means that the machine's process is ready to receive.
+	// Prepared means that the VM's process is ready to receive.
 	Prepared struct{}
-	// PrepareFailed means that it could not be created; its remains have ended.
+	// PrepareFailed means that the QEMU process could not be created and was cleaned up.
 	PrepareFailed struct{ Reason string }
 	// TargetStatus is what QEMU reports.
 	TargetStatus struct {
 		Run      Run
 		Transfer Transfer
-		Reason   string // of a failure
+		Reason   string // why the transfer failed
 	}
 	// TargetLost means that the target's process has ended.
 	TargetLost struct{ Reason string }
-	// ToldRun is the source's message that this end owns the machine.
+	// ToldRun is the source's message that this end owns the VM.
 	ToldRun struct{}
 	// ToldKill is the source's request to end the process.
 	ToldKill struct{}
@@ -27,7 +27,7 @@ type (
 	SourceSilent struct{ Reason string }
 	// OwnerIs is the answer to AskOwner.
 	OwnerIs struct{ Owner Owner }
-	// ContinueFailed means that QEMU could not run the machine.
+	// ContinueFailed means that QEMU could not run the VM.
 	ContinueFailed struct{ Reason string }
 	// TargetTick reports the time. It is needed about every 100 ms.
 	TargetTick struct{}
@@ -50,13 +50,13 @@ type TargetEffect interface{ targetEffect() }
 
 // Effects of a Target. They are executed in this order.
 type (
-	// Prepare means: create the machine's process, paused, and make it listen.
+	// Prepare means: create the VM's process, paused, and make it listen.
 	Prepare struct{}
-	// SendReady tells the source that the machine's process is ready.
+	// SendReady tells the source that the VM's process is ready.
 	SendReady struct{}
-	// SendLoaded tells the source that the machine is complete and paused.
+	// SendLoaded tells the source that the VM is complete and paused.
 	SendLoaded struct{}
-	// SendRunning tells the source that the machine runs here.
+	// SendRunning tells the source that the VM runs here.
 	SendRunning struct{}
 	// SendGone tells the source that the process here has ended.
 	SendGone struct{}
@@ -64,14 +64,14 @@ type (
 	SendFailed struct{ Reason string }
 	// KillTargetQEMU means: end the process and wait until it is gone.
 	KillTargetQEMU struct{}
-	// Continue means: resume the machine. This end owns it.
+	// Continue means: resume the VM. This end owns it.
 	Continue struct{}
-	// Announce means: tell the switches where the machine is now.
+	// Announce means: announce the VM's new location to the network switches.
 	Announce struct{}
-	// AskOwner means: ask the database who owns the machine.
+	// AskOwner means: ask the database who owns the VM.
 	AskOwner struct{}
 	// Renounce means: end the migration in the database, so that its switch can no longer be
-	// committed, and then ask who owns the machine, as AskOwner does.
+	// committed, and then ask who owns the VM, as AskOwner does.
 	Renounce struct{}
 	// TargetFinished is the last effect.
 	TargetFinished struct {
@@ -98,13 +98,13 @@ type TargetOutcome int
 
 // The outcomes on the target.
 const (
-	// TargetNone: it has not ended.
+	// TargetNone: the migration has not ended.
 	TargetNone TargetOutcome = iota
-	// TargetRuns: the machine runs here.
+	// TargetRuns: the VM runs here.
 	TargetRuns
-	// TargetEnded: the process was ended; the machine does not belong to this end.
+	// TargetEnded: the process was ended; the VM does not belong to this end.
 	TargetEnded
-	// TargetFromDisk: this end owns the machine but has lost its memory: it must be started from its disk.
+	// TargetFromDisk: this end owns the VM but has lost its memory: it must be started from its disk.
 	TargetFromDisk
 )
 

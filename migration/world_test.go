@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// world is both ends of a migration with two QEMUs, the control connection, the
-// relay and the database as they were found to behave, and the faults.
+// world simulates a migration: both ends, their QEMUs as observed in practice, the control connection, the
+// relay, the database and faults.
 type world struct {
 	t   *rapid.T
 	now time.Time
@@ -37,7 +37,7 @@ type world struct {
 	owner    Owner // as the source sees it
 	inFlight bool  // a proposal that may still be committed
 	asked    bool  // the source awaits an answer
-	askOwner bool  // the target awaits one
+	askOwner bool  // the target awaits a response to AskOwner
 	// renounced: the target ended the migration, and no switch is committed any more.
 	renounced bool
 
@@ -45,7 +45,7 @@ type world struct {
 	tgtOutcome TargetOutcome
 	faults     bool // whether faults may still happen
 	murdered   bool // a fault killed a QEMU
-	usurped    bool // a fault gave the machine to a third node
+	usurped    bool // a fault gave the VM to a third node
 }
 
 func newWorld(t *rapid.T) *world {
@@ -94,7 +94,7 @@ func (w *world) tell(in TargetInput) {
 	}
 }
 
-// say puts a message of the target on it.
+// say puts a message of the target on the control connection.
 func (w *world) say(in SourceInput) {
 	if w.control {
 		w.toSource = append(w.toSource, in)
@@ -193,7 +193,7 @@ func (w *world) breakRelay() {
 		w.srcTransfer = TransferFailed
 		switch {
 		case !w.pauseFirst:
-			w.srcRun = Running // by itself
+			w.srcRun = Running // QEMU resumes automatically
 		case w.srcRun == Finishing:
 			w.srcRun = Sent
 		}
@@ -229,7 +229,7 @@ func (w *world) advance() {
 	}
 }
 
-// report is what the agents' polling of QEMU says.
+// report delivers the status that the agents poll from QEMU.
 func (w *world) report() {
 	if w.srcDead {
 		w.doSource(SourceLost{Reason: "killed"})
@@ -259,7 +259,7 @@ func (w *world) deliver() {
 	}
 }
 
-// commit is the database taking a proposal.
+// commit simulates the database committing a proposal.
 func (w *world) commit() {
 	if w.inFlight && w.owner == OwnerSelf && !w.renounced {
 		w.note("committed")
@@ -268,8 +268,8 @@ func (w *world) commit() {
 	w.inFlight = false
 }
 
-// answer tells the source what became of its proposal. final makes the database
-// refuse it for good if it was not committed.
+// answer delivers the result of the proposal to the source. With final, an uncommitted proposal is refused
+// permanently.
 func (w *world) answer(known, final bool) {
 	if !w.asked {
 		return
@@ -317,7 +317,7 @@ func (w *world) tick(d time.Duration) {
 	w.doTarget(TargetTick{})
 }
 
-// check is what must hold at every moment.
+// check verifies the invariants that must always hold.
 func (w *world) check() {
 	if w.srcRun == Running && !w.srcDead && w.tgtRun == Running && !w.tgtDead {
 		w.fail("both ends run")

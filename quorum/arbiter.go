@@ -7,28 +7,28 @@ import (
 	"quorate/internal/mutant"
 )
 
-// Beat is the witness's heartbeat block: who hosts the witness, and a counter that changes while
-// the host works.
+// Beat is the witness's heartbeat block: the node that hosts the witness, and a counter that changes while
+// that node is alive.
 type Beat struct {
-	// Generation is raised at each takeover; 0: nobody has hosted it yet.
+	// Generation is incremented at each takeover. It is 0 if no node has hosted the witness yet.
 	Generation uint64
 	Host       uint64
 	Counter    uint64
 	// Released is set by a host that has released the witness.
 	Released bool
-	// Incarnation of the cluster and Voter identify the witness, because another one may follow at
-	// the same place. Both are 0 if nobody has hosted it yet.
+	// Incarnation (of the cluster) and Voter identify the witness, because a later witness may reuse the same
+	// location. Both are 0 if no node has hosted the witness yet.
 	Incarnation, Voter uint64
 }
 
-// Precedes tells whether a voter belongs to an earlier witness than the present one at this place:
-// its node has not heard yet that it was replaced. With different incarnations of the cluster
-// nothing follows, because Force begins with a copy that may be old.
+// Precedes reports whether voter is an earlier witness than the one now at this location, so its host has not
+// yet learned of the replacement. It returns false across cluster incarnations, because Force starts from a
+// database copy that may be stale.
 func (b Beat) Precedes(incarnation, voter uint64) bool {
 	return b.Incarnation == incarnation && b.Voter > voter
 }
 
-// Timing has the times of the arbitration.
+// Timing holds the timeouts of witness arbitration.
 type Timing struct {
 	// Window is how long the block must have been unchanged.
 	Window time.Duration
@@ -40,9 +40,9 @@ type Timing struct {
 // Situation is what a node knows of the cluster when it decides.
 type Situation struct {
 	Self uint64
-	// Leader is the leading node, or 0 if there was no message of a leader within an election timeout.
+	// Leader is the leader's node ID, or 0 if no leader was heard from within an election timeout.
 	Leader uint64
-	// Voter tells whether the witness has a vote, or should get one.
+	// Wanted reports whether the witness has a vote or should get one.
 	Wanted bool
 }
 
@@ -60,10 +60,10 @@ type Decision struct {
 type Arbiter struct {
 	timing Timing
 	beat   Beat
-	since  time.Time // first read of the present block
+	since  time.Time // time of the first read of the current block
 	last   time.Time // latest read
 	known  bool
-	first  bool // the latest read was the first of the present block
+	first  bool // the latest read was the first to return the current block
 }
 
 // NewArbiter makes an arbiter that has not read the block yet.
@@ -82,30 +82,30 @@ func (a *Arbiter) Saw(began time.Time, b Beat) {
 	a.last = began
 }
 
-// SawUntil says when the latest read ended. The host may have written the block until then, so the
-// window of a block that is new begins no earlier.
+// SawUntil records when the latest read ended. The host may have written the block up to that time, so the
+// window for a changed block starts no earlier.
 func (a *Arbiter) SawUntil(ended time.Time) {
 	if a.first {
 		a.since = ended
 	}
 }
 
-// WindowEnd returns when a read can first prove that the present block has stood still.
+// WindowEnd returns the earliest time at which a read can prove that the heartbeat has stopped.
 func (a *Arbiter) WindowEnd() time.Time { return a.since.Add(a.timing.Window) }
 
-// Lost means that the block could not be read: then it may have changed.
+// Lost records a failed read of the block, which may have changed in the meantime.
 func (a *Arbiter) Lost() { a.known = false }
 
 // Beat returns the latest block.
 func (a *Arbiter) Beat() (Beat, bool) { return a.beat, a.known }
 
-// Decide tells whether the witness may be taken over now.
+// Decide reports whether the witness may be taken over now.
 func (a *Arbiter) Decide(s Situation) Decision {
 	if !a.known || !s.Wanted {
 		return Decision{Why: "the witness's block has not been read"}
 	}
 	still := max(a.last.Sub(a.since), 0)
-	first := s.Leader == 0 || s.Leader == s.Self // the node whose turn it is
+	first := s.Leader == 0 || s.Leader == s.Self // this node has priority for the takeover
 	switch {
 	case a.beat.Generation == 0:
 		return Decision{Take: first || still >= a.timing.Window, Why: "nobody hosts the witness yet"}

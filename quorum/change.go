@@ -6,7 +6,7 @@ import (
 	"quorate/internal/mutant"
 )
 
-// Configuration is the present membership of the raft group.
+// Configuration is the current membership of the raft group.
 type Configuration struct {
 	Voters, Learners []uint64
 	// Outgoing are the previous voters while several votes change at once (joint consensus): a
@@ -38,13 +38,13 @@ type Change struct {
 type View struct {
 	Now    Configuration
 	Leader uint64
-	// Members are all that should be in the group, with or without a vote.
+	// Members are all desired members of the raft group, voters and learners.
 	Members []uint64
-	// Leaving are those of them that will be removed, and get no vote meanwhile.
+	// Leaving are the members that are about to be removed. They are not given a vote.
 	Leaving []uint64
-	// Voters are those that should have a vote.
+	// Voters are the members that should have a vote.
 	Voters []uint64
-	// Ready tells who answers and has caught up.
+	// Ready holds the members that are reachable and have caught up.
 	Ready map[uint64]bool
 }
 
@@ -100,19 +100,19 @@ func Next(v View) []Change {
 		if heir != 0 {
 			return []Change{{Transfer, heir}}
 		}
-		return v.company(give)
+		return v.promoteSuccessors(give)
 	}
 	for _, step := range [][]Change{append(slices.Clone(give), take...), give} {
-		if len(step) > 0 && v.stands(step) {
+		if len(step) > 0 && v.keepsQuorum(step) {
 			return step
 		}
 	}
 	return nil
 }
 
-// company gives votes to others when the leader must lose its own, and to one more if the number
-// would be even: with two voters, neither can be lost.
-func (v View) company(give []Change) []Change {
+// promoteSuccessors returns the promotions to make when the leader must lose its vote. It promotes one more
+// learner if the number of voters would be even, because two voters tolerate no failure.
+func (v View) promoteSuccessors(give []Change) []Change {
 	if len(give) == 0 {
 		return nil
 	}
@@ -124,13 +124,13 @@ func (v View) company(give []Change) []Change {
 			give = append(give, Change{Promote, id})
 		}
 	}
-	if !v.stands(give) {
+	if !v.keepsQuorum(give) {
 		return nil
 	}
 	return give
 }
 
-// Made tells whether a configuration shows that a step was made.
+// Made reports whether configuration c already reflects all changes of step.
 func Made(c Configuration, step []Change) bool {
 	for _, ch := range step {
 		voter, learner := slices.Contains(c.Voters, ch.ID), slices.Contains(c.Learners, ch.ID)
@@ -152,8 +152,8 @@ func Made(c Configuration, step []Change) bool {
 	return true
 }
 
-// stands tells whether the members that are ready are a majority of the voters after a step.
-func (v View) stands(step []Change) bool {
+// keepsQuorum reports whether the ready members are a majority of the voters after step.
+func (v View) keepsQuorum(step []Change) bool {
 	after := Standing{Here: map[uint64]bool{v.Leader: true}}
 	lost := map[uint64]bool{}
 	for _, c := range step {

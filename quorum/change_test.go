@@ -6,8 +6,8 @@ import (
 	"testing/quick"
 )
 
-// apply does a step to a configuration, as raft does: first the joint one, where
-// several votes change, then the new one.
+// apply applies a step to a configuration as raft does. It returns the joint configuration (if several votes
+// change) and the final one.
 func apply(c Configuration, step []Change) (joint, after Configuration) {
 	after = Configuration{Voters: slices.Clone(c.Voters), Learners: slices.Clone(c.Learners)}
 	for _, ch := range step {
@@ -28,9 +28,9 @@ func apply(c Configuration, step []Change) (joint, after Configuration) {
 	return joint, after
 }
 
-// TestChangesReachWhatIsWanted walks random configurations to random wishes: it
-// arrives, and never removes the leader.
-func TestChangesReachWhatIsWanted(t *testing.T) {
+// TestChangesReachDesiredConfiguration checks that Next leads from a random configuration to a random desired
+// one and never removes the leader.
+func TestChangesReachDesiredConfiguration(t *testing.T) {
 	subset := func(bits uint8) (s []uint64) {
 		for i := range uint64(6) {
 			if bits>>i&1 == 1 {
@@ -92,9 +92,9 @@ func TestVoteIsNotTakenWhereItWouldStopTheCluster(t *testing.T) {
 	}
 }
 
-// TestModesChangeWithoutAWeakerMoment walks between all modes, with all members
-// there: no step is survived by fewer losses than before or after.
-func TestModesChangeWithoutAWeakerMoment(t *testing.T) {
+// TestModeChangeKeepsFaultTolerance checks that, with all members up, no step between two modes tolerates
+// fewer failures than the start or the end.
+func TestModeChangeKeepsFaultTolerance(t *testing.T) {
 	for nodes := 2; nodes <= 6; nodes++ {
 		for _, from := range Modes() {
 			for _, to := range Modes() {
@@ -111,8 +111,8 @@ func TestModesChangeWithoutAWeakerMoment(t *testing.T) {
 	}
 }
 
-// TestStandingIsWhatCountingSays compares with trying every set of losses.
-func TestStandingIsWhatCountingSays(t *testing.T) {
+// TestStandingMatchesBruteForce checks Standing against trying every set of failures.
+func TestStandingMatchesBruteForce(t *testing.T) {
 	check := func(voters, outgoing, here uint8) bool {
 		set := func(bits uint8) (s []uint64) {
 			for i := range uint64(6) {
@@ -158,9 +158,9 @@ func TestStandingIsWhatCountingSays(t *testing.T) {
 	}
 }
 
-// TestWhoLeavesGetsNoVoteForCompany: beside a leader that loses its vote an even number of others
-// gets one more, and never one that is to be removed.
-func TestWhoLeavesGetsNoVoteForCompany(t *testing.T) {
+// TestLeavingMemberIsNotPromoted checks that the extra vote given while the leader is demoted never goes to a
+// member that is being removed.
+func TestLeavingMemberIsNotPromoted(t *testing.T) {
 	ready := map[uint64]bool{1: true, 2: true, 3: true, 4: true, 5: true}
 	v := View{Now: Configuration{Voters: []uint64{5}, Learners: []uint64{1, 2, 3, 4}}, Leader: 5, Members: []uint64{1, 2, 3, 4}, Voters: []uint64{1, 2, 4}, Ready: ready}
 	if got, want := Next(v), []Change{{Promote, 1}, {Promote, 2}, {Promote, 4}, {Promote, 3}}; !slices.Equal(got, want) {

@@ -13,23 +13,23 @@ const MaxNodeVotes = 9
 // is lost, it keeps its vote, and can later start alone with the witness.
 const minWithWitness = 3
 
-// Node is what the vote of a node depends on.
+// Node holds the properties of a node that determine its vote.
 type Node struct {
 	ID uint64
 	// Site is the node's fault domain, or empty: nodes of one site may fail together.
 	Site string
-	// Here: it answers and has caught up.
+	// Here is true if the node is reachable and has caught up.
 	Here bool
-	// Leaving: it will be removed and counts as a node without a vote, so the votes of the others
-	// are made odd without it.
+	// Leaving is true if the node is about to be removed. It gets no vote, and the remaining nodes get an odd
+	// number of votes.
 	Leaving bool
 }
 
-// Electorate is everything on which the votes depend.
+// Electorate is the input of Assign.
 type Electorate struct {
 	Mode  Mode
 	Nodes []Node
-	// Witness is 0 if there is none; WitnessHere tells whether it is hosted and has caught up.
+	// Witness is 0 if there is none; WitnessHere reports whether it is hosted and has caught up.
 	Witness     uint64
 	WitnessHere bool
 	// Leader never loses its vote to another node; 0: unknown.
@@ -56,7 +56,7 @@ const (
 	NotReached    Reason = "no node hosts it, or it has not caught up"
 )
 
-// Assignment is who should have a vote, and why each member has one or none.
+// Assignment lists the desired voters, and why each member has or lacks a vote.
 type Assignment struct {
 	Voters []uint64 // sorted
 	Why    map[uint64]Reason
@@ -72,7 +72,7 @@ func Assign(e Electorate) Assignment {
 		for _, n := range e.Nodes {
 			a.Why[n.ID] = VotesAlone
 		}
-		a.give(e.Witness, VotesAlone)
+		a.addVoter(e.Witness, VotesAlone)
 		return a
 	}
 	var here []Node
@@ -86,7 +86,7 @@ func Assign(e Electorate) Assignment {
 		}
 	}
 	witness := e.Mode.NeedsWitness() && e.Witness != 0
-	order := e.order(here)
+	order := e.voteOrder(here)
 	votes := min(len(order), MaxNodeVotes)
 	byWitness := witness && e.WitnessHere && votes%2 == 0
 	if votes%2 == 0 && !byWitness {
@@ -95,7 +95,7 @@ func Assign(e Electorate) Assignment {
 	for i, id := range order {
 		switch {
 		case i < votes:
-			a.give(id, VotesHere)
+			a.addVoter(id, VotesHere)
 		case i >= MaxNodeVotes:
 			a.Why[id] = NotMany
 		default:
@@ -108,23 +108,23 @@ func Assign(e Electorate) Assignment {
 			a.Why[e.Witness] = NotOdd
 		}
 		if byWitness {
-			a.give(e.Witness, VotesEven)
+			a.addVoter(e.Witness, VotesEven)
 		}
-		a.fill(e, order)
+		a.ensureMinVoters(e, order)
 	}
 	slices.Sort(a.Voters)
 	return a
 }
 
-func (a *Assignment) give(id uint64, why Reason) {
+func (a *Assignment) addVoter(id uint64, why Reason) {
 	a.Voters = append(a.Voters, id)
 	a.Why[id] = why
 }
 
-// fill keeps at least three voters in a cluster with a witness: first with nodes that are up, then
-// the witness, then nodes that are down and still have a vote. If there are not three, one voter is
-// better than two.
-func (a *Assignment) fill(e Electorate, here []uint64) {
+// ensureMinVoters keeps at least three voters in a cluster with a witness. It adds nodes that are up, then
+// the witness, then nodes that are down but still vote. If three cannot be reached it changes nothing,
+// because one voter is better than two.
+func (a *Assignment) ensureMinVoters(e Electorate, here []uint64) {
 	if len(a.Voters) >= minWithWitness {
 		return
 	}
@@ -135,7 +135,7 @@ func (a *Assignment) fill(e Electorate, here []uint64) {
 	}
 	add := func(id uint64, why Reason) {
 		if len(a.Voters) < minWithWitness && !slices.Contains(a.Voters, id) {
-			a.give(id, why)
+			a.addVoter(id, why)
 		}
 	}
 	for _, id := range here {
@@ -154,10 +154,10 @@ func (a *Assignment) fill(e Electorate, here []uint64) {
 	}
 }
 
-// order sorts nodes in the order in which they get votes: the leader first, then one from each site
+// voteOrder sorts nodes in the order in which they get votes: the leader first, then one from each site
 // in turn. Within a site, nodes that already vote come first, so that votes do not move
 // unnecessarily.
-func (e Electorate) order(here []Node) []uint64 {
+func (e Electorate) voteOrder(here []Node) []uint64 {
 	rank := func(n Node) int {
 		switch {
 		case n.ID == e.Leader:

@@ -9,7 +9,7 @@ import (
 
 const witness = 1 << 32
 
-// cluster is nodes, perhaps a witness, and the configuration that they have.
+// cluster simulates nodes, an optional witness and their raft configuration.
 type cluster struct {
 	t      *testing.T
 	mode   Mode
@@ -66,8 +66,8 @@ func (c *cluster) next() (step []Change, wanted []uint64) {
 	return Next(v), v.Voters
 }
 
-// walk makes changes until none is wanted, and returns how many losses were
-// survived at the least. A witness that leads and need not gives leadership away.
+// walk applies changes until none is left, and returns the lowest fault tolerance seen. A witness that leads
+// unnecessarily transfers leadership.
 func (c *cluster) walk() int {
 	c.t.Helper()
 	least := c.standing().Survives()
@@ -100,7 +100,7 @@ func (c *cluster) walk() int {
 	return 0
 }
 
-// settle is walk where members went or came, with the checks that hold then.
+// settle calls walk after members failed or returned, and checks the invariants.
 func (c *cluster) settle() {
 	c.t.Helper()
 	before := c.standing()
@@ -114,7 +114,7 @@ func (c *cluster) settle() {
 	}
 }
 
-// lose takes a member away; another leads if it led.
+// lose fails a member, and elects a new leader if necessary.
 func (c *cluster) lose(id uint64) {
 	c.here[id] = false
 	c.story = append(c.story, fmt.Sprintf("%d is lost", id))
@@ -133,7 +133,7 @@ func TestFiveNodesLostOneAfterTheOther(t *testing.T) {
 	for _, mode := range []Mode{NodeMajority, NodeAndDiskMajority} {
 		c := newCluster(t, 5, mode)
 		for range 4 {
-			// The worst that does not stop it, and the leader where that may be.
+			// Fail the leader, or another voter if losing the leader would lose quorum.
 			victim := c.leader
 			if slices.Contains(c.standing().Fatal(), victim) {
 				if mode.NeedsWitness() {
@@ -164,14 +164,15 @@ func TestOfTwoNodesAndAWitnessTheLostOneKeepsItsVote(t *testing.T) {
 	if why := Assign(c.electorate()).Why[2]; why != VotesToReturn {
 		t.Fatalf("the reason is %q", why)
 	}
-	// The other comes up alone, through the witness.
+	// The failed node can start alone with the witness.
 	if alone := (Standing{Now: c.now, Here: map[uint64]bool{2: true, witness: true}}); !alone.Stands() {
 		t.Fatal("it cannot come up alone")
 	}
 }
 
-// TestWhoLeavesHasNoVote: nor do the others have as many as if it stayed.
-func TestWhoLeavesHasNoVote(t *testing.T) {
+// TestLeavingNodeHasNoVote checks that a leaving node has no vote and is not counted when the others get
+// theirs.
+func TestLeavingNodeHasNoVote(t *testing.T) {
 	nodes := func(n uint64) (out []Node) {
 		for id := range n {
 			out = append(out, Node{ID: id + 1, Here: true})
@@ -189,8 +190,8 @@ func TestWhoLeavesHasNoVote(t *testing.T) {
 		{NodeAndDiskMajority, 3, 3, true, []uint64{1, 2, witness}},
 		{NodeAndDiskMajority, 3, 3, false, []uint64{1, 2, witness}},
 		{NodeAndDiskMajority, 2, 2, true, []uint64{1}},
-		{NodeAndDiskMajority, 2, 2, false, []uint64{1}}, // it does not come back
-		{NodeMajority, 2, 1, true, []uint64{2}},         // be it the leader
+		{NodeAndDiskMajority, 2, 2, false, []uint64{1}}, // the node stays down
+		{NodeMajority, 2, 1, true, []uint64{2}},         // even the leader
 	} {
 		e := Electorate{Mode: c.mode, Nodes: nodes(c.nodes), Leader: 1}
 		if c.mode.NeedsWitness() {
@@ -215,7 +216,7 @@ func TestOfTheLastTwoWithoutWitnessOneVotes(t *testing.T) {
 		t.Fatalf("%v vote, the loss of %v is fatal", c.now.Voters, c.standing().Fatal())
 	}
 	if why := Assign(c.electorate()).Why; why[2] != NotEven || why[3] != NotAway {
-		t.Fatalf("%v", why)
+		t.Fatalf("Assign reasons = %v, want NotEven for node 2 and NotAway for node 3", why)
 	}
 }
 
@@ -226,9 +227,9 @@ func TestDiskOnlyGivesTheWitnessTheOnlyVote(t *testing.T) {
 	}
 }
 
-// TestVotesUnderRandomLosses loses and brings back members at random, with and
-// without time to adapt. settle checks that no change makes the next loss worse;
-// here: votes are odd, a witness has company, and the leader keeps its vote.
+// TestVotesUnderRandomLosses fails and restores members at random, with and without time to adapt. It checks
+// that the number of votes is odd, that the witness is not the only voter, and that the leader keeps its
+// vote. settle checks that no change reduces fault tolerance.
 func TestVotesUnderRandomLosses(t *testing.T) {
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -278,8 +279,8 @@ func TestVotesUnderRandomLosses(t *testing.T) {
 	}
 }
 
-// TestVotesAreSpreadOverSites: of 64 nodes nine vote, from each site as many as
-// from another, and a lost voter is replaced from its own site.
+// TestVotesAreSpreadOverSites checks that nine of 64 nodes vote, evenly spread over the sites, and that a
+// failed voter is replaced from its own site.
 func TestVotesAreSpreadOverSites(t *testing.T) {
 	e := Electorate{Mode: NodeMajority, Leader: 40}
 	for id := range uint64(64) {

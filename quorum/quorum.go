@@ -1,14 +1,13 @@
-// Package quorum calculates votes and arbitrates the witness: which voters a mode needs, how many
-// of them are a majority, which change of the configuration comes next, and when a node may take
-// over the witness.
+// Package quorum calculates votes and arbitrates the witness: which voters a mode needs, how many of them are
+// a majority, which configuration change comes next, and when a node may take over the witness.
 //
-// It is pure. cluster (the controller), quorum/witness (which executes the arbitration) and code
-// that shows votes to operators call it. It identifies voters by number, and knows nothing of raft,
-// disks or machines.
+// The package is pure. Its callers are the controller in package cluster, quorum/witness (which executes the
+// arbitration) and code that shows votes to operators. It identifies voters by ID, and knows nothing of raft,
+// disks or VMs.
 //
-// Traps: the quorum that counts is raft's present configuration (Standing), not the wanted one
-// (Assign). Steps lead from one to the other, one at a time (Next). Votes depend on who answers in
-// raft, not on who counts as up: a node whose noded has ended is down, but its vote still counts.
+// Caveats: the effective quorum is raft's current configuration (Standing), not the desired one (Assign).
+// Next moves from one to the other a step at a time. Votes depend on which members respond in raft, not on
+// which nodes are considered up: a node whose noded has exited is down, but still votes.
 package quorum
 
 import (
@@ -26,7 +25,8 @@ const (
 	NodeMajority Mode = "node-majority"
 	// NodeAndDiskMajority: every node has a vote, and so has the witness.
 	NodeAndDiskMajority Mode = "node-and-disk-majority"
-	// NodeAndShareMajority: the same, with the witness on a file system that all nodes mount.
+	// NodeAndShareMajority: every node has a vote, and so has a witness on a file system that all nodes
+	// mount.
 	NodeAndShareMajority Mode = "node-and-share-majority"
 	// DiskOnly: only the witness has a vote.
 	DiskOnly Mode = "disk-only"
@@ -43,13 +43,13 @@ func ParseMode(s string) (Mode, error) {
 	return "", fmt.Errorf("%q is not a quorum mode: use one of %v", s, Modes())
 }
 
-// NeedsWitness tells whether the mode has a witness.
+// NeedsWitness reports whether the mode has a witness.
 func (m Mode) NeedsWitness() bool { return m.OnDisk() || m.OnShare() }
 
-// OnDisk tells whether the mode has a witness on a LUN.
+// OnDisk reports whether the mode has a witness on a LUN.
 func (m Mode) OnDisk() bool { return m == NodeAndDiskMajority || m == DiskOnly }
 
-// OnShare tells whether the mode has a witness on a share.
+// OnShare reports whether the mode has a witness on a share.
 func (m Mode) OnShare() bool { return m == NodeAndShareMajority }
 
 // Needed is how many of total votes are a majority.
@@ -63,7 +63,7 @@ type Candidate struct {
 	Size int64
 	// SeenBy counts the nodes that see the LUN.
 	SeenBy int
-	// Unsuitable is why it cannot be the witness, or empty.
+	// Unsuitable is the reason why the LUN cannot be the witness, or empty.
 	Unsuitable string
 }
 

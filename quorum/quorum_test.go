@@ -49,8 +49,8 @@ func watch(a *Arbiter, from time.Time, n int, beat func(i int) Beat) time.Time {
 	return from
 }
 
-// TestWindowBeginsWhenTheFirstReadEnds: the host may have written the block while a slow read was
-// under way.
+// TestWindowBeginsWhenTheFirstReadEnds checks that the window allows for a write by the host during a slow
+// read.
 func TestWindowBeginsWhenTheFirstReadEnds(t *testing.T) {
 	t0, still := time.Unix(1000, 0), Beat{Generation: 3, Host: 2, Counter: 9}
 	ended := t0.Add(500 * time.Millisecond)

@@ -2,26 +2,26 @@ package quorum
 
 import "slices"
 
-// Standing is the state of the votes at one moment.
+// Standing is a snapshot of the voters and their availability.
 type Standing struct {
 	Now Configuration
 	// Here tells which voters are available.
 	Here map[uint64]bool
 }
 
-// halves are the sets that each need a majority: one, or two while votes change.
-func (s Standing) halves() [][]uint64 {
+// voterSets returns the sets that each need a majority: one, or two during joint consensus.
+func (s Standing) voterSets() [][]uint64 {
 	if len(s.Now.Outgoing) > 0 {
 		return [][]uint64{s.Now.Voters, s.Now.Outgoing}
 	}
 	return [][]uint64{s.Now.Voters}
 }
 
-// spare is how many of the available voters may fail, whichever they are, or less than 0 if there
-// is no majority. but counts as failed.
-func (s Standing) spare(but uint64) int {
+// tolerance returns how many more available voters may fail, or a negative number if there is no majority.
+// The voter but is treated as failed.
+func (s Standing) tolerance(but uint64) int {
 	spare := len(s.Now.Voters)
-	for _, half := range s.halves() {
+	for _, half := range s.voterSets() {
 		have := 0
 		for _, id := range half {
 			if s.Here[id] && id != but {
@@ -33,11 +33,11 @@ func (s Standing) spare(but uint64) int {
 	return spare
 }
 
-// Stands tells whether there is a majority.
-func (s Standing) Stands() bool { return s.spare(0) >= 0 }
+// Stands reports whether there is a majority.
+func (s Standing) Stands() bool { return s.tolerance(0) >= 0 }
 
 // Survives is how many more failures the cluster survives, whichever members fail.
-func (s Standing) Survives() int { return max(s.spare(0), 0) }
+func (s Standing) Survives() int { return max(s.tolerance(0), 0) }
 
 // Fatal returns the voters, sorted, whose failure alone would end the quorum. It is empty if there
 // is no quorum.
@@ -46,9 +46,9 @@ func (s Standing) Fatal() []uint64 {
 		return nil
 	}
 	var out []uint64
-	for _, half := range s.halves() {
+	for _, half := range s.voterSets() {
 		for _, id := range half {
-			if s.Here[id] && s.spare(id) < 0 && !slices.Contains(out, id) {
+			if s.Here[id] && s.tolerance(id) < 0 && !slices.Contains(out, id) {
 				out = append(out, id)
 			}
 		}

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// Balancing moves machines from loaded nodes to others if that is worth it. The demand of a machine
+// Balancing moves VMs from loaded nodes to others if that is worth it. The demand of a VM
 // is what it used, increased by the share of time in which work on its node had to wait: on another
-// node, a machine that waits would use more. The load of a node is the sum of the demands of its
-// machines. A target must be less loaded with the machine than the source was with it, by a minimum
-// difference. So moving a machine back is never worth it.
+// node, a VM that waits would use more. The load of a node is the sum of the demands of its
+// VMs. A target must be less loaded with the VM than the source was with it, by a minimum
+// difference. So moving a VM back is never worth it.
 
-// Load is what something uses, averaged over some time.
+// Load is CPU and memory usage, averaged over time.
 type Load struct {
-	CPUMilli  int64 `json:"cpu_milli"` // thousandths of a processor
+	CPUMilli  int64 `json:"cpu_milli"` // thousandths of a CPU
 	MemoryMiB int64 `json:"memory_mib"`
 }
 
@@ -31,31 +31,31 @@ func Smooth(average, now float64, passed, window time.Duration) float64 {
 // Host is a node to balance.
 type Host struct {
 	ID uint64
-	// Has is its capacity, Used the part that is in use.
+	// Has is the node's capacity, and Used the part in use.
 	Has, Used Load
-	// CPUStalled and MemoryStalled are the shares of time, in thousandths, in which some of its
-	// work waited for these.
+	// CPUStalled and MemoryStalled are the fractions of time, in thousandths, in which some tasks on the node
+	// waited for CPU or memory.
 	CPUStalled, MemoryStalled int64
-	// Gives: machines may leave it. Takes: machines may come to it.
+	// Gives is true if VMs may migrate off the node, and Takes if they may migrate to it.
 	Gives, Takes bool
 }
 
-// Guest is a machine that may move.
+// Guest is a VM that may move.
 type Guest struct {
 	Name string
 	Host uint64
 	Used Load
 }
 
-// Eagerness sets how large a difference must be until machines move.
+// Eagerness sets how large a difference must be until VMs move.
 type Eagerness struct {
-	// Above: machines leave a node when its load is higher than this, in thousandths of the node;
+	// Above: VMs leave a node when its load is higher than this, in thousandths of the node;
 	// 0: when it is higher than the average of all nodes by OverAverage.
 	Above, OverAverage int64
-	// Gap is by how much less loaded, in thousandths, the target must be with the machine than the
+	// Gap is by how much less loaded, in thousandths, the target must be with the VM than the
 	// source was.
 	Gap int64
-	// After is how long that must last.
+	// After is how long the imbalance must last.
 	After time.Duration
 }
 
@@ -67,20 +67,20 @@ var (
 )
 
 // The cost of a move: while the memory is copied, it uses copyLoad thousandths of both nodes. The benefit is
-// counted over the time for which the machine stays, which is at least an hour.
+// counted over the time for which the VM stays, which is at least an hour.
 const (
 	copyMiBPerSecond = 256
 	copyLoad         = 250
 	stays            = time.Hour
 )
 
-// costOf is the cost of a machine's move, in thousandths of a node over the time for which it
+// costOf is the cost of a VM's move, in thousandths of a node over the time for which it
 // stays, rounded up.
 func costOf(memoryMiB int64) int64 {
 	return memoryMiB*copyLoad/(copyMiBPerSecond*int64(stays/time.Second)) + 1
 }
 
-// Move is a move that is worth it.
+// Move is a migration whose benefit exceeds its cost.
 type Move struct {
 	Guest    string
 	From, To uint64
@@ -89,14 +89,14 @@ type Move struct {
 	Before, Left, There int64
 }
 
-// taken is a node with its remaining machines. Used is their demand.
-type taken struct {
+// hostState is a node with its remaining VMs. Used is their demand.
+type hostState struct {
 	Host
 	guests []int
-	stuck  bool // no move of its machines is worth it
+	stuck  bool // no VM on the node is worth migrating
 }
 
-// demand is what a machine would use without waiting, if a share of the time (in thousandths) is
+// demand is what a VM would use without waiting, if a share of the time (in thousandths) is
 // spent waiting.
 func demand(used Load, cpuStalled, memoryStalled int64) Load {
 	return Load{used.CPUMilli * (1000 + cpuStalled) / 1000, used.MemoryMiB * (1000 + memoryStalled) / 1000}
@@ -108,8 +108,8 @@ func (l Load) Plus(o Load) Load { return Load{l.CPUMilli + o.CPUMilli, l.MemoryM
 // Minus is a load without another one.
 func (l Load) Minus(o Load) Load { return Load{l.CPUMilli - o.CPUMilli, l.MemoryMiB - o.MemoryMiB} }
 
-// of is the share of has that is used, in thousandths, for the scarcer of processors and memory.
-func (l Load) of(has Load) int64 {
+// fractionOf returns the utilization of has, in thousandths, for CPU or memory, whichever is higher.
+func (l Load) fractionOf(has Load) int64 {
 	share := func(used, has int64) int64 {
 		if has <= 0 {
 			return 0
@@ -119,46 +119,46 @@ func (l Load) of(has Load) int64 {
 	return max(share(l.CPUMilli, has.CPUMilli), share(l.MemoryMiB, has.MemoryMiB))
 }
 
-// Loaded is the load of a node, in thousandths: that of its processors or its memory, whichever is
+// Loaded is the load of a node, in thousandths: that of its CPUs or its memory, whichever is
 // higher. It is more than 1000 if work waits.
-func (h Host) Loaded() int64 { return demand(h.Used, h.CPUStalled, h.MemoryStalled).of(h.Has) }
+func (h Host) Loaded() int64 { return demand(h.Used, h.CPUStalled, h.MemoryStalled).fractionOf(h.Has) }
 
-// With is the load with one more machine.
+// With is the load with one more VM.
 func (h Host) With(g Load) int64 {
-	return demand(h.Used, h.CPUStalled, h.MemoryStalled).Plus(g).of(h.Has)
+	return demand(h.Used, h.CPUStalled, h.MemoryStalled).Plus(g).fractionOf(h.Has)
 }
 
 // Balancer plans moves one after the other.
 type Balancer struct {
-	by     Eagerness
-	hosts  []taken
-	guests []Guest
-	takes  []Load // the demand of each guest
-	gone   []bool
+	by      Eagerness
+	hosts   []hostState
+	guests  []Guest
+	demands []Load // the demand of each guest
+	gone    []bool
 }
 
 // NewBalancer starts a plan. Hosts are sorted by number, guests by name.
 func NewBalancer(by Eagerness, hosts []Host, guests []Guest) *Balancer {
-	b := &Balancer{by: by, guests: guests, takes: make([]Load, len(guests)), gone: make([]bool, len(guests))}
+	b := &Balancer{by: by, guests: guests, demands: make([]Load, len(guests)), gone: make([]bool, len(guests))}
 	at := map[uint64]int{}
 	for i, h := range hosts {
 		at[h.ID] = i
 		h.Used = demand(h.Used, h.CPUStalled, h.MemoryStalled)
-		b.hosts = append(b.hosts, taken{Host: h})
+		b.hosts = append(b.hosts, hostState{Host: h})
 	}
 	for i, g := range guests {
 		if on, known := at[g.Host]; known {
-			b.takes[i] = demand(g.Used, hosts[on].CPUStalled, hosts[on].MemoryStalled)
+			b.demands[i] = demand(g.Used, hosts[on].CPUStalled, hosts[on].MemoryStalled)
 			b.hosts[on].guests = append(b.hosts[on].guests, i)
 		}
 	}
 	return b
 }
 
-func (t *taken) loaded() int64 { return t.Used.of(t.Has) }
+func (t *hostState) loaded() int64 { return t.Used.fractionOf(t.Has) }
 
-// above is the load from which machines leave a node.
-func (b *Balancer) above() int64 {
+// threshold returns the load above which VMs are migrated off a node.
+func (b *Balancer) threshold() int64 {
 	if b.by.Above > 0 || len(b.hosts) == 0 {
 		return b.by.Above
 	}
@@ -170,10 +170,10 @@ func (b *Balancer) above() int64 {
 }
 
 // Next returns the next move that is worth it, and counts it as done: of the most loaded node that
-// has one, the move with the largest benefit. may tells whether a machine can go to a node. A node
-// without such a move is not checked again. No machine moves twice.
+// has one, the move with the largest benefit. may reports whether a VM can go to a node. A node
+// without such a move is not checked again. No VM moves twice.
 func (b *Balancer) Next(may func(guest string, to uint64) bool) (Move, bool) {
-	above := b.above()
+	above := b.threshold()
 	order := make([]int, len(b.hosts))
 	for i := range order {
 		order[i] = i
@@ -188,8 +188,8 @@ func (b *Balancer) Next(may func(guest string, to uint64) bool) (Move, bool) {
 			continue
 		}
 		if m, guest, to := b.best(from, may); guest >= 0 {
-			h.Used = h.Used.Minus(b.takes[guest])
-			b.hosts[to].Used = b.hosts[to].Used.Plus(b.takes[guest])
+			h.Used = h.Used.Minus(b.demands[guest])
+			b.hosts[to].Used = b.hosts[to].Used.Plus(b.demands[guest])
 			b.gone[guest] = true
 			return m, true
 		}
@@ -207,16 +207,16 @@ func (b *Balancer) best(from int, may func(string, uint64) bool) (m Move, guest,
 		if b.gone[g] {
 			continue
 		}
-		left, cost := h.Used.Minus(b.takes[g]).of(h.Has), costOf(b.guests[g].Used.MemoryMiB)
+		left, cost := h.Used.Minus(b.demands[g]).fractionOf(h.Has), costOf(b.guests[g].Used.MemoryMiB)
 		if before-left <= cost || before-left-cost <= most {
-			continue // to any node
+			continue // no target can make this migration worthwhile
 		}
 		for i := range b.hosts {
 			t := &b.hosts[i]
 			if i == from || !t.Takes {
 				continue
 			}
-			there := t.Used.Plus(b.takes[g]).of(t.Has)
+			there := t.Used.Plus(b.demands[g]).fractionOf(t.Has)
 			relief := before - max(left, there)
 			if before-there < b.by.Gap || relief <= cost || relief-cost <= most || !may(b.guests[g].Name, t.ID) {
 				continue

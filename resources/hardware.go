@@ -1,7 +1,7 @@
 package resources
 
-// Hardware of machines that not every node can emulate, because it needs programs or files beside
-// QEMU. A machine needs it by these names, and a node reports it by them.
+// Virtual hardware that not every node can provide, because it needs programs or files in addition to QEMU.
+// VMs require it and nodes report it under these names.
 const (
 	HardwareUEFI       = "uefi"
 	HardwareSecureBoot = "secure-boot"

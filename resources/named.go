@@ -20,7 +20,7 @@ const (
 // (':'), or for shells and terminals.
 const inNames = " -_.()+"
 
-// CheckLabel checks the name of a machine, a group, a volume, a network or the like. People choose
+// CheckLabel checks the name of a VM, a group, a volume, a network or the like. People choose
 // these names, so they may be in any script, with spaces.
 //
 // Replicas of different versions must get the same result, so it does not ask which characters a
@@ -49,7 +49,7 @@ func CheckLabel(name string) error {
 	return nil
 }
 
-// hidden tells whether a character beyond ASCII is invisible, or changes how its neighbours are
+// hidden reports whether a character beyond ASCII is invisible, or changes how its neighbours are
 // shown: controls, spaces and formats, by their Unicode blocks.
 func hidden(r rune) bool { return within(hiddenBlocks, r) }
 
@@ -77,7 +77,7 @@ func within(blocks [][2]rune, r rune) bool {
 	return slices.ContainsFunc(blocks, func(block [2]rune) bool { return r >= block[0] && r <= block[1] })
 }
 
-// SameLabel tells whether two names differ only in the case of their letters.
+// SameLabel reports whether two names differ only in the case of their letters.
 //
 // Replicas of different versions must get the same result here as well. Unicode never changes the
 // case of existing characters, but adds new ones. So only characters of version 15 count.

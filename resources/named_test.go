@@ -6,8 +6,8 @@ import (
 	"unicode"
 )
 
-// TestNamesDifferInMoreThanCase, for replicas of any version alike: a later Unicode may have a new
-// capital for a letter that there is, and no letter that counts is one of those to come.
+// TestNamesDifferInMoreThanCase checks that SameLabel ignores case and does not depend on the Unicode
+// version, which may add capitals for existing letters.
 func TestNamesDifferInMoreThanCase(t *testing.T) {
 	for _, pair := range [][2]string{{"web", "WEB"}, {"бухгалтерия 1", "Бухгалтерия 1"}, {"größe", "GRÖßE"}, {"数据库", "数据库"}, {"ΣΑΣ", "σας"}} {
 		if !SameLabel(pair[0], pair[1]) {

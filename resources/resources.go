@@ -1,8 +1,8 @@
-// Package resources decides where groups run: placement by what each node can
-// offer, with a reason for every node that was not chosen.
+// Package resources places groups on nodes by the nodes' capacity, and gives a reason for every node that was
+// not chosen.
 //
-// It is pure, and called by cluster's controller. It knows nodes and groups by
-// value and starts nothing; the adapters in the folders below do that.
+// The package is pure and is called by the controller in package cluster. It starts nothing; the adapters in
+// its subdirectories do.
 package resources
 
 import (
@@ -18,7 +18,7 @@ type Need struct {
 	Group     string
 	Volume    string // name, or empty
 	MemoryMiB uint64
-	// CPUs are virtual processors; 0 where that is not known.
+	// CPUs is the number of vCPUs, or 0 if unknown.
 	CPUs uint64
 }
 
@@ -26,30 +26,29 @@ type Need struct {
 type Candidate struct {
 	ID   uint64
 	Name string
-	// Up: in the cluster, with a lease.
+	// Up is true if the node is a cluster member and holds a lease.
 	Up bool
 	// Unfit says why the node cannot take this group, or is empty.
 	Unfit string
 	// Volumes that the node reaches directly.
 	Volumes []string
-	// MemoryMiB is how much memory its groups may need together, CommittedMiB what they do;
-	// 0: not known, and no limit.
+	// MemoryMiB is the memory available to groups on the node (0: unknown, no limit), and CommittedMiB the
+	// part already allocated.
 	MemoryMiB, CommittedMiB uint64
-	// CPUs is how many virtual processors they may have, CommittedCPUs what they have; 0: no
-	// limit.
+	// CPUs is the node's vCPU limit (0: no limit), and CommittedCPUs the number already allocated.
 	CPUs, CommittedCPUs uint64
-	// Groups is how many it owns.
+	// Groups is the number of groups that the node owns.
 	Groups int
-	// Failed: the group has failed there lately.
+	// Failed is true if the group recently failed on the node.
 	Failed bool
-	// Last says why the node gets only what no other can take, or is empty.
+	// Last is the reason why the node is used only as a last resort, or empty.
 	Last string
-	// Rank is its place among those that the group prefers, the first 1; 0 for the others.
+	// Rank is the node's position among the group's preferred nodes, starting at 1; 0 if not preferred.
 	Rank int
-	// With are groups that would come along, whose room is taken up.
+	// With lists the groups that would move along with this one. Their capacity is already committed.
 	With []string
-	// Apart are the groups there that this one is rather kept apart from, Together those
-	// that it is rather together with.
+	// Apart lists the groups on the node with a soft anti-affinity to this group, and Together those with a
+	// soft affinity.
 	Apart, Together []string
 }
 
@@ -59,7 +58,7 @@ type Rejection struct {
 	Why  string
 }
 
-// Placement is what was chosen and why.
+// Placement is the chosen node and the reasons for the choice.
 type Placement struct {
 	Node     uint64 // 0 where no node can take the group
 	Name     string
@@ -67,17 +66,16 @@ type Placement struct {
 	Rejected []Rejection
 }
 
-// Place picks, of the nodes that can take a group, one where it has not failed lately; of
-// these one that is no last resort; of these the one with fewest that it is rather kept apart from; of these the one that the group prefers most; of these the one with most
-// that it is rather together with; then the one with the most memory left, then with fewest
-// groups, then the lowest number.
+// Place picks a node among those that can run a group. In order of priority it prefers: no recent failure of
+// the group, not a last resort, fewest soft anti-affinity conflicts, the group's preferred nodes, most soft
+// affinity matches, most free memory, fewest groups, lowest ID.
 func Place(n Need, candidates []Candidate) Placement {
 	var p Placement
 	fit := make([]*Candidate, 0, len(candidates))
 	for i := range candidates {
 		c := &candidates[i]
 		if l := c.lacks(n); l != nothing {
-			p.Rejected = append(p.Rejected, Rejection{c.Name, l.words(n, c)})
+			p.Rejected = append(p.Rejected, Rejection{c.Name, l.describe(n, c)})
 			continue
 		}
 		fit = append(fit, c)
@@ -89,9 +87,9 @@ func Place(n Need, candidates []Candidate) Placement {
 	best := fit[0]
 	p.Node, p.Name, p.Why = best.ID, best.Name, noOther
 	for i, c := range fit[1:] {
-		why, not := prefers(best, c)
+		why, not := explainPreference(best, c)
 		if i == 0 {
-			p.Why = why // what it has over the second decided
+			p.Why = why // the advantage over the runner-up is the deciding reason
 		}
 		p.Rejected = append(p.Rejected, Rejection{c.Name, not})
 	}
@@ -101,11 +99,11 @@ func Place(n Need, candidates []Candidate) Placement {
 	return p
 }
 
-// noOther is why a node is chosen that is the only one.
+// noOther is the reason given when only one node qualifies.
 const noOther = "no other node can run it"
 
-// Best is Place without its reasons: the index among the candidates, or -1. room tells, where
-// no node takes the group, whether one would that had more room.
+// Best is like Place, but returns only the index of the chosen candidate, or -1. If no node qualifies, room
+// reports whether one lacks only capacity.
 func Best(n Need, candidates []Candidate) (best int, room bool) {
 	best = -1
 	for i := range candidates {
@@ -121,21 +119,21 @@ func Best(n Need, candidates []Candidate) (best int, room bool) {
 	return best, room && best < 0
 }
 
-// Take takes up the room that a group needs on a node.
+// Take allocates a group's capacity on the node.
 func (c *Candidate) Take(n Need) {
 	c.CommittedMiB += n.MemoryMiB
 	c.CommittedCPUs += n.CPUs
 	c.Groups++
 }
 
-// Give gives it back.
+// Give releases the capacity that Take allocated.
 func (c *Candidate) Give(n Need) {
 	c.CommittedMiB -= min(c.CommittedMiB, n.MemoryMiB)
 	c.CommittedCPUs -= min(c.CommittedCPUs, n.CPUs)
 	c.Groups--
 }
 
-// lack is what a node lacks that a group needs.
+// lack identifies the requirement of a group that a node does not meet.
 type lack int
 
 const (
@@ -155,7 +153,7 @@ func (c *Candidate) lacks(n Need) lack {
 		return fitness
 	case n.Volume != "" && !slices.Contains(c.Volumes, n.Volume):
 		return volume
-	case c.MemoryMiB > 0 && n.MemoryMiB > 0 && c.left() < int64(n.MemoryMiB):
+	case c.MemoryMiB > 0 && n.MemoryMiB > 0 && c.freeMiB() < int64(n.MemoryMiB):
 		return memory
 	case c.CPUs > 0 && n.CPUs > 0 && c.CommittedCPUs+n.CPUs > c.CPUs:
 		return processors
@@ -163,8 +161,8 @@ func (c *Candidate) lacks(n Need) lack {
 	return nothing
 }
 
-// words says what a node lacks, for operators.
-func (l lack) words(n Need, c *Candidate) string {
+// describe explains the unmet requirement to operators.
+func (l lack) describe(n Need, c *Candidate) string {
 	switch l {
 	case power:
 		return "it is down"
@@ -173,23 +171,23 @@ func (l lack) words(n Need, c *Candidate) string {
 	case volume:
 		return "it does not reach " + n.Volume
 	case memory:
-		return fmt.Sprintf("%d MiB are free%s, %d are needed", max(c.left(), 0), c.beside(), n.MemoryMiB)
+		return fmt.Sprintf("%d MiB are free%s, %d are needed", max(c.freeMiB(), 0), c.companionsText(), n.MemoryMiB)
 	case processors:
-		return fmt.Sprintf("%d of %d processors are taken%s, %d are needed", c.CommittedCPUs, c.CPUs, c.beside(), n.CPUs)
+		return fmt.Sprintf("%d of %d CPUs are taken%s, %d are needed", c.CommittedCPUs, c.CPUs, c.companionsText(), n.CPUs)
 	}
 	return ""
 }
 
-// beside names the groups that would come along.
-func (c *Candidate) beside() string {
+// companionsText names the groups that would move along, for a message.
+func (c *Candidate) companionsText() string {
 	if len(c.With) == 0 {
 		return ""
 	}
 	return " beside " + strings.Join(c.With, ", ") + ", which it must be together with"
 }
 
-// left is how much memory of a node is not spoken for.
-func (c *Candidate) left() int64 { return int64(c.MemoryMiB) - int64(c.CommittedMiB) }
+// freeMiB returns the node's unallocated memory.
+func (c *Candidate) freeMiB() int64 { return int64(c.MemoryMiB) - int64(c.CommittedMiB) }
 
 // rank is Rank, with the nodes that are not preferred last.
 func (c *Candidate) rank() int {
@@ -199,13 +197,13 @@ func (c *Candidate) rank() int {
 	return c.Rank
 }
 
-// compare tells which of two nodes that can take a group is better: below 0 the first.
+// compare orders two qualifying nodes. A negative result means that a is better.
 func compare(a, b *Candidate) int {
-	return cmp.Or(wished(a, b), cmp.Compare(b.left(), a.left()), cmp.Compare(a.Groups, b.Groups), cmp.Compare(a.ID, b.ID))
+	return cmp.Or(comparePreference(a, b), cmp.Compare(b.freeMiB(), a.freeMiB()), cmp.Compare(a.Groups, b.Groups), cmp.Compare(a.ID, b.ID))
 }
 
-// wished is compare by what is wanted of where the group runs, whatever room there is.
-func wished(a, b *Candidate) int {
+// comparePreference is like compare, but considers only placement preferences and ignores capacity.
+func comparePreference(a, b *Candidate) int {
 	is := func(b bool) int {
 		if b {
 			return 1
@@ -217,14 +215,13 @@ func wished(a, b *Candidate) int {
 	)
 }
 
-// Instead tells whether a node can take a group that runs on another, and is not less
-// wanted for it than that.
+// Instead reports whether c can run a group that is now on of, and is at least as preferred.
 func (c *Candidate) Instead(of *Candidate, n Need) bool {
-	return c.lacks(n) == nothing && wished(c, of) <= 0
+	return c.lacks(n) == nothing && comparePreference(c, of) <= 0
 }
 
-// prefers says why one node is better than another, and why the other is not chosen.
-func prefers(best, c *Candidate) (why, not string) {
+// explainPreference returns why best was chosen over c, and why c was rejected.
+func explainPreference(best, c *Candidate) (why, not string) {
 	switch {
 	case c.Failed && !best.Failed:
 		return "it has not failed there recently", "it has failed there recently"
@@ -236,15 +233,15 @@ func prefers(best, c *Candidate) (why, not string) {
 		return "it is preferred there", "another node is preferred"
 	case len(best.Together) > len(c.Together):
 		return "there it is together with " + strings.Join(best.Together, ", "), "it would not be together with " + best.Together[0]
-	case best.left() > c.left():
-		return fmt.Sprintf("it has the most memory left, %d MiB", best.left()), "another node has more left"
+	case best.freeMiB() > c.freeMiB():
+		return fmt.Sprintf("it has the most memory left, %d MiB", best.freeMiB()), "another node has more free memory"
 	case best.Groups < c.Groups:
-		return "it has the fewest machines", "another node has fewer machines"
+		return "it has the fewest VMs", "another node has fewer VMs"
 	}
 	return "it is the first of several equal nodes", "another equal node comes first"
 }
 
-// maxExplained is of how many nodes it is said why they were not chosen.
+// maxExplained limits the number of rejected nodes whose reasons are listed.
 const maxExplained = 8
 
 // Chosen is like Explain, for the event that a group moves: it names the chosen node, and leaves
@@ -257,8 +254,8 @@ func (p Placement) Chosen(former string) string {
 	return text + rejections(slices.DeleteFunc(slices.Clone(p.Rejected), func(r Rejection) bool { return r.Node == former }))
 }
 
-// Explain is the placement in one line. Of many nodes that were not chosen it names some:
-// it is kept with each group that moves.
+// Explain describes the placement in one line. It lists only some rejected nodes, because the text is stored
+// with every group that moves.
 func (p Placement) Explain() string {
 	s := p.Why
 	if p.Node == 0 {

@@ -18,7 +18,7 @@ func TestPlace(t *testing.T) {
 	}
 	p := Place(n, all)
 	if p.Node != 5 || len(p.Rejected) != 5 {
-		t.Fatalf("%+v", p)
+		t.Fatalf("Place = %+v, want node 5 and 5 rejections", p)
 	}
 	for _, want := range []string{"s1: it is down", "s2: it does not reach Volume1", "s3: 500 MiB are free, 1000 are needed", "s6: it failed there"} {
 		if !strings.Contains(p.Explain(), want) {
@@ -26,11 +26,12 @@ func TestPlace(t *testing.T) {
 		}
 	}
 	if p := Place(n, all[:3]); p.Node != 0 || !strings.HasPrefix(p.Explain(), "no node can run it") {
-		t.Fatalf("%+v", p)
+		t.Fatalf("Place without a suitable node = %+v, want no node", p)
 	}
 }
 
-// TestPlaceByPolicy: what a group's policy says counts before the room, in its order.
+// TestPlaceByPolicy checks that a group's preferences take priority over free capacity, in the documented
+// order.
 func TestPlaceByPolicy(t *testing.T) {
 	node := func(id uint64, name string, free uint64) Candidate {
 		return Candidate{ID: id, Name: name, Up: true, MemoryMiB: free}

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// Resource is a resource of a role, as its owner node runs it.
+// Resource is a resource of a group, as its owner node runs it.
 type Resource struct {
 	Name string
-	// Needs: it runs only while at least one resource of each of these lists runs.
+	// Needs lists the dependencies: the resource runs only while at least one resource of each list runs.
 	Needs [][]string
 	// LooksAlive and IsAlive are the intervals of the quick check and the thorough check.
 	LooksAlive, IsAlive time.Duration
-	// Restarts is how often it restarts on its node within Period, each time after Delay.
+	// Restarts is how often the resource is restarted on its node within Period, each time after Delay.
 	Restarts      int
 	Period, Delay time.Duration
-	// Stays: its failure does not end the role.
+	// Stays is true if a failure of the resource does not fail the group.
 	Stays bool
 }
 
@@ -30,7 +30,7 @@ const (
 	Probe Op = "probe"
 	Start Op = "start"
 	Stop  Op = "stop"
-	// Force ends a resource whose stop has failed: nobody can use it afterwards.
+	// Force forcibly stops a resource whose stop has failed, so that it can no longer be used.
 	Force Op = "force"
 	// LooksAlive is a quick check, IsAlive a thorough one.
 	LooksAlive Op = "looks-alive"
@@ -51,15 +51,15 @@ type Phase string
 // The phases.
 const (
 	Unknown  Phase = "unknown" // not probed yet
-	Offline  Phase = "offline" // nothing of it runs
+	Offline  Phase = "offline" // fully stopped
 	Starting Phase = "starting"
 	Online   Phase = "online"
 	Stopping Phase = "stopping"
-	Failed   Phase = "failed" // its remains have to be stopped; or it failed too often and is off
+	Failed   Phase = "failed" // needs cleanup, or failed too often and stays stopped
 )
 
-// forceAgain is the time until the next attempt to end a resource by force.
-const forceAgain = 5 * time.Second
+// forceRetryInterval is the delay before a failed forced stop is retried.
+const forceRetryInterval = 5 * time.Second
 
 // Status is the state of a resource for operators.
 type Status struct {
@@ -69,37 +69,38 @@ type Status struct {
 	// Failures counts the failures within its period; Fault is the reason of the last one.
 	Failures []time.Time
 	Fault    string
-	// Unstopped is why its last stop failed.
+	// Unstopped is the error of the last stop, if it failed.
 	Unstopped string
 }
 
-// State is the state of a role for operators.
+// State is the state of a group for operators.
 type State struct {
 	// Known: all resources have been probed.
 	Known bool
-	// Any: part of it may run.
+	// Any is true if any resource may be running.
 	Any bool
 	// Settled: the wanted state is reached as far as possible, and only checks are in progress.
 	Settled bool
-	// Failed is why the role was given up. When nothing of it runs any more, it can move to another node.
+	// Failed is the reason why the group failed on this node. Once all its resources have stopped, it can
+	// move to another node.
 	Failed string
 	// Forced: the last stop of one of its resources has failed.
 	Forced bool
-	// Wants: the role knows whether it should run; until then nothing is started or stopped.
+	// Wants is true once the desired state is known. Until then nothing is started or stopped.
 	Wants bool
 	// Lacks are the resources that should run but do not.
 	Lacks []string
 }
 
-// part is the role's state of a resource.
-type part struct {
+// resourceState is the state that a Role keeps for each resource.
+type resourceState struct {
 	Resource
 	phase Phase // Unknown, Offline, Online or Failed
 	op    Op    // operation in progress; empty: none
 	// cancelled: the start in progress was cancelled.
 	cancelled bool
-	force     bool   // a normal stop has failed,
-	unstopped string // with this error
+	force     bool   // a normal stop has failed
+	unstopped string // the error of the failed stop
 	failures  []time.Time
 	fault     string
 	detail    string
@@ -108,15 +109,15 @@ type part struct {
 }
 
 // Role decides on its owner node which resources to start, stop or check next. It is a state
-// machine: Next returns what to do now, and Done takes the result. There is only one operation at a
+// VM: Next returns what to do now, and Done takes the result. There is only one operation at a
 // time on each resource.
 //
 // Invariants: a resource is started only while what it needs runs, and stopped only when nothing
 // runs that needs it.
 type Role struct {
-	parts []*part
+	parts []*resourceState
 	wants bool
-	up    bool // it should run
+	up    bool // the group should run
 	fault string
 	// elsewhere: see Elsewhere.
 	elsewhere bool
@@ -129,13 +130,13 @@ func NewRole(all []Resource) *Role {
 	return r
 }
 
-// Set changes the list of resources. Those that are no longer in it must be off.
+// Set replaces the list of resources. Removed resources must be stopped already.
 func (r *Role) Set(all []Resource) {
-	var parts []*part
+	var parts []*resourceState
 	for _, res := range all {
 		p := r.part(res.Name)
 		if p == nil {
-			p = &part{phase: Unknown}
+			p = &resourceState{phase: Unknown}
 		}
 		p.Resource = res
 		parts = append(parts, p)
@@ -150,7 +151,7 @@ func (r *Role) Recall(name string, failures []time.Time, fault string) {
 	}
 }
 
-// Want sets whether the role should run. A role that was given up or was off is tried again.
+// Want sets whether the group should run. A failed or stopped group is retried.
 func (r *Role) Want(up bool) {
 	anew := r.wants && (!r.up || r.fault != "")
 	r.wants, r.up, r.fault = true, up, ""
@@ -164,8 +165,8 @@ func (r *Role) Want(up bool) {
 	}
 }
 
-// Elsewhere sets whether the role could run on another node but not on this one: then failed
-// resources are not restarted here.
+// Elsewhere sets whether the group can run only on another node. If so, failed resources are not restarted
+// here.
 func (r *Role) Elsewhere(is bool) { r.elsewhere = is }
 
 // Suspect checks a running resource now, because something else has reported that it does not work.
@@ -175,7 +176,7 @@ func (r *Role) Suspect(name string) {
 	}
 }
 
-func (r *Role) part(name string) *part {
+func (r *Role) part(name string) *resourceState {
 	for _, p := range r.parts {
 		if p.Name == name {
 			return p
@@ -184,19 +185,19 @@ func (r *Role) part(name string) *part {
 	return nil
 }
 
-// rises tells whether the role should run and was not given up.
-func (r *Role) rises() bool { return r.wants && r.up && r.fault == "" }
+// shouldRun reports whether the group is wanted online and has not failed.
+func (r *Role) shouldRun() bool { return r.wants && r.up && r.fault == "" }
 
-// runs tells whether a resource is available to those that need it.
-func (p *part) runs() bool {
+// runs reports whether a resource is available to its dependents.
+func (p *resourceState) runs() bool {
 	return p != nil && p.phase == Online && (p.op == "" || p.op == LooksAlive || p.op == IsAlive)
 }
 
-// off tells whether nothing of it runs or will start by itself.
-func (p *part) off() bool { return p.phase == Offline && p.op == "" }
+// off reports whether the resource is stopped and has no operation in progress.
+func (p *resourceState) off() bool { return p.phase == Offline && p.op == "" }
 
-// served tells whether all that a resource needs runs, without counting one of them.
-func (r *Role) served(p *part, but string) bool {
+// dependenciesMet reports whether the dependencies of p are running, ignoring the resource named but.
+func (r *Role) dependenciesMet(p *resourceState, but string) bool {
 	for _, any := range p.Needs {
 		if !slices.ContainsFunc(any, func(name string) bool { return name != but && r.part(name).runs() }) {
 			return false
@@ -205,29 +206,30 @@ func (r *Role) served(p *part, but string) bool {
 	return true
 }
 
-// leant tells whether a resource cannot be stopped yet, because another one that may run needs it.
-func (r *Role) leant(p *part) bool {
-	return slices.ContainsFunc(r.parts, func(d *part) bool {
+// hasActiveDependents reports whether p cannot be stopped yet, because a resource that may be running depends
+// on it.
+func (r *Role) hasActiveDependents(p *resourceState) bool {
+	return slices.ContainsFunc(r.parts, func(d *resourceState) bool {
 		names := slices.ContainsFunc(d.Needs, func(any []string) bool { return slices.Contains(any, p.Name) })
-		return names && !d.off() && (!r.rises() || !r.served(d, p.Name))
+		return names && !d.off() && (!r.shouldRun() || !r.dependenciesMet(d, p.Name))
 	})
 }
 
-// exhausted tells whether a resource has failed more often than it may restart.
-func (p *part) exhausted(now time.Time) bool {
+// exhausted reports whether a resource has failed more often than it may restart.
+func (p *resourceState) exhausted(now time.Time) bool {
 	p.forget(now)
 	return len(p.failures) > p.Restarts
 }
 
 // forget removes failures that are older than the period.
-func (p *part) forget(now time.Time) {
+func (p *resourceState) forget(now time.Time) {
 	p.failures = slices.DeleteFunc(p.failures, func(at time.Time) bool { return now.Sub(at) >= p.Period })
 }
 
-// Next returns the operations to do now. Each counts as in progress until Done.
+// Next returns the operations to do now. Each is considered in progress until Done.
 func (r *Role) Next(now time.Time) []Step {
 	var out []Step
-	// Backwards, so that resources are stopped before those that they need.
+	// Iterate backwards, so that resources are stopped before their dependencies.
 	for i := range r.parts {
 		p := r.parts[len(r.parts)-1-i]
 		op := r.next(p, now)
@@ -244,8 +246,8 @@ func (r *Role) Next(now time.Time) []Step {
 	return out
 }
 
-func (r *Role) next(p *part, now time.Time) Op {
-	end := r.wants && (!r.rises() || !r.served(p, "")) // it must not run
+func (r *Role) next(p *resourceState, now time.Time) Op {
+	end := r.wants && (!r.shouldRun() || !r.dependenciesMet(p, "")) // the resource must be stopped
 	switch {
 	case p.op == Start && end && !p.cancelled:
 		return Cancel
@@ -256,11 +258,11 @@ func (r *Role) next(p *part, now time.Time) Op {
 	case !r.wants && p.phase != Online:
 		return ""
 	case p.phase == Failed && p.force:
-		if now.Before(p.notBefore) || r.leant(p) {
+		if now.Before(p.notBefore) || r.hasActiveDependents(p) {
 			return ""
 		}
 		return Force
-	case p.phase == Failed && !r.leant(p), p.phase == Online && end && !r.leant(p):
+	case p.phase == Failed && !r.hasActiveDependents(p), p.phase == Online && end && !r.hasActiveDependents(p):
 		return Stop
 	case p.phase == Online && !end && p.IsAlive > 0 && !now.Before(p.is):
 		return IsAlive
@@ -272,9 +274,9 @@ func (r *Role) next(p *part, now time.Time) Op {
 	return ""
 }
 
-// known tells whether all resources have been probed. Until then it is unknown what must be stopped first.
+// known reports whether all resources have been probed. Until then it is unknown what must be stopped first.
 func (r *Role) known() bool {
-	return !slices.ContainsFunc(r.parts, func(p *part) bool { return p.phase == Unknown })
+	return !slices.ContainsFunc(r.parts, func(p *resourceState) bool { return p.phase == Unknown })
 }
 
 // Done takes the result of an operation: whether the resource runs now, and the error. A check that
@@ -299,7 +301,7 @@ func (r *Role) Done(s Step, runs bool, err error, now time.Time) {
 		case err == nil:
 			r.online(p, now)
 		case cancelled:
-			p.phase = Failed // its remains have to be removed
+			p.phase = Failed // a partial start must be cleaned up
 		default:
 			r.fail(p, fmt.Sprintf("it does not start: %v", err), now)
 		}
@@ -323,19 +325,19 @@ func (r *Role) Done(s Step, runs bool, err error, now time.Time) {
 		r.offline(p, "")
 	case Force:
 		if err != nil {
-			p.notBefore, p.detail = now.Add(forceAgain), fmt.Sprintf("it cannot be ended: %v; its stop had failed: %s", err, p.unstopped)
+			p.notBefore, p.detail = now.Add(forceRetryInterval), fmt.Sprintf("it cannot be ended: %v; its stop had failed: %s", err, p.unstopped)
 			return
 		}
 		r.offline(p, fmt.Sprintf("it was ended by force because its stop failed: %s", p.unstopped))
 	}
 }
 
-func (r *Role) online(p *part, now time.Time) {
+func (r *Role) online(p *resourceState, now time.Time) {
 	p.phase, p.detail, p.unstopped = Online, "", ""
 	p.looks, p.is = now.Add(p.LooksAlive), now.Add(p.IsAlive)
 }
 
-func (r *Role) offline(p *part, detail string) {
+func (r *Role) offline(p *resourceState, detail string) {
 	p.phase, p.force, p.detail = Offline, false, detail
 	p.notBefore = time.Time{}
 	if len(p.failures) > 0 {
@@ -343,11 +345,11 @@ func (r *Role) offline(p *part, detail string) {
 	}
 }
 
-// fail records a failure of a resource, and gives up the role if the resource may not restart.
-func (r *Role) fail(p *part, why string, now time.Time) {
+// fail records a failure of a resource, and fails the group if the resource may not restart.
+func (r *Role) fail(p *resourceState, why string, now time.Time) {
 	p.phase, p.fault, p.detail = Failed, why, why
 	p.failures = append(p.failures, now)
-	if (r.elsewhere || p.exhausted(now)) && !p.Stays && r.rises() {
+	if (r.elsewhere || p.exhausted(now)) && !p.Stays && r.shouldRun() {
 		r.fault = p.Name + ": " + why
 	}
 }
@@ -358,8 +360,8 @@ func (r *Role) State(now time.Time) State {
 	for _, p := range r.parts {
 		s.Any, s.Forced = s.Any || !p.off(), s.Forced || p.unstopped != ""
 		switch {
-		case p.runs() && (r.rises() || !r.wants), p.off() && !r.rises():
-		case p.off() && (p.exhausted(now) || !r.served(p, "")): // as far as possible
+		case p.runs() && (r.shouldRun() || !r.wants), p.off() && !r.shouldRun():
+		case p.off() && (p.exhausted(now) || !r.dependenciesMet(p, "")): // settled as far as possible
 			s.Lacks = append(s.Lacks, p.Name)
 		default:
 			s.Settled = false
@@ -382,7 +384,7 @@ func (r *Role) Statuses(now time.Time) []Status {
 			s.Phase = Stopping
 		case p.phase == Offline && len(p.failures) > p.Restarts && r.wants && r.up:
 			s.Phase, s.Detail = Failed, fmt.Sprintf("it failed %s: %s", Often(len(p.failures)), p.fault)
-		case p.phase == Offline && r.rises() && !r.served(p, ""):
+		case p.phase == Offline && r.shouldRun() && !r.dependenciesMet(p, ""):
 			s.Detail = "it waits for " + strings.Join(r.waitsFor(p), ", ")
 		}
 		out = append(out, s)
@@ -391,7 +393,7 @@ func (r *Role) Statuses(now time.Time) []Status {
 }
 
 // waitsFor describes which needed resources do not run.
-func (r *Role) waitsFor(p *part) []string {
+func (r *Role) waitsFor(p *resourceState) []string {
 	var out []string
 	for _, any := range p.Needs {
 		if !slices.ContainsFunc(any, func(name string) bool { return r.part(name).runs() }) {
@@ -421,15 +423,15 @@ func CheckNeeds(all []Resource) error {
 	}
 	done := map[string]bool{}
 	for _, res := range all {
-		if way := circle(by, res.Name, nil, done); way != nil {
-			return fmt.Errorf("these resources depend on each other in a circle: %s", strings.Join(way, ", "))
+		if way := findCycle(by, res.Name, nil, done); way != nil {
+			return fmt.Errorf("these resources have a circular dependency: %s", strings.Join(way, ", "))
 		}
 	}
 	return nil
 }
 
-// circle finds a resource that depends on itself through others.
-func circle(by map[string]Resource, name string, way []string, done map[string]bool) []string {
+// findCycle returns a dependency cycle that is reachable from name, or nil.
+func findCycle(by map[string]Resource, name string, way []string, done map[string]bool) []string {
 	if i := slices.Index(way, name); i >= 0 {
 		return append(way[i:], name)
 	}
@@ -438,7 +440,7 @@ func circle(by map[string]Resource, name string, way []string, done map[string]b
 	}
 	for _, any := range by[name].Needs {
 		for _, next := range any {
-			if found := circle(by, next, append(slices.Clip(way), name), done); found != nil {
+			if found := findCycle(by, next, append(slices.Clip(way), name), done); found != nil {
 				return found
 			}
 		}

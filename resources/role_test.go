@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// told is a role that a test plays on: it says what came of each step.
-type told struct {
+// roleHarness drives a Role and reports the result of each step to it.
+type roleHarness struct {
 	t   *testing.T
 	r   *Role
 	now time.Time
 }
 
-func tell(t *testing.T, all ...Resource) *told {
+func newRoleHarness(t *testing.T, all ...Resource) *roleHarness {
 	t.Helper()
 	if err := CheckNeeds(all); err != nil {
 		t.Fatal(err)
 	}
-	w := &told{t: t, r: NewRole(all), now: time.Unix(1000, 0)}
+	w := &roleHarness{t: t, r: NewRole(all), now: time.Unix(1000, 0)}
 	for _, res := range all {
 		w.next(res.Name + " probe")
 	}
@@ -37,9 +37,9 @@ func plain(name string, needs ...string) Resource {
 	return r
 }
 
-// next has the role do what it wants to now, which must be these steps, in any order.
-// "web start" goes well; "web start: why" fails; "web start..." is under way.
-func (w *told) next(want ...string) {
+// next checks that the Role returns these steps, in any order, and completes them. "web start" succeeds; "web
+// start: why" fails; "web start..." stays in progress.
+func (w *roleHarness) next(want ...string) {
 	w.t.Helper()
 	var steps, expected []string
 	for _, s := range w.r.Next(w.now) {
@@ -64,7 +64,7 @@ func (w *told) next(want ...string) {
 	}
 }
 
-func (w *told) done(s string) {
+func (w *roleHarness) done(s string) {
 	s, why, fails := strings.Cut(s, ": ")
 	name, op, _ := strings.Cut(s, " ")
 	var err error
@@ -74,9 +74,9 @@ func (w *told) done(s string) {
 	w.r.Done(Step{name, Op(op)}, err == nil && Op(op) != Stop && Op(op) != Force && Op(op) != Probe, err, w.now)
 }
 
-func (w *told) pass(d time.Duration) { w.now = w.now.Add(d) }
+func (w *roleHarness) pass(d time.Duration) { w.now = w.now.Add(d) }
 
-func (w *told) is(name string, phase Phase, detail string) {
+func (w *roleHarness) is(name string, phase Phase, detail string) {
 	w.t.Helper()
 	for _, s := range w.r.Statuses(w.now) {
 		if s.Name == name && (s.Phase != phase || !strings.Contains(s.Detail, detail)) {
@@ -86,8 +86,8 @@ func (w *told) is(name string, phase Phase, detail string) {
 }
 
 func TestRoleStartsInOrderAndStopsInReverse(t *testing.T) {
-	w := tell(t, plain("site", "web", "ip"), plain("web", "ip"), plain("ip"))
-	w.next() // nobody has said yet whether it is to run
+	w := newRoleHarness(t, plain("site", "web", "ip"), plain("web", "ip"), plain("ip"))
+	w.next() // the desired state is not set yet
 	w.r.Want(true)
 	w.next("ip start...")
 	w.next()
@@ -96,7 +96,7 @@ func TestRoleStartsInOrderAndStopsInReverse(t *testing.T) {
 	w.next("web start")
 	w.next("site start")
 	if s := w.r.State(w.now); !s.Settled || len(s.Lacks) != 0 || !s.Any {
-		t.Fatalf("%+v", s)
+		t.Fatalf("State after the start = %+v, want settled with all resources running", s)
 	}
 	w.r.Want(false)
 	w.next("site stop...")
@@ -105,12 +105,12 @@ func TestRoleStartsInOrderAndStopsInReverse(t *testing.T) {
 	w.next("web stop")
 	w.next("ip stop")
 	if s := w.r.State(w.now); !s.Settled || s.Any {
-		t.Fatalf("%+v", s)
+		t.Fatalf("State after the stop = %+v, want settled and stopped", s)
 	}
 }
 
-func TestSuspectIsLookedAtNow(t *testing.T) {
-	w := tell(t, plain("disk"), plain("web", "disk"))
+func TestSuspectTriggersCheck(t *testing.T) {
+	w := newRoleHarness(t, plain("disk"), plain("web", "disk"))
 	w.r.Suspect("disk") // it does not run
 	w.r.Want(true)
 	w.next("disk start")
@@ -122,13 +122,13 @@ func TestSuspectIsLookedAtNow(t *testing.T) {
 }
 
 func TestRoleRestartsWhatFailed(t *testing.T) {
-	w := tell(t, plain("ip"), plain("web", "ip"))
+	w := newRoleHarness(t, plain("ip"), plain("web", "ip"))
 	w.r.Want(true)
 	w.next("ip start")
 	w.next("web start")
 	w.pass(5 * time.Second)
 	w.next("ip looks-alive: it is gone", "web looks-alive")
-	w.next("web stop") // what needs it goes first
+	w.next("web stop") // dependents are stopped first
 	w.next("ip stop")
 	w.next() // after the delay
 	w.pass(time.Second)
@@ -137,47 +137,47 @@ func TestRoleRestartsWhatFailed(t *testing.T) {
 	w.pass(5 * time.Second)
 	w.next("ip looks-alive: it is gone again", "web looks-alive")
 	if s := w.r.State(w.now); s.Failed != "ip: it is gone again" || !s.Any {
-		t.Fatalf("%+v", s)
+		t.Fatalf("State = %+v, want failed because of ip and still partly running", s)
 	}
 	w.next("web stop")
 	w.next("ip stop")
 	w.pass(time.Hour)
 	w.next()
-	w.r.Want(true) // told again it is tried anew
+	w.r.Want(true) // a new request retries the group
 	w.next("ip start")
 }
 
-// TestRoleThatCanOnlyRunElsewhereIsGivenUpAtOnce: but for what may fail, and what ends since it is
-// to stop.
+// TestRoleThatCanOnlyRunElsewhereIsGivenUpAtOnce checks that such a group fails without restarts, unless the
+// failed resource is optional or is being stopped.
 func TestRoleThatCanOnlyRunElsewhereIsGivenUpAtOnce(t *testing.T) {
 	stays := plain("log")
 	stays.Stays = true
-	w := tell(t, plain("disk"), plain("web", "disk"), stays)
+	w := newRoleHarness(t, plain("disk"), plain("web", "disk"), stays)
 	w.r.Want(true)
 	w.next("disk start", "log start")
 	w.next("web start")
 	w.r.Elsewhere(true)
-	w.next() // it goes on while it can
+	w.next() // the group keeps running until a resource fails
 	w.pass(5 * time.Second)
 	w.next("disk looks-alive", "web looks-alive", "log looks-alive: it is gone")
 	if s := w.r.State(w.now); s.Failed != "" {
-		t.Fatalf("%+v", s)
+		t.Fatalf("State after an optional resource failed = %+v, want not failed", s)
 	}
 	w.next("log stop")
 	w.pass(5 * time.Second)
 	w.next("disk looks-alive", "web looks-alive: its disk fails", "log start")
 	if s := w.r.State(w.now); s.Failed != "web: its disk fails" {
-		t.Fatalf("%+v", s)
+		t.Fatalf("State = %+v, want failed because of web", s)
 	}
 	w.next("web stop", "log stop")
 	w.next("disk stop")
 	if s := w.r.State(w.now); !s.Settled || s.Any {
-		t.Fatalf("%+v", s)
+		t.Fatalf("State after the stop = %+v, want settled and stopped", s)
 	}
 }
 
-func TestFailuresOfBeforeThePeriodDoNotCount(t *testing.T) {
-	w := tell(t, plain("web"))
+func TestOldFailuresExpire(t *testing.T) {
+	w := newRoleHarness(t, plain("web"))
 	w.r.Want(true)
 	for range 5 {
 		w.next("web start")
@@ -189,17 +189,17 @@ func TestFailuresOfBeforeThePeriodDoNotCount(t *testing.T) {
 	w.next("web start")
 }
 
-func TestRoleGoesOnWithoutOneThatStays(t *testing.T) {
+func TestRoleSurvivesOptionalResourceFailure(t *testing.T) {
 	stays := plain("log", "ip")
 	stays.Stays, stays.Restarts = true, 0
-	w := tell(t, plain("ip"), stays, plain("web", "ip"), plain("tail", "log"))
+	w := newRoleHarness(t, plain("ip"), stays, plain("web", "ip"), plain("tail", "log"))
 	w.r.Want(true)
 	w.next("ip start")
 	w.next("web start", "log start: no room")
 	w.next("log stop")
 	w.next()
 	if s := w.r.State(w.now); !s.Settled || s.Failed != "" || !slices.Equal(s.Lacks, []string{"log", "tail"}) {
-		t.Fatalf("%+v", s)
+		t.Fatalf("State = %+v, want settled, not failed, and lacking log and tail", s)
 	}
 	w.is("log", Failed, "it failed once: it does not start: no room")
 	w.pass(time.Minute) // then it may start again
@@ -207,9 +207,9 @@ func TestRoleGoesOnWithoutOneThatStays(t *testing.T) {
 	w.next("tail start")
 }
 
-// TestOneOfTwoIsEnough: what needs one of two goes on with the other.
+// TestOneOfTwoIsEnough checks that a resource with two alternative dependencies keeps running when one fails.
 func TestOneOfTwoIsEnough(t *testing.T) {
-	w := tell(t, plain("a"), plain("b"), plain("web", "a|b"))
+	w := newRoleHarness(t, plain("a"), plain("b"), plain("web", "a|b"))
 	w.r.Want(true)
 	w.next("a start", "b start...")
 	w.next("web start")
@@ -225,7 +225,7 @@ func TestOneOfTwoIsEnough(t *testing.T) {
 }
 
 func TestStopThatFailsIsForced(t *testing.T) {
-	w := tell(t, plain("disk"), plain("db", "disk"))
+	w := newRoleHarness(t, plain("disk"), plain("db", "disk"))
 	w.r.Want(true)
 	w.next("disk start")
 	w.next("db start")
@@ -234,14 +234,14 @@ func TestStopThatFailsIsForced(t *testing.T) {
 	w.next("db force: it sleeps in the kernel")
 	w.is("db", Stopping, "it cannot be ended: it sleeps in the kernel")
 	w.next() // and its disk stays
-	w.pass(forceAgain)
+	w.pass(forceRetryInterval)
 	w.next("db force")
 	w.is("db", Offline, "ended by force because its stop failed: it hangs")
 	w.next("disk stop")
 }
 
 func TestStartIsGivenUpWhenItIsNotWantedAnyMore(t *testing.T) {
-	w := tell(t, plain("web"))
+	w := newRoleHarness(t, plain("web"))
 	w.r.Want(true)
 	w.next("web start...")
 	w.r.Want(false)
@@ -254,10 +254,10 @@ func TestStartIsGivenUpWhenItIsNotWantedAnyMore(t *testing.T) {
 	}
 }
 
-// TestRoleIsFoundAgain: a new process finds what runs, and starts and stops nothing until
-// it is told to.
+// TestRoleIsFoundAgain checks that a new process probes the resources, and starts and stops nothing until the
+// desired state is set.
 func TestRoleIsFoundAgain(t *testing.T) {
-	w := &told{t: t, r: NewRole([]Resource{plain("ip"), plain("web", "ip")}), now: time.Unix(1000, 0)}
+	w := &roleHarness{t: t, r: NewRole([]Resource{plain("ip"), plain("web", "ip")}), now: time.Unix(1000, 0)}
 	w.r.Recall("web", []time.Time{w.now.Add(-time.Second)}, "crashed")
 	w.r.Next(w.now)
 	if w.r.State(w.now).Known {
@@ -266,7 +266,7 @@ func TestRoleIsFoundAgain(t *testing.T) {
 	w.r.Done(Step{"ip", Probe}, true, nil, w.now)
 	w.r.Done(Step{"web", Probe}, false, errors.New("half of it runs"), w.now)
 	if s := w.r.State(w.now); !s.Known || !s.Any || s.Wants {
-		t.Fatalf("%+v", s)
+		t.Fatalf("State after probing = %+v, want known, partly running and no desired state", s)
 	}
 	w.next()
 	w.r.Want(true)
@@ -279,7 +279,7 @@ func TestRoleIsFoundAgain(t *testing.T) {
 	}
 }
 
-func TestNeedsThatCannotBe(t *testing.T) {
+func TestInvalidDependencies(t *testing.T) {
 	for want, all := range map[string][]Resource{
 		"a needs b, but there is no such resource": {plain("a", "b")},
 		"in a circle: a, b, a":                     {plain("a", "b"), plain("b", "a|c"), plain("c")},
@@ -292,8 +292,7 @@ func TestNeedsThatCannotBe(t *testing.T) {
 	}
 }
 
-// TestRoleInAnyOrder plays roles at random, with steps that take any time and fail, against
-// what must always hold.
+// TestRoleInAnyOrder checks the invariants of random groups whose steps take random time and may fail.
 func TestRoleInAnyOrder(t *testing.T) {
 	for seed := range uint64(3000) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { playRole(t, rand.New(rand.NewPCG(seed, 7))) })
@@ -343,10 +342,10 @@ type rolePlay struct {
 	role   *Role
 	now    time.Time
 	wants  bool
-	faults int // in a hundred
+	faults int // failure rate in percent
 	byName map[string]Resource
 	serves map[string]bool // what really runs
-	said   map[string]bool // what the role was told of it last
+	said   map[string]bool // the state last reported to the Role
 	busy   map[string]Op
 }
 
@@ -358,7 +357,7 @@ func newRolePlay(t *testing.T, rnd *rand.Rand) *rolePlay {
 	}
 	for _, r := range all {
 		p.byName[r.Name] = r
-		p.serves[r.Name] = rnd.IntN(2) == 0 // left by a process before
+		p.serves[r.Name] = rnd.IntN(2) == 0 // left over from a previous process
 	}
 	return p
 }
@@ -388,7 +387,7 @@ func randomResources(rnd *rand.Rand) []Resource {
 	return all
 }
 
-// served tells whether what a resource needs runs, and nothing stops it.
+// served reports whether a resource's dependencies are running and not being stopped.
 func (p *rolePlay) served(name string) bool {
 	for _, any := range p.byName[name].Needs {
 		if !slices.ContainsFunc(any, func(n string) bool { return p.said[n] && p.busy[n] != Stop && p.busy[n] != Force }) {
@@ -398,7 +397,7 @@ func (p *rolePlay) served(name string) bool {
 	return true
 }
 
-// step begins what the role wants done now, and ends some of what was begun.
+// step starts the operations that the Role requests, and completes some pending ones.
 func (p *rolePlay) step() {
 	for _, s := range p.role.Next(p.now) {
 		p.begin(s)
@@ -430,7 +429,7 @@ func (p *rolePlay) step() {
 	p.now = p.now.Add(time.Duration(p.rnd.IntN(1000)) * time.Millisecond)
 }
 
-// begin takes a step, which must be one that can be taken now.
+// begin checks that a step is allowed now, and starts it.
 func (p *rolePlay) begin(s Step) {
 	if s.Op == Cancel {
 		if p.busy[s.Resource] != Start {
@@ -448,7 +447,7 @@ func (p *rolePlay) begin(s Step) {
 		p.t.Fatalf("%s starts, and nobody wants it", s.Resource)
 	}
 	p.busy[s.Resource] = s.Op
-	for name := range p.byName { // what is stopped, nobody needs any more
+	for name := range p.byName { // a resource being stopped must have no running dependents
 		if (s.Op == Stop || s.Op == Force) && (p.said[name] || p.busy[name] == Start) && name != s.Resource && !p.served(name) {
 			for _, any := range p.byName[name].Needs {
 				if slices.Contains(any, s.Resource) {

@@ -15,21 +15,21 @@ type Measure string
 
 // The measures, all in percent.
 const (
-	// Processor is how much of its own processors a machine uses.
+	// Processor is how much of its own CPUs a VM uses.
 	Processor Measure = "processor"
-	// Memory is how much of its own memory its node has given it.
+	// Memory is the share of a VM's configured memory that is resident on its node.
 	Memory Measure = "memory"
-	// Pressure is the share of time in which something on its node waited for processors or memory.
+	// Pressure is the share of time in which something on its node waited for CPUs or memory.
 	Pressure Measure = "pressure"
 )
 
-// Rule is a rule of the administrator: when a machine is above, or below, a limit for some time, it
+// Rule is a rule of the administrator: when a VM is above, or below, a limit for some time, it
 // moves to a node of a class.
 type Rule struct {
 	Name     string
 	Machines string // a name, or a pattern such as sql*
 	Measure  Measure
-	Under    bool // otherwise over
+	Under    bool // the rule triggers below the limit instead of above it
 	Percent  uint32
 	For      time.Duration
 	Class    string
@@ -95,7 +95,7 @@ func (r Rule) Validate() error {
 	case r.Name == "" || strings.ContainsAny(r.Name, " \t\n:"):
 		return fmt.Errorf("the name %q of a rule must be a single word", r.Name)
 	case pattern != nil || r.Machines == "":
-		return fmt.Errorf("%q is not the name of a machine, or a pattern such as sql*", r.Machines)
+		return fmt.Errorf("%q is not the name of a VM, or a pattern such as sql*", r.Machines)
 	case r.Measure != Processor && r.Measure != Memory && r.Measure != Pressure:
 		return fmt.Errorf("%q cannot be measured: use processor, memory or pressure", r.Measure)
 	case r.Percent > maxRulePercent:
@@ -108,13 +108,13 @@ func (r Rule) Validate() error {
 	return nil
 }
 
-// Of tells whether a rule applies to a machine.
+// Of reports whether a rule applies to a VM.
 func (r Rule) Of(machine string) bool {
 	is, _ := path.Match(r.Machines, machine)
 	return is
 }
 
-// Met tells whether a measurement, in thousandths, is beyond the limit.
+// Met reports whether a measurement, in thousandths, is beyond the limit.
 func (r Rule) Met(value int64) bool {
 	if r.Under {
 		return value < int64(r.Percent)*10
@@ -122,7 +122,7 @@ func (r Rule) Met(value int64) bool {
 	return value > int64(r.Percent)*10
 }
 
-// Condition describes when a machine moves.
+// Condition describes when a VM moves.
 func (r Rule) Condition() string {
 	side := "over"
 	if r.Under {

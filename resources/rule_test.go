@@ -24,7 +24,7 @@ func TestRulesAreReadAsTheyAreWritten(t *testing.T) {
 	}
 }
 
-// TestRulesAsPeopleTypeThem: all these are the same rule.
+// TestRulesAsPeopleTypeThem checks that different spellings parse to the same rule.
 func TestRulesAsPeopleTypeThem(t *testing.T) {
 	const want = "a: when db processor over 80% for 5m move to big"
 	for _, line := range []string{
@@ -58,7 +58,7 @@ func TestWrongRulesAreRefused(t *testing.T) {
 	}
 }
 
-// TestSmoothed: an average follows by the time that passed, however often it is measured.
+// TestSmoothed checks that the average depends on elapsed time, not on the sampling rate.
 func TestSmoothed(t *testing.T) {
 	once := Smooth(0, 100, time.Minute, time.Minute)
 	often := 0.0

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestSettingsAsOfAFormat: what a node of an older version would refuse stays here.
+// TestSettingsAsOfAFormat checks that AsOf omits the fields that an older node would reject.
 func TestSettingsAsOfAFormat(t *testing.T) {
 	type disk struct {
 		Path string

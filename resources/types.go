@@ -15,21 +15,21 @@ import (
 	"quorate/internal/quantity"
 )
 
-// Type is a type of resources. The database, the API and clusterctl read here all that they
-// need to know of it. How a resource of the type runs is defined by clusterd and its adapter.
+// Type describes a resource type for the database, the API and clusterctl. clusterd and its adapter define
+// how a resource of the type runs.
 type Type struct {
 	Name string
-	// Says describes it for operators.
+	// Says is the description shown to operators.
 	Says     string
 	Settings []Setting
-	// Free: it accepts other settings besides these.
+	// Free is true if the type accepts settings that are not listed in Settings.
 	Free bool
-	// Since is the format of the database in which the type was added; 0: it is in all formats.
+	// Since is the database format in which the type was added; 0: it is in all formats.
 	Since uint32
-	// Needs is the type of another resource that it needs in its group, or empty.
+	// Needs is a resource type that must also be present in the group, or empty.
 	Needs string
-	// Places: an administrator may add one from another computer if its directory belongs to the
-	// group, and not to a server. Otherwise Setting.Harmless decides.
+	// Places is true if a remote administrator may add such a resource as long as its directory belongs to
+	// the group and not to a server. Otherwise Setting.Harmless decides.
 	Places bool
 	// check checks all settings together; nil: there is nothing to check.
 	check func(settings map[string]string) error
@@ -39,12 +39,12 @@ type Type struct {
 type Setting struct {
 	Name string
 	Says string
-	Must bool // it is required
-	// Secret: its value is never shown.
+	Must bool // the setting is required
+	// Secret is true if the value is never shown.
 	Secret bool
-	// Brief: the description of a resource in one line contains it.
+	// Brief is true if the setting appears in the resource's one-line description.
 	Brief bool
-	// Fixed: it cannot be changed after the resource was added.
+	// Fixed is true if the setting cannot be changed after the resource was added.
 	Fixed bool
 	// Unique: two resources of the type cannot have the same value, also in different groups.
 	Unique bool
@@ -55,7 +55,7 @@ type Setting struct {
 	Harmless bool
 	// Use is what the cluster itself does with the value.
 	Use Use
-	// Since is the format of the database in which the setting was added; 0: with its type.
+	// Since is the database format that introduced the setting; 0: the same as for its type.
 	Since uint32
 	// read converts a value in a usual notation to the one that check expects; nil: no conversion.
 	read func(value string) (string, error)
@@ -73,7 +73,7 @@ const (
 	UseVolume      // the volume on which the group lies
 	UseLUN         // a LUN that belongs to the group
 	UseMount       // the directory at which a file system of the group is mounted
-	UsePath        // a directory that may lie on such a file system
+	UsePath        // a directory that may are stored on such a file system
 	UseUnit        // a unit of systemd that only the cluster may start
 )
 
@@ -155,8 +155,8 @@ func ValueOf(typ string, settings map[string]string, use Use) string {
 	return ""
 }
 
-// ReadSettings converts settings from usual notations to those that CheckSettings expects. Whoever
-// makes a command calls it first, because the database accepts no others.
+// ReadSettings normalizes settings to the form that CheckSettings expects. Call it before proposing a
+// command, because the database accepts no other form.
 func (t Type) ReadSettings(settings map[string]string) (map[string]string, error) {
 	out := maps.Clone(settings)
 	for _, s := range t.Settings {
@@ -203,8 +203,8 @@ func (t Type) CheckSettings(settings map[string]string) error {
 	return errors.Join(errs...)
 }
 
-// Harmless tells whether an administrator may set these settings from another computer. A type
-// without any harmless setting belongs to root.
+// Harmless reports whether a remote administrator may set these settings. Only root may use a type that has
+// no harmless setting.
 func (t Type) Harmless(settings map[string]string) bool {
 	harmless := map[string]bool{}
 	for _, s := range t.Settings {
@@ -220,7 +220,7 @@ func (t Type) Harmless(settings map[string]string) bool {
 	return len(harmless) > 0
 }
 
-// Format returns the format of the database that a resource of this type with these settings
+// Format returns the database format that a resource of this type with these settings
 // needs: nodes of older versions do not know it.
 func (t Type) Format(settings map[string]string) uint32 {
 	format := t.Since
@@ -386,17 +386,19 @@ func checkAgent(value string) error {
 	if !agentName.MatchString(value) {
 		return fmt.Errorf("agent=%s is not a valid agent: write PROVIDER:NAME, as in heartbeat:pgsql, for an agent in /usr/lib/ocf/resource.d", value)
 	}
-	if name := value[strings.LastIndex(value, ":")+1:]; slices.Contains(outliving, name) {
-		return fmt.Errorf("agent=%s is not supported: what it sets up does not end with its processes, so nobody could end it in time when the node loses its lease. Use another resource type", value)
+	if name := value[strings.LastIndex(value, ":")+1:]; slices.Contains(unfenceableAgents, name) {
+		return fmt.Errorf("agent=%s is not supported: its effects outlast its processes, so it could not be stopped in time when the node loses its lease. Use another resource type", value)
 	}
 	return nil
 }
 
-// outliving are agents of Debian's resource-agents that change the node's kernel, or make a daemon
-// of the node run something: killing their processes ends nothing.
+// unfenceableAgents are the agents of Debian's resource-agents that change kernel state or start something
+// through a system daemon. Killing their processes does not stop the resource.
+//
+// //nolint:misspell // these are the agents' names
 //
 //nolint:misspell // they are called so
-var outliving = []string{
+var unfenceableAgents = []string{
 	"AoEtarget", "CTDB", "Filesystem", "IPaddr", "IPaddr2", "IPsrcaddr", "IPv6addr", "LVM", "LVM-activate", "LinuxSCSI", "ManageVE", "Raid1", "Route", "VIPArip", "VirtualDomain", "Xen", "ZFS",
 	"clvm", "crypt", "docker", "docker-compose", "exportfs", "iSCSILogicalUnit", "iSCSITarget", "iface-bridge", "iface-macvlan", "iface-vlan", "ipsec", "lxc", "mdraid", "nfsserver",
 	"nvmet-namespace", "nvmet-port", "nvmet-subsystem", "podman", "portblock", "rkt", "scsi2reservation", "sg_persist", "vdo-vol",

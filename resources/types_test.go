@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestSettingsAreChecked: each fault is told of, with what to write instead.
+// TestSettingsAreChecked checks that each invalid setting is reported with a remedy.
 func TestSettingsAreChecked(t *testing.T) {
 	for _, c := range []struct{ typ, settings, want string }{
 		{TypeAddress, "ip=192.168.100.50", ""},
@@ -68,20 +68,20 @@ func TestSettingsAreChecked(t *testing.T) {
 	}
 }
 
-// TestSettingsAsPeopleTypeThem: the database gets them in the one form that it knows.
+// TestSettingsAsPeopleTypeThem checks that settings are normalized for the database.
 func TestSettingsAsPeopleTypeThem(t *testing.T) {
 	for _, c := range []struct{ typ, setting, value, want string }{
 		{TypeDisk, "size", "20GiB", "20GiB"},
 		{TypeDisk, "size", "20 gib", "20GiB"},
 		{TypeDisk, "size", "20480 M", "20GiB"},
 		{TypeDisk, "size", "1,5 ГиБ", "1536MiB"},
-		{TypeDisk, "size", "20GB", "19074MiB"}, // whole ones, and no byte less than was asked for
+		{TypeDisk, "size", "20GB", "19074MiB"}, // rounded up to whole MiB
 		{TypeDisk, "size", "2048G", "2TiB"},
-		{TypeDisk, "size", "2048MiB", "2048MiB"}, // what was taken before stays as it is
+		{TypeDisk, "size", "2048MiB", "2048MiB"}, // a value that was already valid is unchanged
 		{TypeDisk, "format", "XFS", "xfs"},
 		{TypeAddress, "ip", "2001:DB8::50", "2001:db8::50"},
 		{TypeAddress, "ip", "::ffff:192.168.100.50", "192.168.100.50"},
-		{TypeOCF, "size", "20 gib", "20 gib"}, // an agent's own
+		{TypeOCF, "size", "20 gib", "20 gib"}, // agent parameters are not normalized
 	} {
 		typ, err := TypeNamed(c.typ)
 		if err != nil {
@@ -99,8 +99,8 @@ func TestSettingsAsPeopleTypeThem(t *testing.T) {
 	}
 }
 
-// TestWhatTheClusterUses: it finds a value by what it does with it, whatever the setting is called.
-func TestWhatTheClusterUses(t *testing.T) {
+// TestValueOfFindsSettingByUse checks that ValueOf finds a setting by its use, whatever its name.
+func TestValueOfFindsSettingByUse(t *testing.T) {
 	set := map[string]string{"ip": "192.168.100.50", "mount": "/srv/db", "path": "/srv/pub"}
 	for typ, want := range map[string]string{TypeAddress: "192.168.100.50", TypeDisk: "", "disco": ""} {
 		if got := ValueOf(typ, set, UseAddress); got != want {
@@ -126,7 +126,7 @@ func TestWhatTheClusterUses(t *testing.T) {
 	}
 }
 
-// TestHarmlessSettings: settings that nobody has declared to be harmless belong to root.
+// TestHarmlessSettings checks that only root may set settings that are not declared harmless.
 func TestHarmlessSettings(t *testing.T) {
 	for _, c := range []struct {
 		typ, settings string
