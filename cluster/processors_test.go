@@ -52,7 +52,7 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 		t.Errorf("with an older node they get %s", got)
 	}
 	runs := &pb.Group{Status: &pb.GroupStatus{CpuModel: newer}}
-	if got := CannotRun(runs, s.Nodes[2]); got != "the QEMU of s2 does not know it" {
+	if got := CannotRun(runs, s.Nodes[2]); got != "QEMU on s2 does not know this model" {
 		t.Errorf("what runs may go to s2: %q", got)
 	}
 	runs.Status.CpuModel = "SandyBridge-IBRS,+spec-ctrl,+ssbd"
@@ -78,7 +78,7 @@ func TestMachineRunsNotWhereItsProcessorIsLacking(t *testing.T) {
 	n := &pb.Node{Name: "s2", Facts: &pb.NodeFacts{CpuModels: []*pb.CpuModel{{Name: "x86-64-v2"}, {Name: "EPYC", Missing: []string{"sha-ni", "avx2"}}}}}
 	for model, want := range map[string]string{
 		"": "", "x86-64-v2": "", "host": "", "EPYC": "s2 lacks sha-ni, avx2", "EPYC,-avx2": "s2 lacks sha-ni",
-		"EPYC,-avx2,-sha-ni": "", "EPYC-Rome": "the QEMU of s2 does not know it",
+		"EPYC,-avx2,-sha-ni": "", "EPYC-Rome": "QEMU on s2 does not know this model",
 	} {
 		if got := CannotRun(&pb.Group{Status: &pb.GroupStatus{CpuModel: model}}, n); got != want {
 			t.Errorf("%q: %q, want %q", model, got, want)

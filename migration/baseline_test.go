@@ -174,10 +174,10 @@ func TestCheckUsesStartedCPUModel(t *testing.T) {
 		{"the source lacks another thing", "EPYC", func(from, to *NodeFacts) { from.CPU, to.CPU = says(true, "avx", ""), says(true, "avx2", "") }, "lacks avx2"},
 		{"an older QEMU", "EPYC-Milan", func(_, to *NodeFacts) { to.CPU = says(false, "", "") }, "which the QEMU of s2 does not know"},
 		{"a target that cannot say", "EPYC", func(_, to *NodeFacts) { to.CPU, to.CPUFamily = nil, 26 }, "both must support"},
-		{"of another vendor", "EPYC", func(_, to *NodeFacts) { to.CPUVendor = "Intel" }, "a running machine cannot migrate"},
+		{"of another vendor", "EPYC", func(_, to *NodeFacts) { to.CPUVendor = "Intel" }, "a running VM cannot migrate"},
 		{"host, of the same model", "host", func(from, to *NodeFacts) { from.CPU, to.CPU = says(true, "", "aes avx"), says(true, "", "aes avx vmx") }, ""},
 		{"host, of the same model, with less switched on", "host", func(from, to *NodeFacts) { from.CPU, to.CPU = says(true, "", "aes avx"), says(true, "", "aes") }, "s2 lacks avx"},
-		{"host, of another model", "host", func(_, to *NodeFacts) { to.CPUModelNumber = 2 }, "model 2; set a processor model that both support"},
+		{"host, of another model", "host", func(_, to *NodeFacts) { to.CPUModelNumber = 2 }, "model 2; set a CPU model that both support"},
 		{"emulated on both", "Haswell-noTSX", func(from, to *NodeFacts) { from.KVM, to.KVM, to.CPUVendor = false, false, "Intel" }, ""},
 		{"emulated, by a QEMU that can less", "max", func(from, to *NodeFacts) {
 			from.KVM, to.KVM, from.CPU, to.CPU = false, false, says(true, "", "aes avx"), says(true, "", "aes")

@@ -69,7 +69,7 @@ var failures = []struct {
 		"PrepareTarget CloseRelay KillTarget SourceFinished:stayed",
 	},
 	{
-		"the machine is not running",
+		"the VM is not running",
 		[]SourceInput{status(Paused, TransferNone), Begin{}, TargetReady{}, ItsTurn{}},
 		"PrepareTarget AwaitTurn CloseRelay KillTarget SourceFinished:stayed",
 	},

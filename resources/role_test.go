@@ -282,8 +282,8 @@ func TestRoleIsFoundAgain(t *testing.T) {
 func TestInvalidDependencies(t *testing.T) {
 	for want, all := range map[string][]Resource{
 		"a needs b, but there is no such resource": {plain("a", "b")},
-		"in a circle: a, b, a":                     {plain("a", "b"), plain("b", "a|c"), plain("c")},
-		"in a circle: a, a":                        {plain("a", "a")},
+		"circular dependency: a, b, a":             {plain("a", "b"), plain("b", "a|c"), plain("c")},
+		"circular dependency: a, a":                {plain("a", "a")},
 		"an empty entry in its dependencies":       {{Name: "a", Needs: [][]string{{}}}},
 	} {
 		if err := CheckNeeds(all); err == nil || !strings.Contains(err.Error(), want) {

@@ -395,9 +395,7 @@ func checkAgent(value string) error {
 // unfenceableAgents are the agents of Debian's resource-agents that change kernel state or start something
 // through a system daemon. Killing their processes does not stop the resource.
 //
-// //nolint:misspell // these are the agents' names
-//
-//nolint:misspell // they are called so
+//nolint:misspell // these are the agents' names
 var unfenceableAgents = []string{
 	"AoEtarget", "CTDB", "Filesystem", "IPaddr", "IPaddr2", "IPsrcaddr", "IPv6addr", "LVM", "LVM-activate", "LinuxSCSI", "ManageVE", "Raid1", "Route", "VIPArip", "VirtualDomain", "Xen", "ZFS",
 	"clvm", "crypt", "docker", "docker-compose", "exportfs", "iSCSILogicalUnit", "iSCSITarget", "iface-bridge", "iface-macvlan", "iface-vlan", "ipsec", "lxc", "mdraid", "nfsserver",

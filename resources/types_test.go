@@ -27,7 +27,7 @@ func TestSettingsAreChecked(t *testing.T) {
 		{TypeService, "unit=clusterd.service", "part of the cluster software"},
 		{TypeService, "unit=nginx.service start=x", "leave out start= and stop="},
 		{TypeService, "start=systemctl", "would not end with the node's lease"},
-		{TypeOCF, "agent=heartbeat:IPaddr2", "does not end with its processes"},
+		{TypeOCF, "agent=heartbeat:IPaddr2", "outlast its processes"},
 		{TypeDisk, "volume=Volume1 size=20GiB mount=/srv/db", ""},
 		{TypeName, "host=shop.example.com server=192.168.100.1 key=cluster:c2VjcmV0", ""},
 		{TypeName, "host=shop.example.com", ""},
