@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 )
 
 // QEMU is the part of a machine's process that a migration needs. resources/vm's Machine implements it.
+// If an implementation also has Machine's methods ListenRelay and AwaitRelay, they set up the socket at RelayPath.
 type QEMU interface {
 	// Monitor is a connection to it, which belongs to its owner.
 	Monitor(ctx context.Context) (*qmp.Monitor, error)
@@ -22,10 +24,36 @@ type QEMU interface {
 	Wait(ctx context.Context) error
 	// RelayPath is the path of the unix socket between it and the relay.
 	RelayPath() string
-	// ListenRelay creates that socket for sending a machine, with the address uri.
+}
+
+// relayListener is an optional method of a QEMU that cannot open RelayPath by that name, as in a sandbox.
+type relayListener interface {
+	// ListenRelay creates the socket to which QEMU sends the VM, and returns the URI by which QEMU reaches it.
 	ListenRelay() (l net.Listener, uri string, err error)
-	// AwaitRelay makes it listen there for an incoming machine.
+}
+
+// relayAwaiter is the counterpart of relayListener on the target node.
+type relayAwaiter interface {
+	// AwaitRelay makes QEMU listen at RelayPath for an incoming VM.
 	AwaitRelay(ctx context.Context) error
+}
+
+func listenRelay(q QEMU) (l net.Listener, uri string, err error) {
+	if custom, ok := q.(relayListener); ok {
+		return custom.ListenRelay()
+	}
+	if err := os.Remove(q.RelayPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, "", err
+	}
+	l, err = net.Listen("unix", q.RelayPath())
+	return l, "unix:" + q.RelayPath(), err
+}
+
+func awaitRelay(ctx context.Context, q QEMU, mon *qmp.Monitor) error {
+	if custom, ok := q.(relayAwaiter); ok {
+		return custom.AwaitRelay(ctx)
+	}
+	return mon.MigrateIncoming(ctx, "unix:"+q.RelayPath())
 }
 
 // Intervals of asking a QEMU for its state.

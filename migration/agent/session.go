@@ -201,7 +201,7 @@ func (t *session) prepare(ctx context.Context) {
 		err = t.setUp(ctx, mon)
 	}
 	if err == nil {
-		err = q.AwaitRelay(ctx)
+		err = awaitRelay(ctx, q, mon)
 	}
 	if err != nil {
 		t.tell(migration.PrepareFailed{Reason: err.Error()})

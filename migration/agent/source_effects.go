@@ -197,7 +197,7 @@ func (s *Source) propose(ctx context.Context) {
 
 // start opens the relay and makes QEMU send to it.
 func (s *Source) start(ctx context.Context, e migration.StartTransfer) error {
-	l, uri, err := s.c.Machine.ListenRelay()
+	l, uri, err := listenRelay(s.c.Machine)
 	if err != nil {
 		return fmt.Errorf("agent: %w", err)
 	}
