@@ -179,7 +179,7 @@ func TestRoomsOfClusterdAreInOrder(t *testing.T) {
 }
 
 // tools are packages of internal that any other may import.
-var tools = []string{"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs", "internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit", "internal/secret", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child", "internal/knowndir", "internal/sparse", "internal/hold"}
+var tools = []string{"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs", "internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit", "internal/secret", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child", "internal/knowndir", "internal/sparse", "internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr"}
 
 // TestAdaptersKnowNoOtherAdapter: an adapter imports its parent, disk and what lies below it,
 // generated code and tools for all.

@@ -20,6 +20,7 @@ import (
 	"quorate/disk"
 	"quorate/internal/hold"
 	"quorate/internal/mutant"
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
 
@@ -287,7 +288,7 @@ func (a *Agent) attach(ctx context.Context, act cluster.Attach) error {
 // unreachedBecause is what operators are told where a LUN could not be opened: the same for the
 // same fault, however it showed.
 func unreachedBecause(err error) string {
-	if strings.Contains(err.Error(), string(csv.ReasonNoLUN)) {
+	if rpcerr.HasReason(err, rpcerr.NoLUN) {
 		return string(csv.ReasonNoLUN)
 	}
 	return string(csv.ReasonPathLost)

@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/disk/iscsi"
 	"quorate/disk/san"
+	"quorate/internal/rpcerr"
 )
 
 var refusalCodes = map[pb.Code]connect.Code{
@@ -180,6 +181,9 @@ func (h *API) ProbeLun(ctx context.Context, r *connect.Request[apipb.ProbeLunReq
 	res, err := h.SAN.Probe(ctx, san.ProbeRequest{
 		URL: r.Msg.Url, Step: r.Msg.Step, Key: r.Msg.Key, Victim: r.Msg.Victim, Type: uint8(r.Msg.Type), Session: r.Msg.Session,
 	})
+	if errors.Is(err, san.ErrUnknownStep) {
+		return nil, rpcerr.WithReason(connect.CodeUnimplemented, rpcerr.UnknownStep, err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/trust"
 	"quorate/csv"
 	"quorate/disk"
+	"quorate/internal/rpcerr"
 )
 
 // service is the API on the socket.
@@ -87,7 +88,7 @@ func (s service) Attach(ctx context.Context, r *connect.Request[keeperpb.AttachR
 	path, err := s.k.attach(ctx, r.Msg)
 	switch { // so that the caller can tell
 	case errors.Is(err, disk.ErrNoUnit):
-		return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s: %w", csv.ReasonNoLUN, err))
+		return nil, rpcerr.WithReason(connect.CodeUnavailable, rpcerr.NoLUN, fmt.Errorf("%s: %w", csv.ReasonNoLUN, err))
 	case errors.Is(err, disk.ErrPathLost):
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	case err != nil:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"quorate/cluster/api/apipb"
+	"quorate/internal/rpcerr"
 )
 
 // slowTakeover is the time for the takeover of a LUN above which it prolongs a failover noticeably: a
@@ -193,5 +194,5 @@ func (r *run) joined() bool {
 	return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.desc.GetJoined() })
 }
 
-// isOlder recognises how a node answers to a step that its version does not know.
-func isOlder(err error) bool { return err != nil && strings.Contains(err.Error(), "is not a step") }
+// isOlder reports whether a step failed because the version of the node does not implement it.
+func isOlder(err error) bool { return rpcerr.HasReason(err, rpcerr.UnknownStep) }

@@ -40,7 +40,7 @@ func (r *run) checkLoad(ctx context.Context, l *lun) {
 	var fine, slow, failed, older []string
 	for i, n := range l.seen {
 		switch res, err := results[i], faults[i]; {
-		case err != nil && strings.Contains(err.Error(), "is not a step"):
+		case isOlder(err):
 			older = append(older, n.Name+": "+ErrOlder.Error())
 		case err != nil:
 			failed = append(failed, oneLine(err))

@@ -1,0 +1,59 @@
+// Package rpcerr builds the errors that RPC handlers return, and inspects the errors that callers receive.
+package rpcerr
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"connectrpc.com/connect"
+)
+
+// Invalidf returns an error for a request that is wrong whatever the state of the cluster.
+func Invalidf(format string, a ...any) error {
+	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))
+}
+
+// Refusedf returns an error for a valid request that the current state of the cluster does not allow.
+func Refusedf(format string, a ...any) error {
+	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, a...))
+}
+
+// NotFoundf returns an error for a request that names something that does not exist.
+func NotFoundf(format string, a ...any) error {
+	return connect.NewError(connect.CodeNotFound, fmt.Errorf(format, a...))
+}
+
+// Reason identifies the cause of an error more precisely than its code, so that no caller depends on its message.
+type Reason string
+
+// The reasons that callers act on.
+const (
+	// NoLUN means that the SAN reports that a LUN does not exist.
+	NoLUN Reason = "no-lun"
+	// UnknownStep means that a node's version does not implement a step of the LUN probe.
+	UnknownStep Reason = "unknown-step"
+)
+
+const reasonHeader = "Quorate-Reason"
+
+// releasedMessages has the fixed texts by which releases up to 31bb8fc5, which send no reason, report each cause.
+var releasedMessages = map[Reason]string{
+	NoLUN:       "the SAN says that this LUN does not exist",
+	UnknownStep: "is not a step",
+}
+
+// WithReason returns an error with a code and a reason, both of which reach the caller.
+func WithReason(code connect.Code, reason Reason, err error) error {
+	coded := connect.NewError(code, err)
+	coded.Meta().Set(reasonHeader, string(reason))
+	return coded
+}
+
+// HasReason reports whether a call failed for the reason.
+func HasReason(err error, reason Reason) bool {
+	if coded, ok := errors.AsType[*connect.Error](err); ok && coded.Meta().Get(reasonHeader) != "" {
+		return coded.Meta().Get(reasonHeader) == string(reason)
+	}
+	return err != nil && strings.Contains(err.Error(), releasedMessages[reason])
+}
