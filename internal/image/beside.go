@@ -7,6 +7,8 @@ import (
 	"io"
 	"regexp"
 	"strings"
+
+	"quorate/internal/qcow2header"
 )
 
 // beside names what else an image needs: a file that it is based on, or that has its data. Empty: it
@@ -19,12 +21,15 @@ func beside(f io.ReaderAt, kind Kind) (string, error) {
 	head = append(head, make([]byte, 4<<10-len(head))...)
 	big, little := binary.BigEndian, binary.LittleEndian
 	switch kind {
-	case "qcow", "qcow2": // docs/interop/qcow2.txt of QEMU, "Header"
-		const externalData = 4
-		if kind == "qcow2" && big.Uint32(head[4:]) >= 3 && head[79]&externalData != 0 {
+	case "qcow", "qcow2":
+		h, err := qcow2header.Parse(head)
+		if err != nil {
+			return "", err
+		}
+		if h.HasExternalData() {
 			return "a file with its data", nil
 		}
-		return basedOn(f, int64(big.Uint64(head[8:])), int64(big.Uint32(head[16:])))
+		return basedOn(f, int64(h.BackingOffset), int64(h.BackingLength))
 	case "qed": // docs/interop/qed_spec.txt of QEMU, "Header"
 		if little.Uint64(head[16:])&1 != 0 {
 			return basedOn(f, int64(little.Uint32(head[56:])), int64(little.Uint32(head[60:])))

@@ -2,12 +2,12 @@ package vm
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"strconv"
 
+	"quorate/internal/qcow2header"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
 
@@ -26,12 +26,10 @@ func ReadSize(f *os.File, format string) (int64, error) {
 	if format == "raw" {
 		return info.Size(), nil
 	}
-	const end = 32 // of "size" in the header (docs/interop/qcow2.txt of QEMU)
-	head := make([]byte, end)
-	if n, _ := f.ReadAt(head, 0); n < end || string(head[:4]) != "QFI\xfb" {
-		return 0, errors.New("it is not a qcow2 image")
-	}
-	return int64(binary.BigEndian.Uint64(head[end-8:])), nil
+	head := make([]byte, qcow2header.Length)
+	n, _ := f.ReadAt(head, 0) // Parse refuses a short read
+	h, err := qcow2header.Parse(head[:n])
+	return int64(h.Size), err
 }
 
 // openDisk opens the file of a disk of the machine in folder, if the machine may access it.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"quorate/internal/qcow2header"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
 
@@ -95,7 +96,7 @@ func allowedBase(files judged, folder string, base layer) (format string, err er
 	if base.format == "" { // as QEMU detects it
 		magic := make([]byte, 4)
 		_, _ = f.ReadAt(magic, 0)
-		base.format = map[bool]string{true: "qcow2", false: "raw"}[string(magic) == "QFI\xfb"]
+		base.format = map[bool]string{true: "qcow2", false: "raw"}[qcow2header.HasMagic(magic)]
 	}
 	if !slices.Contains([]string{"raw", "qcow2"}, base.format) {
 		return "", fmt.Errorf("which has the format %q instead of raw or qcow2", base.format)

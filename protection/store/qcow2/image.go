@@ -11,6 +11,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"quorate/internal/qcow2header"
 )
 
 // Sizes of the format.
@@ -30,10 +32,10 @@ const (
 
 // Fields of the header and of table entries ("Header", "Cluster mapping").
 const (
-	magic         = "QFI\xfb"
-	headerLength  = 104
+	magic         = qcow2header.Magic
+	headerLength  = qcow2header.Length
 	refcountOrder = 4
-	backingFormat = 0xe2792aca
+	backingFormat = qcow2header.BackingFormatExtension
 	copied        = 1 << 63 // the cluster's refcount is 1
 	offsetBits    = 0x00ff_ffff_ffff_fe00
 )
@@ -115,22 +117,20 @@ func Open(file io.ReaderAt) (*Image, error) {
 	if err := readAt(file, b, 0); err != nil {
 		return nil, err
 	}
-	m := &Image{file: file, l1At: int64(be.Uint64(b[40:])), countTableAt: int64(be.Uint64(b[48:])), countTableLength: int64(be.Uint32(b[56:]))}
-	m.Size = int64(be.Uint64(b[24:]))
-	nameAt, nameLength := be.Uint64(b[8:]), uint64(be.Uint32(b[16:]))
+	h, err := qcow2header.Parse(b)
+	m := &Image{file: file, l1At: int64(h.L1Offset), countTableAt: int64(h.RefcountTableOffset), countTableLength: int64(h.RefcountTableClusters)}
+	m.Size = int64(h.Size)
+	var backingErr error
+	m.Backing, _, backingErr = h.Backing()
 	switch {
-	case string(b[:4]) != magic || be.Uint32(b[4:]) != 3 || be.Uint32(b[20:]) != clusterBits || be.Uint32(b[96:]) != refcountOrder:
+	case err != nil || h.Version != 3 || h.ClusterBits != clusterBits || h.RefcountOrder != refcountOrder:
 		return nil, fmt.Errorf("%w: its header is not that of qcow2 version 3 with clusters of 64 KiB", ErrFormat)
-	case be.Uint32(b[32:]) != 0 || be.Uint32(b[60:]) != 0 || be.Uint64(b[72:]) != 0:
+	case h.Encryption != 0 || h.Snapshots != 0 || h.IncompatibleFeatures != 0:
 		return nil, fmt.Errorf("%w: another program has added features or snapshots", ErrFormat)
-	case m.Size <= 0 || m.Size > MaxSize || int64(be.Uint32(b[36:])) != m.Tables() || m.countTableLength != m.countTableClusters(),
-		!isCluster(m.l1At) || !isCluster(m.countTableAt) || nameLength > maxBacking || nameAt > Cluster-nameLength:
+	case m.Size <= 0 || m.Size > MaxSize || int64(h.L1Entries) != m.Tables() || m.countTableLength != m.countTableClusters(),
+		!isCluster(m.l1At) || !isCluster(m.countTableAt) || h.BackingLength > maxBacking || backingErr != nil:
 		return nil, fmt.Errorf("%w: its header has impossible values", ErrFormat)
 	}
-	if nameAt != 0 {
-		m.Backing = string(b[nameAt : nameAt+nameLength])
-	}
-	var err error
 	m.l1, err = m.offsets(m.l1At, m.Tables())
 	return m, err
 }
