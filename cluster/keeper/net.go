@@ -24,7 +24,7 @@ import (
 	"quorate/csv/coordinator"
 	"quorate/csv/csvpb"
 	"quorate/internal/bounded"
-	"quorate/internal/procfs"
+	"quorate/internal/mounttable"
 )
 
 // SocketName is the socket's name below the run directory.
@@ -229,16 +229,12 @@ func userTimeout(_, _ string, c syscall.RawConn) error {
 // unmountStaleLocked removes mounts of volumes and groups' disks that an earlier noded has left, and with
 // which this one does not continue.
 func (k *Keeper) unmountStaleLocked() {
-	b, err := os.ReadFile("/proc/self/mounts")
+	mounts, err := mounttable.Read()
 	if err != nil {
-		return
+		k.log.Warn("cannot search for stale mounts", zap.Error(err))
 	}
-	for line := range strings.SplitSeq(string(b), "\n") {
-		f := strings.Fields(line)
-		if len(f) < 3 {
-			continue
-		}
-		path := procfs.Unescape(f[1])
+	for _, m := range mounts {
+		path := m.Point
 		name := filepath.Base(path)
 		switch a := k.volumes[name]; filepath.Dir(path) {
 		case filepath.Clean(k.o.StorageDir):
@@ -253,7 +249,7 @@ func (k *Keeper) unmountStaleLocked() {
 			continue
 		}
 		flags := syscall.MNT_DETACH
-		if f[2] == "fuse.quorate" { // nobody answers there; others may still use a directory that is bind-mounted there
+		if m.Type == "fuse.quorate" { // nobody answers there; others may still use a directory that is bind-mounted there
 			flags |= syscall.MNT_FORCE
 		}
 		if err := syscall.Unmount(path, flags); err != nil {

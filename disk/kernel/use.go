@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"quorate/internal/mounttable"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -83,22 +85,15 @@ func (d Device) claim() string {
 			return fmt.Sprintf("/dev/%s is made of /dev/%s", h.Name, d.Name)
 		}
 	}
-	if at := mountOf(text(d.tree.path("proc/self/mountinfo")), d.Attribute("dev")); at != "" {
-		return fmt.Sprintf("/dev/%s is mounted at %s", d.Name, at)
+	mounts, _ := mounttable.ReadAt(d.tree.path("proc")) // without the table, the exclusive open still detects a mount
+	for _, m := range mounts {
+		if m.Device == d.Attribute("dev") {
+			return fmt.Sprintf("/dev/%s is mounted at %s", d.Name, m.Point)
+		}
 	}
 	for _, name := range names(d.tree.path("sys/class/block")) {
 		if strings.HasPrefix(name, "loop") && (Device{d.tree, name}).Attribute("loop/backing_file") == "/dev/"+d.Name {
 			return fmt.Sprintf("/dev/%s is made of /dev/%s", name, d.Name)
-		}
-	}
-	return ""
-}
-
-// mountOf finds where the device of that number, major:minor, is mounted (proc_pid_mountinfo(5)).
-func mountOf(mountinfo, number string) string {
-	for line := range strings.Lines(mountinfo) {
-		if f := strings.Fields(line); len(f) > 4 && f[2] == number {
-			return f[4]
 		}
 	}
 	return ""

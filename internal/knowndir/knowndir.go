@@ -17,10 +17,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prometheus/procfs"
-
 	"quorate/internal/bounded"
 	"quorate/internal/durable"
+	"quorate/internal/mounttable"
 	"quorate/internal/shell"
 )
 
@@ -50,10 +49,10 @@ var remoteTypes = []string{
 // file system that was mounted over the old one. The record that it returns has no ID while an automounter has mounted nothing.
 func Check(stateDir, dir string, expected []Record) (Record, error) {
 	configured, _ := bounded.ReadFile(fstab, bounded.Settings) // a server need not have one
-	return check(stateDir, filepath.Clean(dir), expected, string(configured), procfs.GetMounts)
+	return check(stateDir, filepath.Clean(dir), expected, string(configured), mounttable.Read)
 }
 
-func check(stateDir, dir string, expected []Record, configured string, mounts func() ([]*procfs.MountInfo, error)) (Record, error) {
+func check(stateDir, dir string, expected []Record, configured string, mounts func() ([]mounttable.Mount, error)) (Record, error) {
 	path := filepath.Join(stateDir, fmt.Sprintf("directory-%.8x.json", sha256.Sum256([]byte(dir))))
 	var was Record
 	if text, err := os.ReadFile(path); err == nil {
@@ -66,9 +65,10 @@ func check(stateDir, dir string, expected []Record, configured string, mounts fu
 	if err != nil {
 		return Record{}, err
 	}
-	resolved, kind := resolve(dir), ""
-	now.MountPoint, now.Source, kind = mountOf(resolved, all)
-	now.Remote = slices.Contains(remoteTypes, kind)
+	resolved := resolve(dir)
+	mount, _ := mounttable.Containing(all, resolved)
+	now.MountPoint, now.Source = mount.Point, mount.Source+strings.TrimSuffix(mount.Root, "/")
+	now.Remote = slices.Contains(remoteTypes, mount.Type)
 	if err := cmp.Or(checkExpected(now, append([]Record{was}, expected...)), checkConfigured(now, resolved, configured)); err != nil {
 		return Record{}, err
 	}
@@ -78,7 +78,7 @@ func check(stateDir, dir string, expected []Record, configured string, mounts fu
 	case was.ID != "" && now.ID != was.ID && !sameMount && !mountedOver:
 		return Record{}, fmt.Errorf("%s is not the directory that this node has used there: mount %s on %s again, "+
 			"or run `rm %s` if it was replaced on purpose", dir, was.Source, was.MountPoint, shell.Quote(path))
-	case kind == "autofs": // nothing can be written there
+	case mount.Type == "autofs": // nothing can be written there
 		return Record{}, nil
 	case now.ID == "", mountedOver && now.ID == was.ID: // the latter: the marker was copied to the share, and the mount point still has it
 		// A directory that is missing or read-only gets no marker, and is then known only by its file system.
@@ -115,9 +115,9 @@ func checkConfigured(now Record, resolved, configured string) error {
 		if len(fields) < 2 || strings.HasPrefix(fields[0], "#") {
 			continue
 		}
-		if at := filepath.Clean(unescape.Replace(fields[1])); contains(at, resolved) && isAbove(now.MountPoint, at) {
+		if at := filepath.Clean(mounttable.Unescape(fields[1])); contains(at, resolved) && isAbove(now.MountPoint, at) {
 			return fmt.Errorf("the file system of %s is not mounted: mount %s on %s, or remove it from %s",
-				now.Directory, unescape.Replace(fields[0]), at, fstab)
+				now.Directory, mounttable.Unescape(fields[0]), at, fstab)
 		}
 	}
 	return nil
@@ -132,9 +132,6 @@ func contains(parent, path string) bool {
 	return strings.HasPrefix(path+"/", strings.TrimSuffix(parent, "/")+"/")
 }
 
-// unescape undoes what the table of mounts does to a name (proc_pid_mountinfo(5), getmntent(3)).
-var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\043`, "#", `\134`, `\`)
-
 // resolve follows the links in the part of a path that exists.
 func resolve(path string) string {
 	if resolved, err := filepath.EvalSymlinks(path); err == nil {
@@ -143,14 +140,4 @@ func resolve(path string) string {
 		return path
 	}
 	return filepath.Join(resolve(filepath.Dir(path)), filepath.Base(path))
-}
-
-// mountOf returns the mount that has a path without links, or that would have it if it existed.
-func mountOf(path string, all []*procfs.MountInfo) (point, source, kind string) {
-	for _, m := range all { // a later mount hides an earlier one at the same place
-		if at := unescape.Replace(m.MountPoint); contains(at, path) && len(at) >= len(point) {
-			point, source, kind = at, unescape.Replace(m.Source+strings.TrimSuffix(m.Root, "/")), m.FSType
-		}
-	}
-	return point, source, kind
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prometheus/procfs"
+	"quorate/internal/mounttable"
 )
 
 func TestBareMountPointIsRefusedOnceItsShareWasSeen(t *testing.T) {
@@ -20,7 +20,7 @@ func TestBareMountPointIsRefusedOnceItsShareWasSeen(t *testing.T) {
 	}
 	must(os.Mkdir(dir, 0o700))
 	must(os.Mkdir(hidden, 0o700))
-	all := []*procfs.MountInfo{{MountPoint: "/", Source: "/dev/sda1", Root: "/"}, {MountPoint: strings.ReplaceAll(dir, " ", `\040`), Source: "nas:/iso", Root: "/"}}
+	all := []mounttable.Mount{{Point: "/", Source: "/dev/sda1", Root: "/"}, {Point: dir, Source: "nas:/iso", Root: "/"}}
 	mounted := false
 	toggleMount := func() {
 		must(os.Rename(dir, dir+".swap"))
@@ -50,8 +50,8 @@ func TestBareMountPointIsRefusedOnceItsShareWasSeen(t *testing.T) {
 	want("without the mount point", "mount nas2:/iso")
 }
 
-func mountsAre(all ...*procfs.MountInfo) func() ([]*procfs.MountInfo, error) {
-	return func() ([]*procfs.MountInfo, error) { return all, nil }
+func mountsAre(all ...mounttable.Mount) func() ([]mounttable.Mount, error) {
+	return func() ([]mounttable.Mount, error) { return all, nil }
 }
 
 // mountPoint is a directory on a new node, on which a share can be mounted.
@@ -63,9 +63,9 @@ type mountPoint struct {
 
 func (m mountPoint) want(when string, mounted bool, refusal string) Record {
 	m.Helper()
-	all := []*procfs.MountInfo{{MountPoint: "/", Source: "/dev/sda1", Root: "/", FSType: "ext4"}}
+	all := []mounttable.Mount{{Point: "/", Source: "/dev/sda1", Root: "/", Type: "ext4"}}
 	if mounted {
-		all = append(all, &procfs.MountInfo{MountPoint: m.dir, Source: "nas:/iso", Root: "/", FSType: "nfs4"})
+		all = append(all, mounttable.Mount{Point: m.dir, Source: "nas:/iso", Root: "/", Type: "nfs4"})
 	}
 	r, err := check(m.state, m.dir, m.expected, m.fstab, mountsAre(all...))
 	if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {

@@ -1,4 +1,4 @@
-// Package procfs reads the kernel's lists of mounts, and its files of keys and values.
+// Package procfs reads the files in /proc that have one key and value on each line.
 package procfs
 
 import (
@@ -6,12 +6,6 @@ import (
 	"os"
 	"strings"
 )
-
-// Unescape is a field of /proc/self/mounts or mountinfo as it was before the kernel wrote blanks
-// and backslashes as octal numbers (proc_pid_mounts(5), getmntent(3)).
-func Unescape(field string) string {
-	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(field)
-}
 
 // Fields calls take with the key and the value of each line of a file, until take returns false.
 func Fields(path, sep string, take func(key, value string) bool) error {

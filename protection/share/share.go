@@ -19,7 +19,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/prometheus/procfs"
+	"quorate/internal/mounttable"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -51,15 +52,12 @@ func (s Share) String() string {
 	return (&url.URL{Scheme: "nfs", Host: strings.TrimSuffix(net.JoinHostPort(s.Host, s.Port), ":"+usualPort), Path: s.Path}).String()
 }
 
-// unescape undoes what the table of mounts does to a name (proc_pid_mountinfo(5), getmntent(3)).
-var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\043`, "#", `\134`, `\`)
-
 // mountedAt returns what is mounted on a folder; empty if nothing is.
 func mountedAt(folder string) (source string, err error) {
-	all, err := procfs.GetMounts()
+	all, err := mounttable.Read()
 	for _, m := range all {
-		if unescape.Replace(m.MountPoint) == folder {
-			source = unescape.Replace(m.Source)
+		if m.Point == folder {
+			source = m.Source
 		}
 	}
 	return source, err

@@ -25,21 +25,17 @@ func Shared(dir string) (kind string, err error) {
 	if st, err := os.Stat(real); err != nil || !st.IsDir() {
 		return "", errors.Join(fmt.Errorf("%s is not a directory", dir), err)
 	}
-	mounts, err := os.ReadFile(mountsFile)
-	if err != nil {
-		return "", err
-	}
-	m, err := mountOf(real, string(mounts))
+	m, err := mountOf(real)
 	if err != nil {
 		return "", err
 	}
 	if err := m.shares(); err != nil {
 		return "", fmt.Errorf("%s: %w", dir, err)
 	}
-	if strings.HasPrefix(m.kind, "nfs") {
+	if strings.HasPrefix(m.Type, "nfs") {
 		err = lostLocksStayLost(dir, ErrUnshared)
 	}
-	return m.kind, err
+	return m.Type, err
 }
 
 // shares returns why a mount cannot be shared by nodes as machines need it, or nil.
@@ -49,24 +45,24 @@ func (m mountPoint) shares() error {
 	}
 	const instead = "use NFSv4, GFS2, OCFS2 or CephFS"
 	switch {
-	case m.has("ro"):
+	case m.Has("ro"):
 		return refuse("it is mounted read-only")
-	case m.kind == "nfs4", m.kind == "nfs" && strings.HasPrefix(m.value("vers"), "4"):
+	case m.Type == "nfs4", m.Type == "nfs" && strings.HasPrefix(m.Options["vers"], "4"):
 		return m.mountedRight(refuse)
-	case m.kind == "nfs":
-		return refuse("NFS version %s has no leases: its server permanently keeps the lock of a failed node; mount it with vers=4.1 or later", m.value("vers"))
-	case m.kind == "gfs2" && m.value("lockproto") == "lock_nolock":
+	case m.Type == "nfs":
+		return refuse("NFS version %s has no leases: its server permanently keeps the lock of a failed node; mount it with vers=4.1 or later", m.Options["vers"])
+	case m.Type == "gfs2" && m.Options["lockproto"] == "lock_nolock":
 		return refuse("it is mounted with lock_nolock, which is for a single node")
-	case m.kind == "ocfs2" && (m.has("localflocks") || m.value("heartbeat") == "none"):
+	case m.Type == "ocfs2" && (m.Has("localflocks") || m.Options["heartbeat"] == "none"):
 		return refuse("its locks are only local: mount it without localflocks and with its cluster's heartbeat")
-	case slices.Contains([]string{"ceph", "gfs2", "ocfs2"}, m.kind):
+	case slices.Contains([]string{"ceph", "gfs2", "ocfs2"}, m.Type):
 		return nil
-	case m.kind == "fuse.quorate":
+	case m.Type == "fuse.quorate":
 		return refuse("it is already a cluster shared volume")
-	case strings.HasPrefix(m.kind, "fuse"):
-		return refuse("%s runs in user space and does not guarantee what happens to the locks of a failed node; %s", m.kind, instead)
-	case m.kind == "cifs" || m.kind == "smb3":
-		return refuse("the client of %s restores its locks after a lost connection, and caches writes; %s", m.kind, instead)
+	case strings.HasPrefix(m.Type, "fuse"):
+		return refuse("%s runs in user space and does not guarantee what happens to the locks of a failed node; %s", m.Type, instead)
+	case m.Type == "cifs" || m.Type == "smb3":
+		return refuse("the client of %s restores its locks after a lost connection, and caches writes; %s", m.Type, instead)
 	}
-	return refuse("%s is local to one node; %s", m.kind, instead)
+	return refuse("%s is local to one node; %s", m.Type, instead)
 }

@@ -2,9 +2,10 @@ package witness
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
+
+	"quorate/internal/mounttable"
 )
 
 // TestOnlyAFileSystemThatGuardsAWitnessIsTaken: each that cannot is refused with its
@@ -30,11 +31,7 @@ func TestOnlyAFileSystemThatGuardsAWitnessIsTaken(t *testing.T) {
 		{"ext4", "rw", "local to one node"},
 		{"tmpfs", "rw", "local to one node"},
 	} {
-		mounts := fmt.Sprintf("20 1 8:1 / / rw - ext4 /dev/sda1 rw\n31 20 0:44 / /mnt/a\\040share rw shared:1 - %s src %s\n", c.kind, c.options)
-		m, err := mountOf("/mnt/a share/witness", mounts)
-		if err != nil || m.kind != c.kind {
-			t.Fatalf("%v, %v", m, err)
-		}
+		m := mountWith(c.kind, c.options)
 		switch err := m.guards(); {
 		case c.why == "" && err != nil:
 			t.Errorf("%s %s: %v", c.kind, c.options, err)
@@ -44,13 +41,16 @@ func TestOnlyAFileSystemThatGuardsAWitnessIsTaken(t *testing.T) {
 	}
 }
 
-func TestMountOfAPath(t *testing.T) {
-	const mounts = "20 1 8:1 / / rw - ext4 a rw\n21 20 0:1 / /srv rw - nfs4 b rw\n22 20 0:2 / /srv rw - xfs c rw\n23 20 0:3 / /srv/deep rw,nosuid shared:7 master:1 - tmpfs d rw\n"
-	for path, kind := range map[string]string{"/": "ext4", "/srvs": "ext4", "/srv": "xfs", "/srv/x/y": "xfs", "/srv/deep/x": "tmpfs"} {
-		if m, err := mountOf(path, mounts); err != nil || m.kind != kind {
-			t.Errorf("%s is on %s, %v", path, m.kind, err)
-		}
+func mountWith(fsType, options string) mountPoint {
+	m := mounttable.Mount{Type: fsType, Options: map[string]string{}}
+	for option := range strings.SplitSeq(options, ",") {
+		name, value, _ := strings.Cut(option, "=")
+		m.Options[name] = value
 	}
+	return mountPoint{m}
+}
+
+func TestLocalDirectoryIsRefused(t *testing.T) {
 	if err := Guarded(t.TempDir()); !errors.Is(err, ErrUnguarded) {
 		t.Errorf("a local directory: %v", err)
 	}
@@ -75,7 +75,7 @@ func TestOnlyAFileSystemThatNodesCanShareIsTaken(t *testing.T) {
 		{"cifs", "rw", "restores its locks"},
 		{"ext4", "rw", "ext4 is local to one node"},
 	} {
-		m := mountPoint{kind: c.kind, options: strings.Split(c.options, ",")}
+		m := mountWith(c.kind, c.options)
 		switch err := m.shares(); {
 		case c.why == "" && err != nil:
 			t.Errorf("%s %s: %v", c.kind, c.options, err)

@@ -12,7 +12,6 @@
 package filesystem
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -31,7 +30,7 @@ import (
 
 	"quorate/disk"
 	"quorate/internal/child"
-	"quorate/internal/procfs"
+	"quorate/internal/mounttable"
 )
 
 // Filesystem is a file system in an image, with its mount point.
@@ -301,34 +300,22 @@ func mountedAt(at string) (*mount, error) {
 
 // mounts returns the mounts of loop devices and all others, the latest last.
 func mounts() ([]mount, error) {
-	f, err := os.Open("/proc/self/mountinfo")
+	table, err := mounttable.Read()
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
 	var out []mount
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
-		// ID, parent, device, root, mount point, options, tags, "-", type, source, options (proc(5))
-		before, after, _ := strings.Cut(lines.Text(), " - ")
-		first, last := strings.Fields(before), strings.Fields(after)
-		if len(first) < 6 || len(last) < 3 {
-			continue
+	for _, entry := range table {
+		// Since Linux 6.15, ext4 shows emergency_ro or shutdown when it no longer accepts writes.
+		readOnly := slices.ContainsFunc([]string{"ro", "emergency_ro", "shutdown"}, entry.Has)
+		m := mount{device: entry.Source, image: entry.Source, at: entry.Point, readOnly: readOnly}
+		if _, err := fmt.Sscanf(entry.Device, "%d:%d", &m.major, &m.minor); err != nil {
+			return nil, fmt.Errorf("the kernel's mount table has the invalid device %q: %w", entry.Device, err)
 		}
-		m := mount{device: last[1], image: last[1], at: procfs.Unescape(first[4]), readOnly: readOnly(first[5]) || readOnly(last[2])}
-		if _, err := fmt.Sscanf(first[2], "%d:%d", &m.major, &m.minor); err != nil {
-			return nil, fmt.Errorf("the kernel's list of mounts has the invalid device %q: %w", first[2], err)
-		}
-		if b, err := os.ReadFile(filepath.Join("/sys/block", filepath.Base(last[1]), "loop/backing_file")); err == nil {
+		if b, err := os.ReadFile(filepath.Join("/sys/block", filepath.Base(entry.Source), "loop/backing_file")); err == nil {
 			m.image = imageName(b)
 		}
 		out = append(out, m)
 	}
-	return out, lines.Err()
-}
-
-// readOnly tells whether a mount's options mean that nothing can be written; ext4 shows
-// emergency_ro and shutdown since Linux 6.15.
-func readOnly(options string) bool {
-	return slices.ContainsFunc(strings.Split(options, ","), func(o string) bool { return o == "ro" || o == "emergency_ro" || o == "shutdown" })
+	return out, nil
 }

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/procfs"
+	"quorate/internal/mounttable"
 )
 
 // cgroupName is the name below the cgroups' mount point.
@@ -43,17 +42,13 @@ type Host struct {
 // creates nothing. Units can be guarded even on a node without cgroups.
 func Find(run, logs string) (Host, error) {
 	h := Host{Permits: filepath.Join(run, "permits"), Systemd: localSystemd(), Logs: logs}
-	f, err := os.Open("/proc/self/mountinfo")
+	mounts, err := mounttable.Read()
 	if err != nil {
 		return h, err
 	}
-	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		// ID, parent, device, root, mount point, options, tags, "-", type (proc(5))
-		before, after, _ := strings.Cut(lines.Text(), " - ")
-		if fields := strings.Fields(before); strings.HasPrefix(after, "cgroup2 ") && len(fields) > 4 {
-			at := procfs.Unescape(fields[4])
-			h.Cgroup, h.Slice = filepath.Join(at, cgroupName), filepath.Join(at, sliceName)
+	for _, m := range mounts {
+		if m.Type == "cgroup2" {
+			h.Cgroup, h.Slice = filepath.Join(m.Point, cgroupName), filepath.Join(m.Point, sliceName)
 			return h, nil
 		}
 	}

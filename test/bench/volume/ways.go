@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"quorate/internal/mounttable"
+
 	"golang.org/x/sync/errgroup"
 )
 
@@ -203,6 +205,7 @@ func gluster(ctx context.Context, dir string) (string, error) {
 }
 
 func mountpoint(path string) bool {
-	b, err := os.ReadFile("/proc/self/mounts")
-	return err == nil && strings.Contains(string(b), " "+path+" ")
+	mounts, _ := mounttable.Read()
+	m, _ := mounttable.Containing(mounts, path)
+	return m.Point == path
 }

@@ -1,13 +1,14 @@
 package box
 
 import (
-	"bufio"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"quorate/internal/mounttable"
 
 	"golang.org/x/sys/unix"
 )
@@ -20,15 +21,10 @@ const insideCgroup = "/sys/fs/cgroup"
 
 // cgroup is the box's on the host, or nothing where the host has none.
 func (b Box) cgroup() string {
-	f, err := os.Open("/proc/self/mountinfo")
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		before, after, _ := strings.Cut(lines.Text(), " - ")
-		if fields := strings.Fields(before); strings.HasPrefix(after, "cgroup2 ") && len(fields) > 4 {
-			return filepath.Join(fields[4], "lab"+strings.ReplaceAll(b.dir, "/", "-"))
+	mounts, _ := mounttable.Read()
+	for _, m := range mounts {
+		if m.Type == "cgroup2" {
+			return filepath.Join(m.Point, "lab"+strings.ReplaceAll(b.dir, "/", "-"))
 		}
 	}
 	return ""

@@ -1,11 +1,12 @@
 package box
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"quorate/internal/mounttable"
 
 	"golang.org/x/sys/unix"
 )
@@ -13,14 +14,9 @@ import (
 // fuseMounts are the numbers of the FUSE connections that a process has mounted: the minor
 // numbers of their devices (proc_pid_mountinfo(5), Documentation/filesystems/fuse.rst of Linux).
 func fuseMounts(pid int) (connections []string) {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", pid))
-	for line := range strings.Lines(string(text)) {
-		mount, kind, ok := strings.Cut(line, " - ")
-		fields := strings.Fields(mount)
-		if !ok || len(fields) < 3 || !strings.HasPrefix(kind, "fuse") || strings.HasPrefix(kind, "fusectl") {
-			continue
-		}
-		if _, minor, ok := strings.Cut(fields[2], ":"); ok {
+	mounts, _ := mounttable.ReadProcess(pid) // the process may have exited
+	for _, m := range mounts {
+		if _, minor, _ := strings.Cut(m.Device, ":"); strings.HasPrefix(m.Type, "fuse") && m.Type != "fusectl" {
 			connections = append(connections, minor)
 		}
 	}
