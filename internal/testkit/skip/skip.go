@@ -1,0 +1,46 @@
+// Package skip marks the skips that CI accepts. A plain t.Skip is for a missing program or privilege, and fails
+// in CI, where .ci/run has installed everything (see test/runner).
+package skip
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+// allEnv is set by `make test-all`.
+const allEnv = "QUORATE_ALL"
+
+const (
+	onRequest     = "on request: "
+	notApplicable = "not applicable: "
+)
+
+// OnRequest skips a test that runs only if a flag or a variable asks for it. The message says how to ask.
+func OnRequest(t testing.TB, format string, a ...any) {
+	t.Helper()
+	t.Skip(onRequest + fmt.Sprintf(format, a...))
+}
+
+// NotApplicable skips a test whose precondition no installation can provide, such as a feature of the kernel.
+func NotApplicable(t testing.TB, format string, a ...any) {
+	t.Helper()
+	t.Skip(notApplicable + fmt.Sprintf(format, a...))
+}
+
+// All reports whether the slow tests run too.
+func All() bool { return os.Getenv(allEnv) != "" }
+
+// Slow skips a test that is too slow for `make test`, unless `make test-all` runs it.
+func Slow(t testing.TB) {
+	t.Helper()
+	if !All() {
+		OnRequest(t, "the test is slow; run `make test-all`, or set %s=1", allEnv)
+	}
+}
+
+// IsMarked reports whether the message of a skipped test comes from this package.
+func IsMarked(message string) bool {
+	return strings.HasPrefix(message, onRequest) || strings.HasPrefix(message, notApplicable)
+}

@@ -1,0 +1,63 @@
+// Package wait polls until a condition holds. Tests, the lab and the benchmarks use it instead of sleeping.
+// It also works in a synctest bubble.
+package wait
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+)
+
+// Limit is the timeout of For. It is generous because it only delays a failure, and other tests load the machine.
+const Limit = 3 * time.Minute
+
+// The interval between polls is a tenth of the time that has passed, within these bounds. So a short wait ends promptly,
+// and a long one uses little CPU time.
+const minInterval, maxInterval = time.Millisecond, 100 * time.Millisecond
+
+// Poll calls check until it returns nil. After the limit, or when ctx is done, it returns the last error of check.
+func Poll(ctx context.Context, limit time.Duration, check func() error) error {
+	for began := time.Now(); ; {
+		err := check()
+		if err == nil {
+			return nil
+		}
+		elapsed := time.Since(began)
+		if elapsed >= limit {
+			return fmt.Errorf("timed out after %v: %w", limit, err)
+		}
+		select {
+		case <-ctx.Done():
+			return errors.Join(ctx.Err(), err)
+		case <-time.After(min(max(elapsed/10, minInterval), maxInterval)):
+		}
+	}
+}
+
+var errFalse = errors.New("the condition is false")
+
+// True reports whether the condition became true within the limit.
+func True(limit time.Duration, condition func() bool) bool {
+	return Poll(context.Background(), limit, func() error {
+		if condition() {
+			return nil
+		}
+		return errFalse
+	}) == nil
+}
+
+// For waits until the condition is true, and fails the test after Limit. what describes the condition.
+func For(t testing.TB, what string, condition func() bool) {
+	t.Helper()
+	Within(t, Limit, what, condition)
+}
+
+// Within is like For, for a test in which the limit is part of the expected behavior.
+func Within(t testing.TB, limit time.Duration, what string, condition func() bool) {
+	t.Helper()
+	if !True(limit, condition) {
+		t.Fatalf("timed out after %v waiting until %s", limit, what)
+	}
+}

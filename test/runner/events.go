@@ -1,0 +1,104 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// Actions of an event that end a test or a package (`go doc cmd/test2json`).
+const (
+	passed  = "pass"
+	failed  = "fail"
+	skipped = "skip"
+)
+
+// testID names a test or a subtest. With an empty test it names the package itself.
+type testID struct{ pkg, test string }
+
+func (id testID) String() string { return strings.TrimSpace(id.pkg + " " + id.test) }
+
+func (id testID) topLevel() testID {
+	id.test, _, _ = strings.Cut(id.test, "/")
+	return id
+}
+
+type result struct {
+	// action is empty if the test did not finish.
+	action  string
+	seconds float64
+	output  []string
+}
+
+type results map[testID]*result
+
+func (rs results) sortedIDs() []testID {
+	return slices.SortedFunc(maps.Keys(rs), func(a, b testID) int { return cmp.Compare(a.String(), b.String()) })
+}
+
+// goTest runs `go test`, prints one line for each package and the output of each failure, and returns the results.
+func (r *runner) goTest(ctx context.Context, args []string) (results, error) {
+	cmd := exec.CommandContext(ctx, "go", append([]string{"test", "-json"}, args...)...)
+	cmd.Dir, cmd.Stderr = r.dir, os.Stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGINT) }
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	rs := results{}
+	lines := bufio.NewScanner(io.TeeReader(stdout, r.log))
+	lines.Buffer(nil, 16<<20)
+	for lines.Scan() {
+		r.record(rs, lines.Bytes())
+	}
+	_, _ = io.Copy(io.Discard, stdout) // after an error of the scanner, go test must not block on its output
+	err = cmd.Wait()
+	if slices.ContainsFunc(rs.sortedIDs(), func(id testID) bool { return rs[id].action == failed }) {
+		err = nil // the results explain the exit status
+	}
+	return rs, errors.Join(err, lines.Err(), ctx.Err())
+}
+
+func (r *runner) record(rs results, line []byte) {
+	var e struct {
+		Action, Package, Test, Output string
+		Elapsed                       float64
+	}
+	if err := json.Unmarshal(line, &e); err != nil {
+		fmt.Fprintf(r.out, "%s\n", line)
+		return
+	}
+	if e.Package == "" { // output of the compiler
+		fmt.Fprint(r.out, e.Output)
+		return
+	}
+	id := testID{e.Package, e.Test}
+	if rs[id] == nil {
+		rs[id] = &result{}
+	}
+	res := rs[id]
+	switch e.Action {
+	case "output":
+		if !strings.HasPrefix(e.Output, "=== ") && e.Output != "PASS\n" {
+			res.output = append(res.output, e.Output)
+		}
+	case passed, failed, skipped:
+		res.action, res.seconds = e.Action, e.Elapsed
+		if e.Action == failed || id.test == "" {
+			fmt.Fprint(r.out, strings.Join(res.output, ""))
+		}
+	}
+}

@@ -1,0 +1,65 @@
+// Runner runs `go test` for `make quick`, `make test` and `make test-all`, and fails unless every test has run.
+//
+// Usage:
+//
+//	runner [-strict] [-retry PATTERN] [-slowest N] [-log FILE] GROUP [+ GROUP]...
+//
+// A GROUP is the flags of `go test`, each written as one word (-p=1), and its packages. Groups run one after another.
+// A package that matches an earlier group is left out of later ones.
+//
+// The run fails if a test fails, does not finish or never starts. With -strict it also fails if a test is skipped for
+// a reason that package skip has not marked. A failed test is retried once, as a whole, if its package matches -retry:
+// a lab can stall on a machine that others load. The last lines name each test that needed a retry.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"regexp"
+	"strings"
+	"syscall"
+)
+
+func main() {
+	r := &runner{out: os.Stdout, log: io.Discard}
+	flag.BoolVar(&r.strict, "strict", false, "fail if a test is skipped for a missing program or privilege")
+	flag.IntVar(&r.slowest, "slowest", 0, "list this many of the slowest tests")
+	flag.Func("retry", "regular expression for the packages whose failed tests are retried once", func(s string) (err error) {
+		r.retry, err = regexp.Compile(s)
+		return err
+	})
+	flag.Func("log", "file for the events of `go test -json`", func(s string) (err error) {
+		r.log, err = os.Create(s)
+		return err
+	})
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := r.run(ctx, parseGroups(flag.Args()))
+	stop()
+	if err != nil {
+		fmt.Println("FAIL:", err)
+		os.Exit(1)
+	}
+}
+
+// group is one call of `go test`.
+type group struct{ flags, patterns []string }
+
+func parseGroups(args []string) []group {
+	groups := make([]group, 1)
+	for _, arg := range args {
+		switch last := &groups[len(groups)-1]; {
+		case arg == "+":
+			groups = append(groups, group{})
+		case strings.HasPrefix(arg, "-"):
+			last.flags = append(last.flags, arg)
+		default:
+			last.patterns = append(last.patterns, arg)
+		}
+	}
+	return groups
+}

@@ -1,0 +1,154 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"quorate/internal/testkit/skip"
+)
+
+// maxRetries is the number of failed tests above which load is no plausible cause, so that none is retried.
+const maxRetries = 3
+
+type runner struct {
+	dir      string // of the module; empty for the working directory
+	out, log io.Writer
+	strict   bool
+	retry    *regexp.Regexp // nil: no test is retried
+	slowest  int
+
+	results results
+	retried []testID
+}
+
+func (r *runner) run(ctx context.Context, groups []group) error {
+	began := time.Now()
+	r.results = results{}
+	declared := map[string][]string{}
+	for _, g := range groups {
+		tests, err := declaredTests(ctx, r.dir, g.patterns)
+		if err != nil {
+			return err
+		}
+		maps.DeleteFunc(tests, func(pkg string, _ []string) bool { _, done := declared[pkg]; return done })
+		if len(tests) == 0 {
+			return fmt.Errorf("%s matches no further package with tests", strings.Join(g.patterns, " "))
+		}
+		maps.Copy(declared, tests)
+		rs, err := r.goTest(ctx, slices.Concat(g.flags, slices.Sorted(maps.Keys(tests))))
+		if err != nil {
+			return err
+		}
+		maps.Copy(r.results, rs)
+		if err := r.retryFailures(ctx, g, rs); err != nil {
+			return err
+		}
+	}
+	problems := r.problems(declared)
+	r.summarize(time.Since(began), problems)
+	if len(problems) > 0 {
+		return fmt.Errorf("%d tests or packages did not pass", len(problems))
+	}
+	return nil
+}
+
+// retryFailures runs each failed top-level test again with all of its subtests. To repeat only the failed subtest
+// would hide later ones that its failure kept from running.
+func (r *runner) retryFailures(ctx context.Context, g group, first results) error {
+	var failures []testID
+	for _, id := range first.sortedIDs() {
+		if r.retry != nil && r.retry.MatchString(id.pkg) && id.test != "" && id == id.topLevel() && first[id].action == failed {
+			failures = append(failures, id)
+		}
+	}
+	if len(r.retried)+len(failures) > maxRetries {
+		return nil
+	}
+	for _, id := range failures {
+		fmt.Fprintln(r.out, "retrying", id)
+		second, err := r.goTest(ctx, slices.Concat(g.flags, []string{"-count=1", "-run=^" + id.test + "$", id.pkg}))
+		if err != nil {
+			return err
+		}
+		r.retried = append(r.retried, id)
+		// Only a pass replaces a failure: a subtest that is skipped or missing the second time has still failed.
+		for sub, res := range second {
+			if earlier := r.results[sub]; earlier == nil || earlier.action != failed || res.action == passed {
+				r.results[sub] = res
+			}
+		}
+	}
+	return nil
+}
+
+// problems returns one line for each reason why the run fails.
+func (r *runner) problems(declared map[string][]string) (lines []string) {
+	for _, id := range r.results.sortedIDs() {
+		switch res := r.results[id]; {
+		case res.action == "":
+			fmt.Fprint(r.out, strings.Join(res.output, "")) // it has the stack traces of a timeout
+			lines = append(lines, "DID NOT FINISH "+id.String())
+		case res.action == failed:
+			lines = append(lines, "FAILED "+id.String())
+		case r.strict && unmarkedSkip(res):
+			lines = append(lines, fmt.Sprintf("SKIPPED %s: %s", id, skipReason(res)))
+		}
+	}
+	for _, pkg := range slices.Sorted(maps.Keys(declared)) {
+		for _, test := range declared[pkg] {
+			if id := (testID{pkg, test}); r.results[id] == nil {
+				lines = append(lines, "DID NOT RUN "+id.String())
+			}
+		}
+	}
+	return lines
+}
+
+func unmarkedSkip(res *result) bool { return res.action == skipped && !skip.IsMarked(skipReason(res)) }
+
+// skipReason returns the last message that a skipped test logged.
+func skipReason(res *result) string {
+	for _, line := range slices.Backward(res.output) {
+		if _, message, found := strings.Cut(line, ".go:"); found {
+			_, message, _ = strings.Cut(message, ": ")
+			return strings.TrimSpace(message)
+		}
+	}
+	return ""
+}
+
+func (r *runner) summarize(took time.Duration, problems []string) {
+	count := map[string]int{}
+	var topLevel []testID
+	for _, id := range r.results.sortedIDs() {
+		if id.test == "" {
+			continue
+		}
+		count[r.results[id].action]++
+		if id == id.topLevel() {
+			topLevel = append(topLevel, id)
+		}
+		if !r.strict && unmarkedSkip(r.results[id]) {
+			fmt.Fprintf(r.out, "skipped %s: %s\n", id, skipReason(r.results[id]))
+		}
+	}
+	slices.SortStableFunc(topLevel, func(a, b testID) int { return cmp.Compare(r.results[b].seconds, r.results[a].seconds) })
+	for _, id := range topLevel[:min(r.slowest, len(topLevel))] {
+		fmt.Fprintf(r.out, "%6.1f s  %s\n", r.results[id].seconds, id)
+	}
+	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped, %d retried, in %v\n",
+		count[passed], count[failed], count[skipped], len(r.retried), took.Round(time.Second))
+	for _, line := range problems {
+		fmt.Fprintln(r.out, line)
+	}
+	for _, id := range r.retried {
+		fmt.Fprintln(r.out, "NEEDED A RETRY", id)
+	}
+}

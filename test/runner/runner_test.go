@@ -1,0 +1,66 @@
+package main
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// prelude has a function that fails only in the first run of a test.
+const prelude = `package lab
+import ("os"; "testing")
+func flake(t *testing.T) {
+	if _, err := os.Stat("ran"); err != nil {
+		os.WriteFile("ran", nil, 0o600)
+		t.Fatal("flaky")
+	}
+}
+`
+
+func TestVerdicts(t *testing.T) {
+	for _, c := range []struct {
+		name, source, retry string
+		strict, green       bool
+		line                string
+	}{
+		{name: "flaky lab test", source: `func TestA(t *testing.T) { flake(t) }`, retry: "lab", green: true, line: "NEEDED A RETRY lab TestA"},
+		{name: "flaky unit test", source: `func TestA(t *testing.T) { flake(t) }`, retry: "other", line: "FAILED lab TestA"},
+		{
+			name:   "broken subtest behind a flaky one",
+			source: `func TestA(t *testing.T) { _ = t.Run("flaky", flake) && t.Run("broken", func(t *testing.T) { t.Fatal("broken") }) }`,
+			retry:  "lab", line: "FAILED lab TestA/broken",
+		},
+		{
+			name:   "test behind a panic",
+			source: `func TestA(t *testing.T) { defer func() { if t.Failed() { panic("first run") } }(); flake(t) }; func TestB(t *testing.T) {}`,
+			retry:  "lab", line: "DID NOT RUN lab TestB",
+		},
+		{name: "TestMain runs nothing", source: `func TestMain(*testing.M) {}; func TestA(t *testing.T) {}`, line: "DID NOT RUN lab TestA"},
+		{name: "TestMain fails", source: `func TestMain(m *testing.M) { m.Run(); os.Exit(1) }; func TestA(t *testing.T) {}`, line: "FAILED lab"},
+		{name: "no compilation", source: `func TestA(t *testing.T) { undefined() }`, retry: "lab", line: "DID NOT RUN lab TestA"},
+		{name: "missing program", source: `func TestA(t *testing.T) { t.Skip("no qemu") }`, green: true, line: "skipped lab TestA: no qemu"},
+		{name: "missing program in CI", source: `func TestA(t *testing.T) { t.Skip("no qemu") }`, strict: true, line: "SKIPPED lab TestA: no qemu"},
+		{name: "marked skip in CI", source: `func TestA(t *testing.T) { t.Skip("on request: x") }`, strict: true, green: true, line: "1 skipped"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			var out strings.Builder
+			r := &runner{dir: t.TempDir(), out: &out, log: io.Discard, strict: c.strict}
+			if c.retry != "" {
+				r.retry = regexp.MustCompile(c.retry)
+			}
+			for name, text := range map[string]string{"go.mod": "module lab\n", "lab_test.go": prelude + c.source} {
+				if err := os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			err := r.run(t.Context(), parseGroups([]string{"-count=1", "-vet=off", "./..."}))
+			if (err == nil) != c.green || !strings.Contains(out.String(), c.line) {
+				t.Errorf("run = %v, want success %v and %q in the output:\n%s", err, c.green, c.line, &out)
+			}
+		})
+	}
+}
