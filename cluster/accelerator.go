@@ -11,7 +11,8 @@ import (
 // A node without KVM emulates its VMs, which is many times slower. While another node has KVM, such a node is the last choice for
 // VMs, and does not count for the CPU model of the cluster. If no node has KVM, all nodes are equal.
 
-// acceleratorFormat is the format from which on placement considers KVM. Apply places groups too, to check the reserve.
+// acceleratorFormat is the first database format in which placement considers KVM. Apply also places groups,
+// to check the reserve.
 const acceleratorFormat = 16
 
 // NoteConfiguredTCG is the AcceleratorNote of a node whose configuration turns KVM off. Programs compare it: it must not change.
@@ -54,7 +55,7 @@ func acceleratorsDiffer(s *pb.State, g *pb.Group, to *pb.Node) string {
 	case hasKVM(from) && LacksKVM(s, to):
 		return withoutKVM
 	case hasKVM(to) && LacksKVM(s, from):
-		return "it has KVM, and an emulated machine cannot continue on KVM"
+		return "it has KVM, and an emulated VM cannot continue on KVM"
 	}
 	return ""
 }
@@ -78,7 +79,8 @@ func factsOutdated(me *pb.Node, l Local) bool {
 	return l.BootID != "" && me.Facts.GetBootId() != l.BootID
 }
 
-// AcceleratorEvent returns the command for the event that a node has gained or lost KVM, or nil if its new facts say neither.
+// AcceleratorEvent returns the command that logs that a node has gained or lost KVM, or nil if neither
+// happened.
 func AcceleratorEvent(n *pb.Node, now *pb.NodeFacts) *pb.Command {
 	note := &pb.Note{Subject: n.Name}
 	switch has := now.Accelerator == "kvm"; {
@@ -86,7 +88,7 @@ func AcceleratorEvent(n *pb.Node, now *pb.NodeFacts) *pb.Command {
 		return nil
 	case has:
 		note.Level, note.Kind = Info, "node-kvm-restored"
-		note.Text = fmt.Sprintf("KVM works on %s now; machines that run there are emulated until they are stopped and started", n.Name)
+		note.Text = fmt.Sprintf("KVM works on %s now; VMs that run there are emulated until they are stopped and started", n.Name)
 	default:
 		note.Level, note.Kind = Warning, "node-kvm-lost"
 		note.Text = fmt.Sprintf("%s no longer has KVM: %s", n.Name, now.AcceleratorNote)

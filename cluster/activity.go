@@ -15,28 +15,32 @@ import (
 	"quorate/resources"
 )
 
-// activity is an operation on a VM that was asked for and has not ended.
+// activity is an operation on a VM that was requested and has not ended.
 type activity struct {
 	op      pb.Operation
 	machine string
-	// ref is its number in the fields of the group, and detail continues "the migration of web".
+	// ref is the operation's ID in the group's fields. detail is the text that follows "the migration of
+	// web".
 	ref    uint64
 	detail string
-	// idle: it holds nothing, so other operations pass it. queued: it holds the VM, but no node works on it yet.
+	// idle is true if the operation blocks no other. queued is true if it reserves the VM, but no node has
+	// started work.
 	idle, queued bool
-	// silent: it is a short step after another operation, and gets no task.
+	// silent is true for a short follow-up step, which gets no task.
 	silent bool
-	// finishing: it is a storage move in its last step, which copies the settings. unshared: it does not let a backup run yet.
+	// finishing is true for a storage move in its last step, which copies the settings. unshared is true
+	// while the move does not allow a concurrent backup.
 	finishing, unshared bool
-	// yields: it is a queued move that lets backups and changes pass.
+	// yields is true for a queued migration or storage move that lets backups and changes go first.
 	yields bool
-	// node is the name of the node that holds it, if it is a claim.
+	// node is the name of the node that holds the claim, if the activity is a claim.
 	node string
-	// task is its record; nil if it is silent, or if the format of the database has no tasks.
+	// task is the operation's task record; nil if the operation is silent or the database format has no
+	// tasks.
 	task *pb.Task
 }
 
-// overlap returns what happens to the operation next because of an activity.
+// overlap returns how the activity affects a newly requested operation.
 func (a activity) overlap(next pb.Operation) Overlap {
 	if a.yields && passesQueuedMove(next) {
 		return Beside
@@ -47,7 +51,7 @@ func (a activity) overlap(next pb.Operation) Overlap {
 	return OverlapOf(a.op, next)
 }
 
-// activitiesOf returns the operations that the fields of a group drive.
+// activitiesOf returns the operations that are recorded in a group's own fields.
 func activitiesOf(s *pb.State, g *pb.Group) (out []activity) {
 	if g == nil || g.Type == TypeCluster {
 		return nil
@@ -154,8 +158,9 @@ func activities(s *pb.State, name string) []activity {
 	return append(activitiesOf(s, s.Groups[name]), claimsOn(s, name)...)
 }
 
-// inTheWay returns the first operation on a VM for which the table's answer to op matches. The claim own is ignored.
-func inTheWay(s *pb.State, name string, op pb.Operation, own uint64, matches func(Overlap) bool) (activity, bool) {
+// findConflict returns the first operation on a VM whose entry for op in the overlap table satisfies matches.
+// It ignores the claim with the ID own.
+func findConflict(s *pb.State, name string, op pb.Operation, own uint64, matches func(Overlap) bool) (activity, bool) {
 	for _, a := range activities(s, name) {
 		if !a.idle && (own == 0 || a.task.GetId() != own) && matches(a.overlap(op)) {
 			return a, true
@@ -167,7 +172,8 @@ func inTheWay(s *pb.State, name string, op pb.Operation, own uint64, matches fun
 func isRefused(o Overlap) bool { return o == Refused }
 func notBeside(o Overlap) bool { return o != Beside }
 
-// admit refuses an operation that the table refuses. Every command that asks for an operation calls it. c may be nil.
+// admit rejects an operation that the overlap table refuses. Every command that requests an operation calls
+// it. c may be nil.
 func (d *Database) admit(c *pb.Command, name string, op pb.Operation) *pb.Result {
 	return d.admitUnless(c, name, op, isRefused)
 }
@@ -183,9 +189,9 @@ func (d *Database) admitUnless(c *pb.Command, name string, op pb.Operation, refu
 		return refuseLostClaim(d.s, c.GetClaim())
 	}
 	if own != nil && !own.Waiting && (own.Machine == name || own.NewName == name) {
-		return nil // the claim has kept everything else away
+		return nil // the claim has already excluded all conflicting operations
 	}
-	a, is := inTheWay(d.s, name, op, c.GetClaim(), refuses)
+	a, is := findConflict(d.s, name, op, c.GetClaim(), refuses)
 	if is && (operations[a.op].kind == byOwner || !mutant.On("claim is ignored")) {
 		return refuseFor(name, op, a)
 	}
@@ -196,19 +202,19 @@ func refuseFor(name string, op pb.Operation, a activity) *pb.Result {
 	return refuse(pb.Code_CODE_REFUSED, "%s cannot be %s now: %s", name, operations[op].participle, a.describe())
 }
 
-// CheckOperation returns an error that names the operation in the way, if the table refuses op on a VM now. In a database without
-// claims an operation cannot wait, so that is a refusal too.
+// CheckOperation returns an error that names the conflicting operation if the overlap table refuses op on a
+// VM now. In a database format without claims an operation cannot wait, so having to wait is an error too.
 func CheckOperation(s *pb.State, name string, op pb.Operation) error {
-	a, is := inTheWay(s, name, op, 0, func(o Overlap) bool { return o == Refused || o == Waits && FormatOf(s) < TaskFormat })
+	a, is := findConflict(s, name, op, 0, func(o Overlap) bool { return o == Refused || o == Waits && FormatOf(s) < TaskFormat })
 	if is {
 		return errors.New(refuseFor(name, op, a).Message)
 	}
 	return nil
 }
 
-// claimHolding returns the claim for which an operation of the kind byOwner must not begin, or must end. A claim that still waits
-// holds up only what it interrupts: otherwise two operations could wait for each other.
-func claimHolding(s *pb.State, name string, op pb.Operation) (activity, bool) {
+// blockingClaim returns the claim that blocks or interrupts a byOwner operation. A claim that is not yet
+// granted blocks only operations that it interrupts; otherwise two operations could wait for each other.
+func blockingClaim(s *pb.State, name string, op pb.Operation) (activity, bool) {
 	for _, a := range claimsOn(s, name) {
 		if OverlapOf(op, a.op) == Interrupts || !a.queued && OverlapOf(a.op, op) != Beside {
 			return a, !mutant.On("claim is ignored")
@@ -219,13 +225,13 @@ func claimHolding(s *pb.State, name string, op pb.Operation) (activity, bool) {
 
 // heldUp reports whether a migration or a save must not touch its VM yet.
 func heldUp(s *pb.State, g *pb.Group, op pb.Operation) bool {
-	_, claimed := claimHolding(s, g.Name, op)
+	_, claimed := blockingClaim(s, g.Name, op)
 	return claimed || CaptureOpen(g)
 }
 
 // WaitsFor describes the operation for which an operation on a VM waits, or returns an empty string.
 func WaitsFor(s *pb.State, name string, op pb.Operation, own uint64) string {
-	if a, is := inTheWay(s, name, op, own, notBeside); is {
+	if a, is := findConflict(s, name, op, own, notBeside); is {
 		return a.describe()
 	}
 	return ""
@@ -250,7 +256,7 @@ func (a activity) title() string {
 	return strings.TrimSpace(fmt.Sprintf("the %s of %s %s", operations[op].noun, a.machine, a.detail))
 }
 
-// describe says what an activity is, who began it, how far it is, and how to cancel it.
+// describe returns a text that names the activity, who started it, its progress, and how to cancel it.
 func (a activity) describe() string {
 	text := a.title() + " is in progress"
 	if t := a.task; t != nil {
@@ -263,12 +269,13 @@ func (a activity) describe() string {
 	case a.task.GetCommitted():
 		return text + ". That step cannot be cancelled. " + lastStepRemedy(a.node)
 	case a.op == opStorageCleanup:
-		return text + ". Wait for it: it ends within a minute, while its node works"
+		return text + ". Wait for it: it ends within a minute if its node is healthy"
 	}
 	return text + ". Wait for it"
 }
 
-// lastStepRemedy says what ends a committed claim. No timeout does: a holder that hangs may wake, and then changes the VM's files.
+// lastStepRemedy tells the operator how to end a committed claim. There is no timeout, because a hung holder
+// may wake up and change the VM's files.
 func lastStepRemedy(node string) string {
 	return fmt.Sprintf("It takes seconds, unless clusterd on %s or the volume hangs: "+
 		"then run `systemctl restart clusterd` there, or switch %s off", node, node)

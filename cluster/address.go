@@ -110,9 +110,9 @@ func (d *Database) networkFor(address string) (*pb.Network, *pb.Result) {
 	return nil, refuse(pb.Code_CODE_REFUSED, "%s is on none of the networks of the cluster, which are %v", address, subnets)
 }
 
-// firstOwner returns the node that proposed the address if it can own it, else any node that can.
-// The owner of a removed address comes first, since it may still hold that: it loses the group as
-// any owner does, by its own report or by a fence.
+// firstOwner chooses the initial owner of the cluster address: the proposing node if it is eligible, else any
+// eligible node. The owner of a previously removed address has priority, because it may still hold that
+// address, and can lose the group only by its own report or by fencing.
 func (d *Database) firstOwner(c *pb.Command, n *pb.Network) uint64 {
 	if last := d.s.Nodes[d.s.Cluster.LastAddressOwner]; last != nil && (last.State == pb.NodeState_NODE_STATE_UP || last.Fence.GetDoneMs() == 0) {
 		return last.Id
@@ -125,7 +125,7 @@ func (d *Database) firstOwner(c *pb.Command, n *pb.Network) uint64 {
 	return c.By
 }
 
-// subnetOf is the network on which the cluster group's address lies.
+// subnetOf returns the subnet of the cluster group's address.
 func subnetOf(s *pb.State, g *pb.Group) string {
 	for subnet := range s.Networks {
 		if OnNetwork(subnet, g.Address) {
@@ -172,9 +172,8 @@ func addressUnreachable(s *pb.State, g *pb.Group, node uint64) string {
 	return ""
 }
 
-// cutOff reports whether a network has lost this node and not the others: all others on the network
-// report it, and some of them reach each other there. With two nodes nobody can know which of them
-// is cut off.
+// cutOff reports whether only this node has lost a network: all other nodes on it report the node as
+// unreachable, and some of them reach each other. With two nodes that cannot be determined.
 func cutOff(s *pb.State, subnet string, node uint64) bool {
 	lost := lostPaths(s)
 	var others []uint64
@@ -193,8 +192,9 @@ func cutOff(s *pb.State, subnet string, node uint64) bool {
 	})
 }
 
-// addresses has the node hold the address of the cluster while it owns that, and no other address.
-func addresses(s *pb.State, h *Holdings, l Local) []Action {
+// addressActions returns the actions that make the node hold the cluster address while it is the owner, and
+// drop any other.
+func addressActions(s *pb.State, h *Holdings, l Local) []Action {
 	if len(l.Addresses) > 0 {
 		roles := roleAddresses(h, l.Node)
 		l.Addresses = slices.DeleteFunc(slices.Clone(l.Addresses), func(a string) bool { return roles[a] })
@@ -219,7 +219,7 @@ func addresses(s *pb.State, h *Holdings, l Local) []Action {
 		return report(l, g, pb.GroupState_GROUP_STATE_FAILED, unfit)
 	case len(l.Addresses) > 0:
 		return report(l, g, pb.GroupState_GROUP_STATE_ONLINE, "")
-	case !l.Lease || delayed(l, g):
+	case !l.Lease || inRestartDelay(l, g):
 		return nil
 	}
 	return []Action{HoldAddress{Group: g.Name, Address: g.Address, Subnet: subnetOf(s, g), Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch, Tolerated: SilencedMACs(s)}}

@@ -9,8 +9,8 @@ import (
 	"quorate/resources"
 )
 
-// AddressTaken returns the event that something other than the cluster removed an address from a
-// node, so many times. lost says why the address was not restored; it is empty if it was.
+// AddressTaken returns the event that something outside the cluster removed an address from a node the given
+// number of times. lost is why the address could not be restored, or empty.
 func AddressTaken(s *pb.State, address string, node uint64, times uint64, lost string) *pb.Command {
 	note := &pb.Note{Level: Warning, Kind: "address-taken", Subject: groupOfAddress(s, address)}
 	on := nodeNamed(s, node)
@@ -30,7 +30,7 @@ func groupOfAddress(s *pb.State, address string) string {
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		g := s.Groups[name]
 		if g.Address == address || slices.ContainsFunc(g.Resources, func(r *pb.Resource) bool {
-			return used(r, resources.UseAddress) == address
+			return settingFor(r, resources.UseAddress) == address
 		}) {
 			return name
 		}

@@ -89,7 +89,7 @@ func TestAddressOfARemovedNodeMoves(t *testing.T) {
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: 1, Fencer: 2, SaidStopped: true}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 1}}})
 	c := NewController(Profiles()[0])
-	for _, cmd := range c.groups(Input{Self: 2, State: d.State(), Holdings: d.Holdings()}) {
+	for _, cmd := range c.reassignGroups(Input{Self: 2, State: d.State(), Holdings: d.Holdings()}) {
 		d.must(cmd)
 	}
 	if g := d.State().Groups[ClusterGroup]; g.Owner != 2 && g.Owner != 3 {
@@ -106,27 +106,27 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 	local := func(node uint64, lease bool, held ...string) Local {
 		return Local{Node: node, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: lease, Addresses: held}
 	}
-	if acts := addresses(d.State(), d.Holdings(), local(1, false)); len(acts) != 0 {
+	if acts := addressActions(d.State(), d.Holdings(), local(1, false)); len(acts) != 0 {
 		t.Fatalf("without a lease: %v", acts)
 	}
-	acts := addresses(d.State(), d.Holdings(), local(1, true))
+	acts := addressActions(d.State(), d.Holdings(), local(1, true))
 	if h, ok := acts[0].(HoldAddress); !ok || h.Address != "192.168.100.200" || h.Subnet != "192.168.100.0/24" || !slices.Equal(h.Tolerated, []string{"52:54:00:00:00:03"}) {
 		t.Fatalf("%v", acts)
 	}
-	if acts := addresses(d.State(), d.Holdings(), local(1, true, "192.168.100.200")); len(acts) != 0 {
+	if acts := addressActions(d.State(), d.Holdings(), local(1, true, "192.168.100.200")); len(acts) != 0 {
 		t.Fatalf("all is well, and it does %v", acts)
 	}
 	for _, l := range []Local{local(2, true, "192.168.100.200"), local(1, true, "192.168.100.199", "192.168.100.200")} {
-		if acts := addresses(d.State(), d.Holdings(), l); len(acts) != 1 || acts[0] != (DropAddress{Address: l.Addresses[0]}) {
+		if acts := addressActions(d.State(), d.Holdings(), l); len(acts) != 1 || acts[0] != (DropAddress{Address: l.Addresses[0]}) {
 			t.Fatalf("%v does %v", l.Addresses, acts)
 		}
 	}
-	// What is refused stays failed, and is tried again later.
+	// What is refused stays failed, and is retried later.
 	d.must(&pb.Command{AtMs: 1000, Kind: clusterStatus(d, 1, pb.GroupState_GROUP_STATE_FAILED).Kind})
-	if acts := addresses(d.State(), d.Holdings(), Local{Node: 1, Lease: true, WallMS: 1001}); len(acts) != 0 {
+	if acts := addressActions(d.State(), d.Holdings(), Local{Node: 1, Lease: true, WallMS: 1001}); len(acts) != 0 {
 		t.Fatalf("%v", acts)
 	}
-	if acts := addresses(d.State(), d.Holdings(), Local{Node: 1, Lease: true, WallMS: 1000 + restartDelay}); len(acts) != 1 {
+	if acts := addressActions(d.State(), d.Holdings(), Local{Node: 1, Lease: true, WallMS: 1000 + restartDelay}); len(acts) != 1 {
 		t.Fatalf("%v", acts)
 	}
 	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]); reason != "" {
@@ -154,7 +154,7 @@ func TestAddressLeavesANodeThatItsNetworkHasLost(t *testing.T) {
 	local := Local{Node: 1, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: true, Addresses: []string{"192.168.100.200"}}
 	stays := func(what string) {
 		t.Helper()
-		if acts := addresses(d.State(), d.Holdings(), local); len(acts) != 0 {
+		if acts := addressActions(d.State(), d.Holdings(), local); len(acts) != 0 {
 			t.Fatalf("%s: it does %v", what, acts)
 		}
 	}
@@ -166,14 +166,14 @@ func TestAddressLeavesANodeThatItsNetworkHasLost(t *testing.T) {
 	stays("nobody reaches anybody there")
 	report(2, 1)
 	report(3, 1)
-	if acts := addresses(d.State(), d.Holdings(), local); len(acts) != 1 || acts[0] != (DropAddress{Address: "192.168.100.200"}) {
+	if acts := addressActions(d.State(), d.Holdings(), local); len(acts) != 1 || acts[0] != (DropAddress{Address: "192.168.100.200"}) {
 		t.Fatalf("s1 is cut off, and does %v", acts)
 	}
 	d.refused(move(d, 2), "is up")
 	local.Addresses = nil
-	d.must(addresses(d.State(), d.Holdings(), local)[0].(Report).Command)
+	d.must(addressActions(d.State(), d.Holdings(), local)[0].(Report).Command)
 	c := NewController(Profiles()[0])
-	cmds := c.groups(Input{Self: 2, State: d.State(), Holdings: d.Holdings()})
+	cmds := c.reassignGroups(Input{Self: 2, State: d.State(), Holdings: d.Holdings()})
 	if len(cmds) != 1 || cmds[0].GetGroupAssign().To == 1 {
 		t.Fatalf("%v", cmds)
 	}

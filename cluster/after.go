@@ -11,7 +11,8 @@ import (
 const (
 	// maxAfter is the highest number of groups that one group can start after.
 	maxAfter = 64
-	// maxAfterDelay is the longest delay between their start and its own.
+	// maxAfterDelay is the longest delay between the start of those groups and the start of the dependent
+	// group.
 	maxAfterDelay = time.Hour
 )
 
@@ -33,10 +34,10 @@ func runs(s *pb.State, g *pb.Group) bool {
 	return st.GetState() == pb.GroupState_GROUP_STATE_ONLINE && st.Epoch == g.Epoch && s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
 }
 
-// settling reports whether a group still waits for its delay after the groups that start before it.
-// Their start times are from the clocks of their owners: a wait that is longer than the delay means
-// that the clocks differ, and is ignored.
-func settling(s *pb.State, l Local, g *pb.Group) bool {
+// inStartDelay reports whether a group's delay after the start of its predecessors is still running. Their
+// start times come from their owners' clocks, so a wait longer than the delay indicates clock skew and is
+// ignored.
+func inStartDelay(s *pb.State, l Local, g *pb.Group) bool {
 	delay := g.Policy.GetAfterDelayMs()
 	return delay > 0 && slices.ContainsFunc(g.Policy.GetAfter(), func(name string) bool {
 		o := s.Groups[name]
@@ -45,7 +46,7 @@ func settling(s *pb.State, l Local, g *pb.Group) bool {
 	})
 }
 
-// checkAfter returns what is wrong with the list of groups that start before this one.
+// checkAfter validates the list of groups that start before this one.
 func (d *Database) checkAfter(g *pb.Group, p *pb.GroupPolicy) error {
 	switch {
 	case len(p.After) > maxAfter:

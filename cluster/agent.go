@@ -15,66 +15,66 @@ import (
 // path to the LUN. The other states are package csv's.
 const PathLost = "path-lost"
 
-// hasPath reports whether a node with this status of a volume may have its own path to the LUN.
-// Only such a node can coordinate the volume.
+// hasPath reports whether a node with this volume status may have a direct path to the LUN. Only such a node
+// can coordinate the volume.
 func hasPath(st *pb.VolumeStatus) bool {
 	return st.GetState() != PathLost && st.GetState() != "redirected" && st.GetState() != Abandoned
 }
 
-// LocalVolume is a volume as this node's noded has it.
+// LocalVolume is the state of a volume as reported by this node's noded.
 type LocalVolume struct {
 	State, Reason string
 	// Epoch is the epoch of the coordinator that noded knows.
 	Epoch uint64
 	// Coordinating: this node serves the volume's metadata.
 	Coordinating bool
-	// Released is the epoch at which this node last coordinated the volume, if no write of that
-	// time can still arrive; else 0.
+	// Released is the epoch at which this node last coordinated the volume, if no write from that epoch can
+	// still be in flight; otherwise 0.
 	Released uint64
 	// Session is set if the node released the volume without a path to the LUN: writes may still be
 	// in flight over the session that it names.
 	Session []byte
 	// Pauses is how long operations here waited for coordinators.
 	Pauses *pb.Pauses
-	// Size, Used and Free are known where it is coordinated.
+	// Size, Used and Free are set only on the coordinator.
 	Size, Used, Free int64
 	// Owing is how long nodes have left requests of the coordinator on this node unanswered.
 	Owing map[uint64]time.Duration
-	// Key is the reservation key it was attached with.
+	// Key is the reservation key that the volume was attached with.
 	Key uint64
 	// Holders are the nodes that hold leases, locks or open files at the coordinator on this node,
 	// each with the epoch at which it connected, or 0 if that is unknown.
 	Holders map[uint64]uint64
 }
 
-// LocalMachine is a machine's process on this node.
+// LocalMachine is a VM's process on this node.
 type LocalMachine struct {
 	Running bool
 	// Paused says why it is paused, or is empty: "io-error", "paused".
 	Paused string
-	// Incoming: the process was started to be migrated to.
+	// Incoming is true if the process was started as the target of a migration.
 	Incoming bool
-	// Hung: QEMU does not answer.
+	// Hung: QEMU does not respond.
 	Hung bool
-	// Ending: its process was killed and still exists, because the kernel waits for its disk. Until
-	// it has ended, no operation on it is possible, and no other node may run the machine.
+	// Ending is true if the process was killed but still exists, because the kernel is waiting for disk I/O.
+	// Until it exits, no operation on the VM is possible and no other node may run it.
 	Ending bool
-	// CPUModel is the processor model that it was started with. CPUFrom is "cluster" if the cluster
+	// CPUModel is the CPU model that it was started with. CPUFrom is "cluster" if the cluster
 	// set that model.
 	CPUModel, CPUFrom string
-	// Networks are what its cards are plugged into.
+	// Networks are the networks that the VM's NICs are connected to.
 	Networks []string
-	// Hardware is what its node must be able to emulate.
+	// Hardware lists the virtual hardware that a node must support to run the VM.
 	Hardware []string
-	// Size is what it was started with; nil where that is not known.
+	// Size is the memory and vCPUs that the VM was started with; nil if unknown.
 	Size *pb.MachineSize
-	// Role is set if it is a group of resources and not a machine.
+	// Role is set for a group of resources, and nil for a VM.
 	Role *LocalRole
 	// Guest is what was observed inside the guest; nil if there was no check yet.
 	Guest *LocalGuest
 }
 
-// Local is what a node observes of itself.
+// Local is a node's observation of its own state.
 type Local struct {
 	Node   uint64
 	WallMS int64
@@ -89,26 +89,24 @@ type Local struct {
 	KeeperStartedMS int64
 	// KeeperPeers are the addresses that noded asks for the lease; nil if it does not report them.
 	KeeperPeers []string
-	// KeeperLease and KeeperBeat are how long noded's lease lasts and how often
-	// it renews it, as configured; LeaseSpan is for how long the present one was
-	// granted, 0 where there is none.
+	// KeeperLease and KeeperBeat are noded's configured lease duration and renewal interval. LeaseSpan is the
+	// duration of the current lease, or 0 if there is none.
 	KeeperLease, KeeperBeat, LeaseSpan time.Duration
-	// Ticked is for how long the node's voters have ticked no faster than the
-	// cluster's sensitivity says.
+	// Ticked is how long the node's raft voters have ticked no faster than the cluster's sensitivity setting.
 	Ticked  time.Duration
 	Lease   bool
 	Volumes map[string]LocalVolume
-	// Unreached are the volumes that could not be attached because their LUNs do not
-	// answer this node, each with what was said.
+	// Unreached maps the volumes that could not be attached, because their LUNs are unreachable from this
+	// node, to the errors.
 	Unreached map[string]string
 	Machines  map[string]LocalMachine
-	// Settings are what the settings files of machines say now, as far as they were read.
+	// Settings holds the sizes in the VMs' settings files, for those files that have been read.
 	Settings map[string]*pb.MachineSize
-	// Addresses of the cluster are those that noded holds.
+	// Addresses are the cluster addresses that noded holds.
 	Addresses []string
-	// ShutDown are the machines whose last process here ended because the guest had shut down.
+	// ShutDown are the VMs whose last process here ended because the guest had shut down.
 	ShutDown map[string]bool
-	// Moving are the machines with an operation in progress on this node: a migration, as source or
+	// Moving are the VMs with an operation in progress on this node: a migration, as source or
 	// target, a start or a stop. No other operation on them begins meanwhile.
 	Moving map[string]bool
 	// Claims are the tokens of the claims that requests on this node hold, or are about to.
@@ -121,8 +119,8 @@ type Action interface{ Lane() string }
 
 // The actions.
 type (
-	// Configure tells noded who the node is, at which epoch, and whom it asks
-	// for the lease, how often and for how long; 0 is as the node was started.
+	// Configure gives noded the node's ID and epoch, the peers to request the lease from, and the lease
+	// timings. A zero timing keeps the value from startup.
 	Configure struct {
 		Epoch       uint64
 		Peers       []string
@@ -139,7 +137,7 @@ type (
 		Volume, Disk, Path string
 		Epoch, Coordinator uint64
 		Key                uint64
-		// Directory, with its id, is of a volume that has no disk.
+		// Directory and DirectoryID are set for a volume that is a shared directory instead of a disk.
 		Directory, DirectoryID string
 	}
 	// CloseVolume unmounts a volume on this node, removes the key of the node from the LUN, and
@@ -179,40 +177,39 @@ type (
 		Node, Epoch uint64
 		Switch      *pb.PowerSwitch
 	}
-	// SwitchOn switches it on again.
+	// SwitchOn powers a fenced node on again.
 	SwitchOn struct {
 		Node, Epoch uint64
 		Switch      *pb.PowerSwitch
 	}
-	// StartMachine commits that the machine starts on this node, and then starts it from the volume
-	// that it has as of that commit. It counts only while noded keeps the epoch NodeEpoch of the
-	// node: after that, the cluster assumes that nothing runs here. Saved is the saved state to
-	// continue from; 0: start from the disk.
+	// StartMachine commits that the VM starts on this node, and then starts it from the volume that it has as
+	// of that commit. The action is valid only while noded is at NodeEpoch: after that, the cluster assumes
+	// that nothing runs here. Saved is the saved state to resume from, or 0 to boot from disk.
 	StartMachine struct {
 		Group            string
 		Epoch, NodeEpoch uint64
 		Saved            uint64
 	}
-	// SaveMachine pauses a machine, writes its memory and devices to a file in its folder, commits
+	// SaveMachine pauses a VM, writes its memory and devices to a file in its directory, commits
 	// that (GroupSaved), and ends its process. If the save fails, a commit cancels it before the
-	// machine continues.
+	// VM continues.
 	SaveMachine struct {
 		Group, Volume, Folder string
 		Save                  uint64
 		Epoch, NodeEpoch      uint64
 	}
-	// StopMachine ends it: by its power button, or hard.
+	// StopMachine stops a VM, by its ACPI power button or by force.
 	StopMachine struct {
 		Group string
 		Hard  bool
 	}
-	// ReportShutdown reads in a machine's settings whether it stays off after its guest has shut
-	// down, and reports both.
+	// ReportShutdown reports that a guest has shut down, and whether the VM's settings keep it off in that
+	// case.
 	ReportShutdown struct {
 		Group string
 		Epoch uint64
 	}
-	// KillMachine ends a process of a machine that this node must not run.
+	// KillMachine ends a process of a VM that this node must not run.
 	KillMachine struct{ Group, Why string }
 	// RecoverMachine resolves the state of a process that an earlier clusterd left during a
 	// migration.
@@ -220,10 +217,9 @@ type (
 		Group    string
 		Incoming bool
 	}
-	// HoldAddress commits that the address of the cluster is on this node, and adds it to the
-	// interface. Tolerated are the MAC addresses of nodes that may still answer for it. It counts
-	// only while noded keeps the epoch NodeEpoch of the node: after that, another node may have the
-	// address.
+	// HoldAddress commits that the cluster address is on this node, and adds it to the interface. Tolerated
+	// are the MAC addresses of nodes that may still answer for it. The action is valid only while noded is at
+	// NodeEpoch: after that, another node may have the address.
 	HoldAddress struct {
 		Group, Address, Subnet string
 		Epoch, NodeEpoch       uint64
@@ -231,7 +227,7 @@ type (
 	}
 	// DropAddress removes an address that no longer belongs to this node.
 	DropAddress struct{ Address string }
-	// ResumeMachine continues a machine that was paused by an error of its disk.
+	// ResumeMachine continues a VM that was paused by an error of its disk.
 	ResumeMachine struct{ Group string }
 	// MoveMachine runs a migration from this node.
 	MoveMachine struct {
@@ -239,8 +235,7 @@ type (
 		Migration, From uint64
 		To, Epoch       uint64
 	}
-	// AnswerWatch commits an action for a machine in which a watched part has failed, and carries
-	// it out.
+	// AnswerWatch commits and executes the configured response to a failed health check of a VM.
 	AnswerWatch struct {
 		Group string
 		Epoch uint64
@@ -248,8 +243,8 @@ type (
 		To    uint64
 		Why   string
 	}
-	// CancelMove cancels a migration. With Yield it only ends the present attempt, and the migration waits in the queue: for the
-	// job Backup if it was copying, and with 0 if only its target was prepared.
+	// CancelMove cancels a migration. With Yield it aborts only the current attempt and requeues the
+	// migration. Backup is then the backup job that it yields to, or 0 if only its target was prepared.
 	CancelMove struct {
 		Group  string
 		Yield  bool
@@ -331,8 +326,8 @@ func (a CancelMove) Lane() string { return "cancel/" + a.Group }
 // Lane implements Action.
 func (a Report) Lane() string { return "report/" + a.What }
 
-// Act returns what a node must do, from its replica and what it observes of itself. It may be
-// called at any time, also while actions are in progress.
+// Act returns the actions that a node must take, based on its replica and its local state. It may be called
+// at any time, even while actions are in progress.
 func Act(s *pb.State, l Local) []Action { return act(s, HoldingsOf(s), l) }
 
 // Act is the function Act on this replica.
@@ -345,8 +340,8 @@ func act(s *pb.State, h *Holdings, l Local) []Action {
 	}
 	if me.State != pb.NodeState_NODE_STATE_UP {
 		if !fencedWhereReached(s, me) {
-			// The cluster has declared this node dead, and it is not: it stops everything, and
-			// reports that.
+			// The cluster has declared this node dead although it is alive. It must stop everything and
+			// report that.
 			return []Action{Release{Epoch: me.Epoch}}
 		}
 		if me.Leaving || awaitsTakeover(s, me.Id) || takeoverPending(s, h, me, l.WallMS) || poweringOff(s, me) {
@@ -365,33 +360,33 @@ func act(s *pb.State, h *Holdings, l Local) []Action {
 	}
 	var out []Action
 	if l.KeeperPeers != nil || l.KeeperLease != 0 {
-		if c := configuration(s, me); outdated(l, c) {
+		if c := configuration(s, me); configOutdated(l, c) {
 			out = append(out, c)
 		}
 	}
 	out = append(out, reportProfile(s, me, l)...)
 	out = append(out, fenceActions(s, l)...)
-	out = append(out, switches(s, l)...)
+	out = append(out, powerActions(s, l)...)
 	for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
-		out = append(out, volume(s, l, s.Volumes[name])...)
+		out = append(out, volumeActions(s, l, s.Volumes[name])...)
 	}
-	out = append(out, addresses(s, h, l)...)
+	out = append(out, addressActions(s, h, l)...)
 	out = append(out, reportDrained(s, l)...)
 	out = append(out, resumeAfterRestart(s, me, l)...)
-	out = append(out, updates(s, l)...)
+	out = append(out, updateActions(s, l)...)
 	out = append(out, abandonedClaims(s, l)...)
-	out = append(out, leftovers(s, l)...)
-	moves := moving{s: s, holdings: h, l: l}
-	var line starts
-	groups := slices.SortedFunc(slices.Values(localGroups(s, h, l)), inTurn)
+	out = append(out, leftoverActions(s, l)...)
+	moves := migrationPlanner{s: s, holdings: h, l: l}
+	var line startLimiter
+	groups := slices.SortedFunc(slices.Values(localGroups(s, h, l)), comparePriority)
 	for _, g := range groups {
-		out = append(out, line.admit(l, g, group(s, l, g, &moves))...)
+		out = append(out, line.admit(l, g, groupActions(s, l, g, &moves))...)
 	}
-	return slices.Concat(out, backups(s, l, groups), replicaYields(s, l, groups))
+	return slices.Concat(out, backupActions(s, l, groups), replicaYields(s, l, groups))
 }
 
-// localGroups returns the machines that this node owns, has a process of, or moves, sorted by name.
-// They are few of all machines of the cluster.
+// localGroups returns the VMs that this node owns, has a process for, or is migrating, sorted by name. They
+// are a small part of the cluster's VMs.
 func localGroups(s *pb.State, h *Holdings, l Local) []*pb.Group {
 	mine := h.of(l.Node).groups
 	var others []*pb.Group
@@ -415,9 +410,9 @@ func configuration(s *pb.State, me *pb.Node) Configure {
 	return c
 }
 
-// outdated reports whether noded has other settings. Settings that noded does not report are not
+// configOutdated reports whether noded's settings differ from c. Settings that noded does not report are not
 // compared.
-func outdated(l Local, c Configure) bool {
+func configOutdated(l Local, c Configure) bool {
 	return len(l.KeeperPeers) > 0 && !slices.Equal(c.Peers, l.KeeperPeers) ||
 		l.KeeperLease > 0 && c.Lease > 0 && (c.Lease != l.KeeperLease || c.Beat != l.KeeperBeat)
 }
@@ -431,12 +426,12 @@ func LeasePeers(s *pb.State) []string {
 	return out
 }
 
-// fenceActions returns the keys that this node must remove, each after the lease of its owner has
-// expired. A target that restarts may forget the removal, and a node with a lease would then
-// register its key again and write. Such writes may be in flight for longer than the lease, and the
-// reset that accompanies the removal ends them.
+// fenceActions returns the reservation keys that this node must remove, each only after its owner's lease has
+// expired. A storage target that restarts may forget the removal, and a node with a lease would then register
+// its key again and write. Such writes may be in flight for longer than the lease, and the reset that
+// accompanies the removal aborts them.
 func fenceActions(s *pb.State, l Local) []Action {
-	var victims []uint64 // few, if any
+	var victims []uint64 // usually empty
 	for id, n := range s.Nodes {
 		if n.State == pb.NodeState_NODE_STATE_DOWN && n.Fence.Fencer == l.Node && n.Fence.DoneMs == 0 && DoesNotAnswer(n.Fence) {
 			victims = append(victims, id)
@@ -460,7 +455,7 @@ func fenceActions(s *pb.State, l Local) []Action {
 	return out
 }
 
-func volume(s *pb.State, l Local, v *pb.Volume) []Action {
+func volumeActions(s *pb.State, l Local, v *pb.Volume) []Action {
 	have, attached := l.Volumes[v.Name]
 	me := s.Nodes[l.Node]
 	key := Key(KeyTag(s.Cluster.Id), l.Node, me.Epoch)
@@ -468,7 +463,7 @@ func volume(s *pb.State, l Local, v *pb.Volume) []Action {
 		return out
 	}
 	if v.Directory != "" {
-		return directory(s, l, v, have, attached)
+		return directoryActions(s, l, v, have, attached)
 	}
 	var out []Action
 	if l.Lease && (!attached || have.Epoch != v.Epoch || have.Key != key || have.State == "fenced") {
@@ -485,7 +480,7 @@ func volume(s *pb.State, l Local, v *pb.Volume) []Action {
 	case v.Coordinator == l.Node && v.MoveTo != 0 && have.Epoch == v.Epoch && v.ReadyEpoch == v.Epoch && (have.Coordinating || have.State == PathLost):
 		out = append(out, Relinquish{Volume: v.Name, Epoch: v.Epoch})
 	case v.Coordinator == l.Node && (!have.Coordinating || v.ReadyEpoch < v.Epoch && have.Epoch != v.Epoch) && l.Lease:
-		out = append(out, Coordinate{Volume: v.Name, Epoch: v.Epoch, Evicted: evictedFrom(s, v), Supplant: unsettled(s, v)})
+		out = append(out, Coordinate{Volume: v.Name, Epoch: v.Epoch, Evicted: evictedFrom(s, v), Supplant: unsettledSession(s, v)})
 	case v.Coordinator == l.Node && have.Coordinating && l.Lease:
 		out = append(out, evictions(s, v, have)...)
 	case v.Coordinator != l.Node && have.Coordinating:
@@ -494,9 +489,9 @@ func volume(s *pb.State, l Local, v *pb.Volume) []Action {
 	return append(out, reportVolume(s, me, l, v, have)...)
 }
 
-// unsettled returns the session of the previous coordinator if it released the volume without a
+// unsettledSession returns the session of the previous coordinator if it released the volume without a
 // path and was not fenced since.
-func unsettled(s *pb.State, v *pb.Volume) []byte {
+func unsettledSession(s *pb.State, v *pb.Volume) []byte {
 	if n := s.Nodes[v.Unsettled]; v.Unsettled == 0 || n.GetState() == pb.NodeState_NODE_STATE_DOWN && CannotWriteTo(n.Fence, v.Disk) {
 		return nil
 	}
@@ -506,8 +501,7 @@ func unsettled(s *pb.State, v *pb.Volume) []byte {
 // usedGrain is the smallest change of the used space that is reported, in bytes.
 const usedGrain = 64 << 20
 
-// reportVolume returns a report of what the node observes of a volume, if the database has
-// something else.
+// reportVolume returns a report of the volume's local state if it differs from the database.
 func reportVolume(s *pb.State, me *pb.Node, l Local, v *pb.Volume, have LocalVolume) []Action {
 	st := v.Status[l.Node]
 	rep := &pb.VolumeReport{Name: v.Name, Node: l.Node, NodeEpoch: me.Epoch}
@@ -533,16 +527,16 @@ func reportVolume(s *pb.State, me *pb.Node, l Local, v *pb.Volume, have LocalVol
 	return []Action{Report{What: "volume/" + v.Name, Command: &pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: rep}}}}
 }
 
-// Usable reports whether a volume answers on this node, so that machines can start on it.
+// Usable reports whether a volume answers on this node, so that VMs can start on it.
 func Usable(l Local, name string) bool {
 	st := l.Volumes[name].State
 	return name == "" || st == "direct" || st == "redirected"
 }
 
-func group(s *pb.State, l Local, g *pb.Group, moves *moving) []Action {
+func groupActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []Action {
 	m, here := l.Machines[g.Name]
 	if g.Type == TypeRole && g.Owner == l.Node && !l.Moving[g.Name] {
-		return role(s, l, g, moves)
+		return roleActions(s, l, g, moves)
 	}
 	if g.Migration.GetCancel() && g.Migration.From == l.Node {
 		return []Action{CancelMove{Group: g.Name}}
@@ -551,7 +545,7 @@ func group(s *pb.State, l Local, g *pb.Group, moves *moving) []Action {
 		return moves.prepared(g)
 	}
 	if m.Ending {
-		return ending(l, g)
+		return reportEnding(l, g)
 	}
 	if g.Owner != l.Node {
 		if here && g.Migration.GetTo() != l.Node {
@@ -563,9 +557,9 @@ func group(s *pb.State, l Local, g *pb.Group, moves *moving) []Action {
 		return nil
 	}
 	if !here {
-		return withCheckpoints(s, l, g, append(actionsWhenOff(s, l, g), storage(s, l, g, m, here)...))
+		return withCheckpoints(s, l, g, append(actionsWhenOff(s, l, g), storageActions(s, l, g, m, here)...))
 	}
-	return withCheckpoints(s, l, g, append(actionsWhenRunning(s, l, g, m, moves), storage(s, l, g, m, here)...))
+	return withCheckpoints(s, l, g, append(actionsWhenRunning(s, l, g, m, moves), storageActions(s, l, g, m, here)...))
 }
 
 // actionsWhenOff returns the actions for a group that this node owns and that has no process.
@@ -573,10 +567,10 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 	mine := g.Status.GetNode() == l.Node && g.Status.GetEpoch() == g.Epoch
 	var out []Action
 	if g.Migration != nil {
-		out = append(out, endMove(g, "the machine is gone"))
+		out = append(out, endMove(g, "the VM is gone"))
 	}
 	if g.Saving != nil {
-		return append(out, endSave(g, "the machine is gone")) // before it is started again
+		return append(out, endSave(g, "the VM is gone")) // end the save before the VM is restarted
 	}
 	if g.Desire != pb.Desire_DESIRE_STARTED || g.Saved.GetTo() != 0 {
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, "")...)
@@ -591,26 +585,26 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, StartHeld(s, g))...) // another node may run it
 	}
 	if me := s.Nodes[l.Node]; g.Type == TypeVM && hasKVM(me) && factsOutdated(me, l) {
-		return out // it may have booted without KVM
+		return out // the node may have rebooted without KVM
 	}
-	if !delayed(l, g) && (placing{s: s, wallMS: l.WallMS}).startsWithKVMElsewhere(g) {
+	if !inRestartDelay(l, g) && (placing{s: s, wallMS: l.WallMS}).startsWithKVMElsewhere(g) {
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, "it starts on a node with KVM")...)
 	}
-	if !l.Lease || !Usable(l, g.Volume) || delayed(l, g) || settling(s, l, g) || StartHeld(s, g) != "" || retryWaitsForBackup(g) {
+	if !l.Lease || !Usable(l, g.Volume) || inRestartDelay(l, g) || inStartDelay(s, l, g) || StartHeld(s, g) != "" || retryWaitsForBackup(g) {
 		return out
 	}
 	return append(out, StartMachine{Group: g.Name, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch, Saved: g.Saved.GetId()})
 }
 
-// delayed reports whether the start of a group still waits after a failed start, by the clock of
+// inRestartDelay reports whether the start of a group still waits after a failed start, by the clock of
 // its owner. A wait that is longer than the delay means that the clock was changed, and is ignored.
-func delayed(l Local, g *pb.Group) bool {
+func inRestartDelay(l Local, g *pb.Group) bool {
 	left := g.NotBeforeMs - l.WallMS
 	return left > 0 && left <= int64(g.Restarts)*restartDelay
 }
 
-// ending: a process of the group was killed on this node, and still exists.
-func ending(l Local, g *pb.Group) []Action {
+// reportEnding reports that the group's process on this node was killed but has not exited.
+func reportEnding(l Local, g *pb.Group) []Action {
 	if g.Owner != l.Node {
 		return nil
 	}
@@ -621,12 +615,12 @@ func ending(l Local, g *pb.Group) []Action {
 	return report(l, g, state, "its process was killed, and the kernel still waits for its disk")
 }
 
-// actionsWhenRunning returns the actions for a machine that this node owns and that has a process.
-func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves *moving) []Action {
-	if out, handled := saving(s, l, g, m); handled {
+// actionsWhenRunning returns the actions for a VM that this node owns and that has a process.
+func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves *migrationPlanner) []Action {
+	if out, handled := saveActions(s, l, g, m); handled {
 		return out
 	}
-	if _, held := claimHolding(s, g.Name, opStop); held && g.Desire == pb.Desire_DESIRE_STOPPED {
+	if _, held := blockingClaim(s, g.Name, opStop); held && g.Desire == pb.Desire_DESIRE_STOPPED {
 		return nil
 	}
 	if g.Desire == pb.Desire_DESIRE_STOPPED {
@@ -636,7 +630,7 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 	case m.Hung:
 		return append(report(l, g, pb.GroupState_GROUP_STATE_PAUSED, "QEMU does not answer"), moves.watched(g, m)...)
 	case !m.Running && m.Paused == "io-error" && s.Volumes[g.Volume].GetFull():
-		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, g.Volume+" is full") // and it continues when there is room
+		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, g.Volume+" is full") // the VM resumes when there is free space
 	case !m.Running && m.Paused == "io-error":
 		out := report(l, g, pb.GroupState_GROUP_STATE_PAUSED, "its disk failed")
 		if Usable(l, g.Volume) {
@@ -644,12 +638,12 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 		}
 		return append(out, moves.watched(g, m)...)
 	case !m.Running && CaptureOpen(g):
-		return nil // its backup has paused it for a moment, and continues it
+		return nil // a backup has paused the VM briefly and will resume it
 	case !m.Running:
 		return []Action{RecoverMachine{Group: g.Name, Incoming: m.Incoming}}
 	}
 	if v := s.Volumes[g.Volume]; NobodyReaches(s, v) {
-		// Its processors run until it needs its disk. It continues when the LUN is back.
+		// The vCPUs run until the guest needs its disk. The VM continues when the LUN is back.
 		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, fmt.Sprintf("it waits for %s: no node reaches the LUN%s", v.Name, withReason(v.Status[l.Node].GetReason())))
 	}
 	out := report(l, g, pb.GroupState_GROUP_STATE_ONLINE, "")
@@ -662,8 +656,8 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 	return out
 }
 
-// moving has what a node needs for its migrations.
-type moving struct {
+// migrationPlanner holds the state for deciding a node's migration actions.
+type migrationPlanner struct {
 	s        *pb.State
 	holdings *Holdings
 	l        Local
@@ -674,7 +668,7 @@ type moving struct {
 
 // move runs the migration of a group, or begins it when it is first in the queue. The next
 // migration in the queue runs too: its target is prepared, so that its copy can begin at once.
-func (v *moving) move(g *pb.Group) []Action {
+func (v *migrationPlanner) move(g *pb.Group) []Action {
 	mig := g.Migration
 	if !mig.Begun {
 		if out := v.turn(g); out != nil || v.next != g.Name {
@@ -687,9 +681,9 @@ func (v *moving) move(g *pb.Group) []Action {
 	return []Action{MoveMachine{Group: g.Name, Migration: mig.Id, From: mig.From, To: mig.To, Epoch: mig.Epoch}}
 }
 
-// prepared is for a machine with an operation in progress: if that is the preparation of a
-// migration, it begins when it is first in the queue. A migration may also have to yield.
-func (v *moving) prepared(g *pb.Group) []Action {
+// prepared returns the migration actions for a VM that already has an operation in progress. A prepared
+// migration begins when it is first in the queue, or may have to yield.
+func (v *migrationPlanner) prepared(g *pb.Group) []Action {
 	if g.Migration == nil || g.Migration.From != v.l.Node {
 		return nil
 	}
@@ -702,7 +696,7 @@ func (v *moving) prepared(g *pb.Group) []Action {
 }
 
 // turn begins a migration that is first in the queue.
-func (v *moving) turn(g *pb.Group) []Action {
+func (v *migrationPlanner) turn(g *pb.Group) []Action {
 	if !v.asked { // this reads the whole queue, so it is done only when needed
 		v.asked = true
 		v.begin, v.next = turns(v.s, v.holdings, v.l)
@@ -728,7 +722,7 @@ func report(l Local, g *pb.Group, state pb.GroupState, detail string) []Action {
 	}
 	now.Size, now.Next = localSize(l, g)
 	if was := g.Status; !here && state == pb.GroupState_GROUP_STATE_OFFLINE && detail == "" && was.GetState() == state && was.Node == l.Node && was.Epoch == g.Epoch && was.Ending != pb.Ending_ENDING_UNKNOWN {
-		now.Ending, now.Detail = was.Ending, was.Detail // it has not ended again
+		now.Ending, now.Detail = was.Ending, was.Detail // this is still the previous exit
 	}
 	if was := g.Status; (m.Role == nil || sameResources(was.GetResources(), now.Resources)) && was.GetState() == state && was.GetNode() == l.Node && was.GetEpoch() == g.Epoch && was.GetDetail() == now.Detail &&
 		was.GetCpuModel() == m.CPUModel && was.GetCpuFrom() == m.CPUFrom && proto.Equal(was.GetCards(), now.Cards) && proto.Equal(was.GetSize(), now.Size) && proto.Equal(was.GetNext(), now.Next) {

@@ -214,7 +214,7 @@ func (d *Database) applyGroup(c *pb.Command) *pb.Result {
 	return nil
 }
 
-// applyMigration applies commands about moves of machines, to other nodes and to other volumes.
+// applyMigration applies commands about moves of VMs, to other nodes and to other volumes.
 func (d *Database) applyMigration(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
 	case *pb.Command_MigrationStart:

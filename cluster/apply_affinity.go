@@ -19,7 +19,7 @@ func (d *Database) applyAffinity(c *pb.Command) *pb.Result {
 	return nil
 }
 
-// affinitySet creates or replaces a rule on which groups run on the same node.
+// affinitySet creates or replaces an affinity or anti-affinity rule.
 func (d *Database) affinitySet(c *pb.Command, k *pb.AffinitySet) *pb.Result {
 	a := k.Affinity
 	if a == nil {
@@ -64,8 +64,8 @@ func (d *Database) affinitySet(c *pb.Command, k *pb.AffinitySet) *pb.Result {
 	return ok()
 }
 
-// apartNow refuses a rule that is violated when it is created.
-func (d *Database) apartNow(a *pb.Affinity) *pb.Result {
+// refuseViolatedApart refuses an anti-affinity rule that is already violated.
+func (d *Database) refuseViolatedApart(a *pb.Affinity) *pb.Result {
 	there := map[uint64]string{}
 	for _, name := range a.Groups {
 		for _, node := range d.nodesOf(d.s.Groups[name]) {

@@ -20,7 +20,7 @@ const (
 	maxBackupAttempts = 20
 )
 
-// applyBackup applies commands about backups of machines.
+// applyBackup applies commands about backups of VMs.
 func (d *Database) applyBackup(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
 	case *pb.Command_BackupTargetSet:
@@ -49,8 +49,8 @@ func (d *Database) applyBackup(c *pb.Command) *pb.Result {
 	return nil
 }
 
-// groupsThat returns some of the groups, sorted by name.
-func (d *Database) groupsThat(are func(*pb.Group) bool) (out []*pb.Group) {
+// groupsMatching returns the groups that satisfy a predicate, sorted by name.
+func (d *Database) groupsMatching(are func(*pb.Group) bool) (out []*pb.Group) {
 	for _, g := range d.s.Groups {
 		if are(g) {
 			out = append(out, g)
@@ -61,11 +61,11 @@ func (d *Database) groupsThat(are func(*pb.Group) bool) (out []*pb.Group) {
 }
 
 func (d *Database) withBackups() []*pb.Group {
-	return d.groupsThat(func(g *pb.Group) bool { return g.Backups != nil })
+	return d.groupsMatching(func(g *pb.Group) bool { return g.Backups != nil })
 }
 
-// queueBackup gives a machine a job for a target. One that has not begun serves as well, so a machine has
-// at most two for each target. It then no longer depends on a schedule if somebody asks for it.
+// queueBackup queues a backup job of a VM to a target. An existing job that has not begun is reused, so a VM
+// has at most two jobs per target. A manual request detaches the reused job from its schedule.
 func (d *Database) queueBackup(c *pb.Command, g *pb.Group, target, schedule string) {
 	if j := findJob(g, func(j *pb.BackupJob) bool { return j.Target == target && j.Attempts == 0 }); j != nil {
 		if schedule == "" {
@@ -88,25 +88,25 @@ func (d *Database) backupRun(c *pb.Command, k *pb.BackupRun) *pb.Result {
 		if g := d.s.Groups[name]; g == nil {
 			return notFound("group", name)
 		} else if g.Type != TypeVM {
-			return refuse(pb.Code_CODE_REFUSED, "%s is not a machine: only machines are backed up", name)
+			return refuse(pb.Code_CODE_REFUSED, "%s is not a VM: only VMs are backed up", name)
 		} else if d.getsNoBackups(g) {
 			return refuse(pb.Code_CODE_REFUSED, "%s is not backed up here: %s", name, StaleCopy(d.s, g))
 		}
 	}
 	asked := &pb.BackupSchedule{Machines: k.Machines}
-	machines := d.groupsThat(func(g *pb.Group) bool { return Covers(asked, g) && !d.getsNoBackups(g) })
+	machines := d.groupsMatching(func(g *pb.Group) bool { return Covers(asked, g) && !d.getsNoBackups(g) })
 	if len(machines) == 0 {
-		return refuse(pb.Code_CODE_REFUSED, "the cluster has no machines: make one highly available with `clusterctl vm add`")
+		return refuse(pb.Code_CODE_REFUSED, "the cluster has no VMs: make one highly available with `clusterctl vm add`")
 	}
 	for _, g := range machines {
 		d.queueBackup(c, g, k.Target, "")
 		firstFor(g, k.Target).NotBeforeMs = 0 // a job that waits after a failure would hold up the new one
 	}
-	d.event(c, Info, "backup-asked", k.Target, "a backup to %s was asked for: %s", k.Target, someNames(machines))
+	d.event(c, Info, "backup-asked", k.Target, "a backup to %s was requested: %s", k.Target, someNames(machines))
 	return &pb.Result{Number: d.s.NextBackup}
 }
 
-// someNames names the first of some groups, and counts the others.
+// someNames lists the names of the first few groups, and the number of the others.
 func someNames(groups []*pb.Group) string {
 	const named = 5
 	var names []string
@@ -119,19 +119,19 @@ func someNames(groups []*pb.Group) string {
 	return strings.Join(names, ", ")
 }
 
-// backupSlot ends the slot of a schedule, and queues the jobs of the next. It names the slot before, so
-// that two leaders cannot both queue them.
+// backupSlot closes a schedule's current time slot and queues the jobs of the next. The command names the
+// previous slot, so that two leaders cannot both queue the jobs.
 func (d *Database) backupSlot(c *pb.Command, k *pb.BackupSlot) *pb.Result {
 	b := d.s.BackupSchedules[k.Schedule]
 	switch {
 	case b == nil:
 		return notFound("backup schedule", k.Schedule)
 	case b.SinceMs != k.SinceMs || b.SlotMs != k.AfterMs:
-		return refuse(pb.Code_CODE_STALE, "the schedule %s has gone on", b.Name)
+		return refuse(pb.Code_CODE_STALE, "the schedule %s has already advanced", b.Name)
 	}
 	d.missBackups(c, b)
 	b.SlotMs, b.UntilMs = k.SlotMs, k.UntilMs
-	machines := d.groupsThat(func(g *pb.Group) bool { return Covers(b, g) && !d.getsNoBackups(g) })
+	machines := d.groupsMatching(func(g *pb.Group) bool { return Covers(b, g) && !d.getsNoBackups(g) })
 	switch {
 	case k.SlotMs == k.AfterMs || len(machines) == 0:
 	case k.UntilMs == 0:
@@ -145,7 +145,8 @@ func (d *Database) backupSlot(c *pb.Command, k *pb.BackupSlot) *pb.Result {
 	return ok()
 }
 
-// missBackups ends the jobs of a schedule that have not begun. Those that have go on after their slot.
+// missBackups marks a schedule's jobs that have not begun as missed. Jobs in progress continue past their
+// slot.
 func (d *Database) missBackups(c *pb.Command, b *pb.BackupSchedule) {
 	var missed []*pb.Group
 	var first string
@@ -164,7 +165,7 @@ func (d *Database) missBackups(c *pb.Command, b *pb.BackupSchedule) {
 	}
 }
 
-// endBackup moves a job to those that have ended.
+// endBackup moves a job to the list of finished jobs.
 func (d *Database) endBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, outcome pb.BackupOutcome, reason string) {
 	b := g.Backups
 	b.Jobs = slices.DeleteFunc(b.Jobs, func(other *pb.BackupJob) bool { return other == j })
@@ -176,12 +177,12 @@ func (d *Database) endBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, outcom
 	}
 }
 
-// cancelBackups ends some jobs of a machine, and returns how many. An attempt stays until its node has
+// cancelBackups ends some jobs of a VM, and returns how many. An attempt stays until its node has
 // cleaned up.
 func (d *Database) cancelBackups(c *pb.Command, g *pb.Group, why string, which func(*pb.BackupJob) bool) (count uint64) {
 	for j := findJob(g, which); j != nil; j = findJob(g, which) {
 		if g.Backups.Attempt.GetJob() == j.Id {
-			interrupt(g, why)
+			interruptBackup(g, why)
 		}
 		d.endBackup(c, g, j, pb.BackupOutcome_BACKUP_OUTCOME_CANCELLED, why)
 		count++
@@ -196,7 +197,7 @@ func (d *Database) backupCancel(c *pb.Command, k *pb.BackupCancel) *pb.Result {
 	var count uint64
 	var machines []*pb.Group
 	for _, g := range d.withBackups() {
-		n := d.cancelBackups(c, g, "somebody cancelled it", func(j *pb.BackupJob) bool {
+		n := d.cancelBackups(c, g, "it was cancelled by a user", func(j *pb.BackupJob) bool {
 			return (k.Machine == "" || k.Machine == g.Name) && (k.Job == 0 || k.Job == j.Id) && !IsReplicaTarget(j.Target)
 		})
 		if count += n; n > 0 {
@@ -204,13 +205,13 @@ func (d *Database) backupCancel(c *pb.Command, k *pb.BackupCancel) *pb.Result {
 		}
 	}
 	if count == 0 {
-		return refuse(pb.Code_CODE_REFUSED, "no such backup waits or runs: see `clusterctl backup jobs`")
+		return refuse(pb.Code_CODE_REFUSED, "no such backup is queued or running: see `clusterctl backup jobs`")
 	}
 	d.event(c, Info, "backup-cancelled", cmp.Or(k.Machine, d.s.Cluster.Name), "backups were cancelled: %s", someNames(machines))
 	return &pb.Result{Number: count}
 }
 
-// backupBegin allows an attempt. From here on, nothing that needs the machine's disks begins until its end.
+// backupBegin admits a backup attempt. Until it ends, no operation that needs the VM's disks begins.
 func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
 	g := d.s.Groups[k.Machine]
 	j := BackupJobOf(g, k.Job)
@@ -220,13 +221,13 @@ func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
 	case g.Epoch != k.Epoch:
 		return stale("group "+g.Name, g.Epoch, k.Epoch)
 	case j.Attempts != k.Attempts || g.Backups.Attempt != nil || k.Off != staysOff(d.s, g):
-		return refuse(pb.Code_CODE_STALE, "backup %d of %s has gone on", j.Id, g.Name)
+		return refuse(pb.Code_CODE_STALE, "backup %d of %s has already advanced to another attempt", j.Id, g.Name)
 	case BackupWaits(d.s, g) != "":
 		return refuse(pb.Code_CODE_REFUSED, "the backup of %s waits: %s", g.Name, BackupWaits(d.s, g))
 	case d.outageUnknown(g, j):
 		return refuse(pb.Code_CODE_STALE, "%s is replicated, and the new leader has not yet recorded whether the cluster was down", g.Name)
 	case attemptsOn(g.Owner, d.holdings.of(g.Owner).groups)[j.Target] >= BackupsAtOnce(d.s.BackupTargets[j.Target]):
-		return refuse(pb.Code_CODE_REFUSED, "the backup of %s waits for others from %s", g.Name, d.nodeName(g.Owner))
+		return refuse(pb.Code_CODE_REFUSED, "the backup of %s is waiting for other backups from %s", g.Name, d.nodeName(g.Owner))
 	}
 	d.s.NextBackup++
 	j.Attempts, j.Node, j.BegunMs, j.NotBeforeMs = j.Attempts+1, g.Owner, c.AtMs, 0
@@ -237,16 +238,17 @@ func (d *Database) backupBegin(c *pb.Command, k *pb.BackupBegin) *pb.Result {
 	return &pb.Result{Number: d.s.NextBackup}
 }
 
-// interrupt has the attempt of a machine end without a point, if it has one and why is not empty.
-func interrupt(g *pb.Group, why string) {
+// interruptBackup makes a VM's backup attempt end without a restore point. It does nothing if there is no
+// attempt or why is empty.
+func interruptBackup(g *pb.Group, why string) {
 	if a := g.GetBackups().GetAttempt(); a != nil && a.Interrupted == "" {
 		a.Interrupted = why
 	}
 }
 
-// interruptBackups is called after each command, with the groups that it may have changed. An interruption
-// is recorded, so that a node which looks late still sees it: a machine that was read from its files may
-// have run in between.
+// interruptBackups is called after each command with the groups that it may have changed. The interruption is
+// recorded so that a node that polls late still sees it: a VM that was backed up from its files may have run
+// in between.
 func (d *Database) interruptBackups(changed []string, all bool) {
 	check := func(g *pb.Group) {
 		a := g.GetBackups().GetAttempt()
@@ -254,11 +256,11 @@ func (d *Database) interruptBackups(changed []string, all bool) {
 			return
 		}
 		if a.Epoch != g.Epoch {
-			interrupt(g, "it was given to another node")
+			interruptBackup(g, "it was given to another node")
 		}
-		interrupt(g, BackupWaits(d.s, g))
+		interruptBackup(g, BackupWaits(d.s, g))
 		if a.Off != staysOff(d.s, g) {
-			interrupt(g, "it was started or stopped")
+			interruptBackup(g, "it was started or stopped")
 		}
 	}
 	for _, name := range changed {
@@ -271,7 +273,7 @@ func (d *Database) interruptBackups(changed []string, all bool) {
 	}
 }
 
-// backupEnd ends an attempt. Only the present owner can say that nothing is left in the machine's QEMU.
+// backupEnd ends a backup attempt. Only the current owner can confirm that the VM's QEMU was cleaned up.
 func (d *Database) backupEnd(c *pb.Command, k *pb.BackupEnd) *pb.Result {
 	g := d.s.Groups[k.Machine]
 	a := g.GetBackups().GetAttempt()
@@ -324,7 +326,7 @@ func (d *Database) backupDone(c *pb.Command, g *pb.Group, j *pb.BackupJob, p *pb
 	d.event(c, level, "backup-done", g.Name, "%s was backed up to %s as %s, with %s in %s%s", g.Name, j.Target, p.Id, kind, quantity.Text(p.Stored), withReason(p.Note))
 }
 
-// repeatBackup has a job wait for its next attempt, unless it has had enough.
+// repeatBackup schedules a job's next attempt, or fails the job if it has no attempts left.
 func (d *Database) repeatBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, why string, failed bool) {
 	j.Reason = why
 	if failed {
@@ -336,13 +338,13 @@ func (d *Database) repeatBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, why
 		d.event(c, Error, "backup-failed", g.Name, "the backup of %s to %s has failed, after %d attempts: %s", g.Name, j.Target, j.Attempts, why)
 	case failed:
 		j.NotBeforeMs = c.AtMs + delays[j.Failures-1].Milliseconds()
-		d.event(c, Info, "backup-interrupted", g.Name, "the backup of %s to %s is tried again in %s: %s", g.Name, j.Target, seconds(delays[j.Failures-1]), why)
+		d.event(c, Info, "backup-interrupted", g.Name, "the backup of %s to %s is retried in %s: %s", g.Name, j.Target, seconds(delays[j.Failures-1]), why)
 	default:
 		d.event(c, Info, "backup-interrupted", g.Name, "the backup of %s to %s is interrupted, and will be repeated: %s", g.Name, j.Target, why)
 	}
 }
 
-// backupLatest keeps a point that was removed from counting as recent.
+// backupLatest updates a VM's latest restore point, so that a removed one is no longer considered recent.
 func (d *Database) backupLatest(k *pb.BackupLatest) *pb.Result {
 	g := d.s.Groups[k.Machine]
 	switch was := g.GetBackups().GetLatest()[k.Target]; {
@@ -355,13 +357,14 @@ func (d *Database) backupLatest(k *pb.BackupLatest) *pb.Result {
 	return ok()
 }
 
-// backupRead tells what was found in a point. The target records that too, where it can be written.
+// backupRead logs the result of verifying a restore point. The result is also recorded in the target, if that
+// is writable.
 func (d *Database) backupRead(c *pb.Command, k *pb.BackupRead) *pb.Result {
 	if d.s.BackupTargets[k.Target] == nil {
 		return notFound("backup target", k.Target)
 	}
 	if k.Damage == "" {
-		d.event(c, Info, "backup-verified", k.Machine, "the point %s of %s in %s is whole", k.Point, k.Machine, k.Target)
+		d.event(c, Info, "backup-verified", k.Machine, "the restore point %s of %s in %s is intact", k.Point, k.Machine, k.Target)
 		return ok()
 	}
 	d.event(c, Error, "backup-damaged", k.Machine, "the point %s of %s in %s cannot be restored: %s", k.Point, k.Machine, k.Target, k.Damage)

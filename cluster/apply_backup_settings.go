@@ -10,13 +10,13 @@ import (
 	"quorate/protection/schedule"
 )
 
-// The numbers of targets and schedules that a cluster can have.
+// Limits on the number of backup targets and schedules.
 const (
 	maxBackupTargets   = 16
 	maxBackupSchedules = 64
 )
 
-// IdentityFormat is the format from which on backup targets have IDs, a renamed VM keeps its latest points, and the standby
+// IdentityFormat is the format from which backup targets have IDs, a renamed VM keeps its latest restore points, and the standby
 // copy of a replicated VM gets no backup jobs.
 const IdentityFormat = 16
 
@@ -30,7 +30,7 @@ func (d *Database) backupTargetSet(c *pb.Command, k *pb.BackupTargetSet) *pb.Res
 	case t.GetDirectory() == "" || t.HoldMs < 0:
 		return refuse(pb.Code_CODE_INVALID, "the command contains no valid backup target")
 	case t.AtOnce > MaxBackupsAtOnce:
-		return refuse(pb.Code_CODE_INVALID, "a node can back up at most %d machines at once, not %d", MaxBackupsAtOnce, t.AtOnce)
+		return refuse(pb.Code_CODE_INVALID, "a node can back up at most %d VMs at once, not %d", MaxBackupsAtOnce, t.AtOnce)
 	case t.Bandwidth > maxRate:
 		return refuse(pb.Code_CODE_INVALID, "the bandwidth can be at most %d bytes a second", uint64(maxRate))
 	case k.Add:
@@ -88,7 +88,7 @@ func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *
 	return ok()
 }
 
-// backupScheduleSet adds or replaces a schedule. It may name machines that the cluster does not have: one
+// backupScheduleSet adds or replaces a schedule. It may name VMs that the cluster does not have: one
 // that is removed and restored is backed up again.
 func (d *Database) backupScheduleSet(c *pb.Command, k *pb.BackupScheduleSet) *pb.Result {
 	b := k.Schedule
@@ -139,7 +139,8 @@ func (d *Database) dropScheduled(c *pb.Command, name, why string) {
 	}
 }
 
-// firstBackups returns the backups of a machine that is added. No schedule expects a point of it from before.
+// firstBackups returns the initial backup state of a newly added VM. Schedules expect no restore point from
+// before this time.
 func (d *Database) firstBackups(c *pb.Command) *pb.Backups {
 	var b *pb.Backups
 	if len(d.s.BackupSchedules) > 0 {
@@ -148,8 +149,8 @@ func (d *Database) firstBackups(c *pb.Command) *pb.Backups {
 	return d.namedNow(c, b)
 }
 
-// namedNow records that a machine gets its name. An encrypted point of an earlier version does not reveal its UUID, so those that
-// are stored under the name by now are of another machine.
+// namedNow records when a VM got its name. Encrypted restore points of earlier versions do not reveal their
+// UUID, so those already stored under the name belong to another VM.
 func (d *Database) namedNow(c *pb.Command, b *pb.Backups) *pb.Backups {
 	if FormatOf(d.s) >= IdentityFormat && len(d.s.BackupTargets) > 0 {
 		b = cmp.Or(b, &pb.Backups{})
@@ -158,10 +159,10 @@ func (d *Database) namedNow(c *pb.Command, b *pb.Backups) *pb.Backups {
 	return b
 }
 
-// renameInBackups is called before a machine gets another name. Before IdentityFormat, a node may not find its points.
+// renameInBackups is called before a VM gets another name. Before IdentityFormat, a node may not find its restore points.
 func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
 	for _, b := range d.s.BackupSchedules {
-		if FormatOf(d.s) >= IdentityFormat { // the exception was made for another machine, and would silently end the backups of this one
+		if FormatOf(d.s) >= IdentityFormat { // the exclusion was made for another VM, and would silently stop this VM's backups
 			endException(b, name)
 		}
 		replace(b.Machines, g.Name, name)
@@ -171,12 +172,12 @@ func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
 		if FormatOf(d.s) < IdentityFormat {
 			b.Latest, b.AddedMs = nil, c.AtMs
 		}
-		interrupt(g, "it was renamed")
+		interruptBackup(g, "it was renamed")
 	}
 	g.Backups = d.namedNow(c, g.Backups)
 }
 
-// rememberClusterName is called before the cluster is renamed. Old points name their cluster only by its name.
+// rememberClusterName is called before the cluster is renamed. Old restore points name their cluster only by its name.
 func (d *Database) rememberClusterName() {
 	for _, t := range d.s.BackupTargets {
 		if FormatOf(d.s) >= IdentityFormat && len(t.FormerClusters) < maxFormerClusters && !slices.Contains(t.FormerClusters, d.s.Cluster.Name) {

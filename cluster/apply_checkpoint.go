@@ -10,11 +10,11 @@ import (
 	"quorate/internal/shell"
 )
 
-// MaxCheckpoints is the most checkpoints that a machine can have, including deleted ones that are not
+// MaxCheckpoints is the most checkpoints that a VM can have, including deleted ones that are not
 // merged yet. Each one keeps a file open for each disk, and may add a step to each read.
 const MaxCheckpoints = 32
 
-// applyCheckpoint applies commands about the checkpoints of machines.
+// applyCheckpoint applies commands about the checkpoints of VMs.
 func (d *Database) applyCheckpoint(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
 	case *pb.Command_CheckpointCreate:
@@ -37,37 +37,37 @@ func (d *Database) applyCheckpoint(c *pb.Command) *pb.Result {
 	return nil
 }
 
-// checkpointsBusy reports whether the owner of a machine works on its checkpoints, or is asked to.
+// checkpointsBusy reports whether a checkpoint operation on a VM is requested or in progress.
 func checkpointsBusy(g *pb.Group) bool {
 	return g.Checkpoints.GetRequest() != nil || g.Checkpoints.GetWork() != 0
 }
 
-// CheckpointsUnsettled reports whether the folder of a machine may not have its present checkpoints yet.
+// CheckpointsUnsettled reports whether the checkpoint list in a VM's directory may be out of date.
 func CheckpointsUnsettled(g *pb.Group) bool {
 	return g.GetCheckpoints().GetSettled() != g.GetCheckpoints().GetRevision()
 }
 
-// reverting reports whether a machine is to return to a checkpoint.
+// reverting reports whether a revert to a checkpoint is pending.
 func reverting(g *pb.Group) bool { return g.Checkpoints.GetRequest().GetRevert() != 0 }
 
 func refuseCheckpointsBusy(s *pb.State, g *pb.Group) *pb.Result {
-	why := cmp.Or(WaitsFor(s, g.Name, opRename, 0), "its list of checkpoints is not yet written to its folder. Try again in a moment")
+	why := cmp.Or(WaitsFor(s, g.Name, opRename, 0), "its list of checkpoints is not yet written to its directory. Try again in a moment")
 	return refuse(pb.Code_CODE_REFUSED, "%s is busy: %s", g.Name, why)
 }
 
-// machineFor returns the machine that a command about checkpoints names.
+// machineFor returns the VM that a command about checkpoints names.
 func (d *Database) machineFor(name string) (*pb.Group, *pb.Result) {
 	switch g := d.s.Groups[name]; {
 	case g == nil:
 		return nil, notFound("group", name)
 	case g.Type != TypeVM:
-		return nil, refuse(pb.Code_CODE_REFUSED, "%s is not a machine: only machines have checkpoints", name)
+		return nil, refuse(pb.Code_CODE_REFUSED, "%s is not a VM: only VMs have checkpoints", name)
 	default:
 		return g, nil
 	}
 }
 
-// refuseRequest refuses a new checkpoint or a revert that the machine's owner could not carry out.
+// refuseRequest refuses a new checkpoint or a revert that the VM's owner could not carry out.
 func (d *Database) refuseRequest(c *pb.Command, g *pb.Group, op pb.Operation) *pb.Result {
 	switch busy := d.admit(c, g.Name, op); {
 	case busy != nil:
@@ -80,7 +80,7 @@ func (d *Database) refuseRequest(c *pb.Command, g *pb.Group, op pb.Operation) *p
 	return nil
 }
 
-// isOnline reports whether a machine runs, and is to run.
+// isOnline reports whether a VM is running and is meant to run.
 func isOnline(g *pb.Group) bool {
 	return g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.Epoch == g.Epoch && g.Saved == nil
 }
@@ -130,7 +130,7 @@ func freeCheckpointName(taken []string) string {
 	return prefix + strconv.Itoa(last+1)
 }
 
-// request gives a request its number, and leaves it for the owner.
+// request assigns an ID to a checkpoint request and stores it for the VM's owner.
 func request(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest) *pb.Result {
 	if g.Checkpoints == nil {
 		g.Checkpoints = &pb.Checkpoints{}
@@ -196,7 +196,7 @@ func (d *Database) checkpointDelete(c *pb.Command, k *pb.CheckpointDelete) *pb.R
 	return ok()
 }
 
-// checkpointsAdopt takes over the checkpoints of a machine's folder.
+// checkpointsAdopt imports the checkpoints found in a VM's directory.
 func (d *Database) checkpointsAdopt(c *pb.Command, k *pb.CheckpointsAdopt) *pb.Result {
 	g, res := d.machineFor(k.Group)
 	if res != nil {
@@ -207,13 +207,13 @@ func (d *Database) checkpointsAdopt(c *pb.Command, k *pb.CheckpointsAdopt) *pb.R
 	case found.Revision <= was.GetRevision():
 		return ok()
 	case !isTree(found):
-		return refuse(pb.Code_CODE_INVALID, "the list of checkpoints in the folder of %s is damaged: restore the machine from a backup", g.Name)
+		return refuse(pb.Code_CODE_INVALID, "the list of checkpoints in the directory of %s is damaged: restore the VM from a backup", g.Name)
 	}
 	found.Next, found.Work, found.Request = max(found.Next, was.GetNext()), was.GetWork(), was.GetRequest()
 	g.Checkpoints = found
-	d.failRequest(c, g, "the machine's folder has checkpoints that the cluster did not know: try again")
+	d.failRequest(c, g, "the VM's directory has checkpoints that the cluster did not know: try again")
 	if n := len(UsableCheckpoints(found)); n > 0 {
-		d.event(c, Info, "checkpoints-found", g.Name, "checkpoints of %s were found in its folder: %d", g.Name, n)
+		d.event(c, Info, "checkpoints-found", g.Name, "checkpoints of %s were found in its directory: %d", g.Name, n)
 	}
 	return ok()
 }

@@ -6,22 +6,22 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// The owner of a machine changes its layers only between checkpointsBegin and checkpointsEnd. Meanwhile
-// the machine does not start, move or get another owner, unless its node is fenced. Each change is
-// made in an order in which the committed layers contain all that the machine wrote, at any moment:
+// The owner of a VM changes its layers only between checkpointsBegin and checkpointsEnd. Meanwhile
+// the VM does not start, move or get another owner, unless its node is fenced. Each change is
+// made in an order in which the committed layers contain all that the VM wrote, at any moment:
 //
-//   - A new layer is committed while it is empty, and the machine writes there afterwards.
-//   - A merge into the top is committed while the machine is paused and both layers are equal.
+//   - A new layer is committed while it is empty, and the VM writes there afterwards.
+//   - A merge into the top is committed while the VM is paused and both layers are equal.
 
-// mayBeginWork reports whether nothing else is done with a machine's disks.
+// mayBeginWork reports whether no other operation is using a VM's disks.
 func mayBeginWork(g *pb.Group) bool {
 	return g.Migration == nil && g.Saving == nil && g.Saved.GetTo() == 0 && activeStorageMove(g) == nil && !CaptureOpen(g) && (isOnline(g) || isStopped(g))
 }
 
-// workClaimed reports whether a claim keeps the next work on the checkpoints of a machine from beginning.
+// workClaimed reports whether a claim blocks the next checkpoint operation on a VM.
 func workClaimed(s *pb.State, g *pb.Group) bool {
-	_, holdsRequest := claimHolding(s, g.Name, opCheckpoint)
-	_, holdsMerge := claimHolding(s, g.Name, opMerge)
+	_, holdsRequest := blockingClaim(s, g.Name, opCheckpoint)
+	_, holdsMerge := blockingClaim(s, g.Name, opMerge)
 	switch {
 	case checkpointsBusy(g):
 		return holdsRequest
@@ -54,8 +54,8 @@ func (d *Database) checkpointsBegin(c *pb.Command, k *pb.CheckpointsBegin) *pb.R
 	return &pb.Result{Number: g.Checkpoints.Work}
 }
 
-// interruptCheckpoints ends the work on a machine's checkpoints. One that is not complete is deleted:
-// the machine may have continued to write to its layer.
+// interruptCheckpoints aborts the checkpoint operation on a VM. An incomplete checkpoint is deleted, because
+// the VM may have continued to write to its layer.
 func (d *Database) interruptCheckpoints(c *pb.Command, g *pb.Group, why string) {
 	cp := g.Checkpoints
 	if cp == nil {
@@ -71,7 +71,7 @@ func (d *Database) interruptCheckpoints(c *pb.Command, g *pb.Group, why string) 
 	}
 }
 
-// failRequest ends the request of a machine, if it has one.
+// failRequest fails a VM's pending checkpoint request, if any.
 func (d *Database) failRequest(c *pb.Command, g *pb.Group, why string) {
 	cp := g.Checkpoints
 	r := cp.Request
@@ -94,7 +94,7 @@ func (d *Database) checkpointsStep(c *pb.Command, k *pb.CheckpointsStep) *pb.Res
 		return res
 	}
 	if k.Work == 0 || g.Checkpoints.GetWork() != k.Work {
-		return refuse(pb.Code_CODE_STALE, "work %d on the checkpoints of %s has ended", k.Work, g.Name)
+		return refuse(pb.Code_CODE_STALE, "checkpoint operation %d of %s has ended", k.Work, g.Name)
 	}
 	switch step := k.Step.(type) {
 	case *pb.CheckpointsStep_LayerMade:
@@ -112,7 +112,7 @@ func (d *Database) checkpointsStep(c *pb.Command, k *pb.CheckpointsStep) *pb.Res
 	return res
 }
 
-// layerMade makes the layer of a request the one to which the machine writes.
+// layerMade makes the new layer of a checkpoint request the VM's active layer.
 func (d *Database) layerMade(c *pb.Command, g *pb.Group, k *pb.LayerMade) *pb.Result {
 	cp := g.Checkpoints
 	r := cp.Request
@@ -129,7 +129,7 @@ func (d *Database) layerMade(c *pb.Command, g *pb.Group, k *pb.LayerMade) *pb.Re
 	return ok()
 }
 
-// reverted discards the present state of a machine that is off.
+// reverted discards the current state of a VM that is off.
 func (d *Database) reverted(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest) *pb.Result {
 	to, res := usableCheckpoint(g, r.Revert)
 	if res != nil {
@@ -199,7 +199,7 @@ func (d *Database) checkpointsEnd(c *pb.Command, k *pb.CheckpointsEnd) *pb.Resul
 	case g.Epoch != k.Epoch:
 		return stale("group "+g.Name, g.Epoch, k.Epoch)
 	case g.Checkpoints == nil || g.Checkpoints.Work != k.Work:
-		return refuse(pb.Code_CODE_STALE, "work %d on the checkpoints of %s has ended", k.Work, g.Name)
+		return refuse(pb.Code_CODE_STALE, "checkpoint operation %d of %s has ended", k.Work, g.Name)
 	}
 	cp := g.Checkpoints
 	switch {
@@ -207,7 +207,7 @@ func (d *Database) checkpointsEnd(c *pb.Command, k *pb.CheckpointsEnd) *pb.Resul
 		d.failRequest(c, g, k.Fault)
 	case k.Request == 0 && k.Fault != "":
 		if cp.Fault == "" {
-			d.event(c, Warning, "checkpoint-failed", g.Name, "deleted checkpoints of %s cannot be merged, which is tried again every minute: %s", g.Name, k.Fault)
+			d.event(c, Warning, "checkpoint-failed", g.Name, "deleted checkpoints of %s cannot be merged, which is retried every minute: %s", g.Name, k.Fault)
 		}
 		cp.Fault, cp.FaultMs = k.Fault, c.AtMs
 	}

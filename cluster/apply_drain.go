@@ -11,11 +11,10 @@ import (
 	"quorate/internal/shell"
 )
 
-// A drain has four steps. NodeDrain begins it: from then on the node accepts nothing. The
-// controller of the leader moves everything off the node (Controller.drain). The node reports that
-// nothing is left, and no process either (NodeDrained): from then on nothing starts there.
-// NodeResume ends the drain at any point. All of it is in the database, so it continues if the
-// caller or the leader fails.
+// A drain has four steps. NodeDrain begins it: the node then accepts no groups or volumes. The leader's
+// controller moves everything off the node (Controller.drain). The node reports that no group or process is
+// left (NodeDrained), after which nothing starts there. NodeResume ends the drain at any time. The state is
+// in the database, so a drain continues if the caller or the leader fails.
 
 // draining reports whether a node is drained or being drained. Such a node accepts nothing.
 func draining(n *pb.Node) bool { return n.GetDrain() != nil }
@@ -54,16 +53,16 @@ func (d *Database) nodeDrain(c *pb.Command, k *pb.NodeDrain) *pb.Result {
 	case n.Leaving:
 		return refuse(pb.Code_CODE_REFUSED, "%s is being removed from the cluster and cannot be drained", n.Name)
 	case k.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED && !otherAccepting(d.s, n.Id) && !draining(n):
-		return refuse(pb.Code_CODE_REFUSED, "no other node is up that could take over from %s: stop or save its machines with --force", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, "no other node is up that could take over from %s: stop or save its VMs with --force", n.Name)
 	}
 	if n.Drain == nil {
 		n.Drain = &pb.Drain{SinceMs: max(c.AtMs, 1), Away: n.Returning.GetGroups(), AwayVolumes: n.Returning.GetVolumes()}
 		n.Returning = nil
 		d.cancelIncoming(c, n)
 		d.event(c, d.warningUnlessPlanned(true), "node-drain", n.Name,
-			"the drain of %s has begun%s. Its machines and volumes move to other nodes", n.Name, withReason(k.Why))
+			"the drain of %s has begun%s. Its VMs and volumes move to other nodes", n.Name, withReason(k.Why))
 	}
-	// The latest request counts, also for whether the drain is for a shutdown.
+	// The latest request wins, including whether the drain is for a shutdown.
 	n.Drain.Force, n.Drain.Shutdown, n.Drain.Why = k.Force, k.Shutdown && !drainedForUpdate(d.s, n.Id), k.Why
 	n.Drain.Epoch, n.Drain.BootId = n.Epoch, n.Facts.GetBootId()
 	n.Drain.Stops = k.Shutdown && FormatOf(d.s) >= plannedFormat
@@ -105,9 +104,9 @@ func (d *Database) nodeDrained(c *pb.Command, k *pb.NodeDrained) *pb.Result {
 	return ok()
 }
 
-// Undrained returns what keeps the drain of a node from being complete: groups that run there or
-// move there, and groups that are off and could have another owner. A group that is off stays if no
-// other node can have it. So does the coordination of a volume, if the drain is forced.
+// Undrained returns what prevents a node's drain from completing: groups that run on it or are migrating to
+// it, and stopped groups that could have another owner. A stopped group stays if no other node can own it. So
+// does the coordinator role of a volume, if the drain is forced.
 func Undrained(s *pb.State, n *pb.Node) []string {
 	var left []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
@@ -144,7 +143,7 @@ func blocksDrain(s *pb.State, g *pb.Group, n *pb.Node) bool {
 	return n.State == pb.NodeState_NODE_STATE_UP && otherCanRun(s, g, n.Id)
 }
 
-// otherCanRun reports whether another accepting node has the volume of a machine mounted, and is a
+// otherCanRun reports whether another accepting node has the volume of a VM mounted, and is a
 // possible owner.
 func otherCanRun(s *pb.State, g *pb.Group, but uint64) bool {
 	for id, n := range s.Nodes {
@@ -186,9 +185,9 @@ func nodeDrained(n *pb.Node) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_NodeDrained{NodeDrained: &pb.NodeDrained{Node: n.Id, Epoch: n.Epoch}}}
 }
 
-// recordMove notes that a group moved to another node. If the former node is being drained, the
-// group is to return there later; if the new node is getting its groups back, this one has
-// returned. The address of the cluster returns nowhere.
+// recordMove records that a group moved to another node. If the old node is being drained, the group is
+// marked to return there; if the new node is failing back, the group is marked as returned. The cluster
+// address never fails back.
 func (d *Database) recordMove(name string, from, to uint64) {
 	if n := d.s.Nodes[from]; from != to && draining(n) && name != ClusterGroup && !slices.Contains(n.Drain.Away, name) {
 		n.Drain.Away = append(n.Drain.Away, name)
@@ -227,8 +226,8 @@ func (d *Database) recordSetback(g *pb.Group, to uint64, why string) {
 	}
 }
 
-// forgetHeld removes a machine from those that start again when a node is resumed, because an
-// administrator has decided about it.
+// forgetHeld removes a VM from those that restart when a node is resumed, because an administrator has
+// started or stopped it explicitly.
 func (d *Database) forgetHeld(name string) {
 	for _, n := range d.s.Nodes {
 		if draining(n) {
@@ -237,7 +236,7 @@ func (d *Database) forgetHeld(name string) {
 	}
 }
 
-// drainHold stops or saves a machine that cannot be moved.
+// drainHold stops or saves a VM that cannot be moved.
 func (d *Database) drainHold(c *pb.Command, k *pb.DrainHold) *pb.Result {
 	n, g := d.s.Nodes[k.Node], d.s.Groups[k.Group]
 	switch {
@@ -275,7 +274,7 @@ func drainSaves(n *pb.Node, g *pb.Group) bool {
 	return n.Drain.GetForce() == pb.DrainForce_DRAIN_FORCE_SAVE && g.Type != TypeRole
 }
 
-// startHeldOn starts a machine that was stopped for a drain on another node.
+// startHeldOn starts a VM that was stopped for a drain on another node.
 func (d *Database) startHeldOn(c *pb.Command, n *pb.Node, g *pb.Group, k *pb.DrainHold) *pb.Result {
 	switch {
 	case !draining(n) || !slices.Contains(n.Drain.Held, g.Name):

@@ -22,7 +22,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	}
 	switch {
 	case d.s.Groups[g.Name] != nil && g.Type == TypeRole:
-		return refuse(pb.Code_CODE_REFUSED, "a machine or group named %s already exists: choose another name", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, "a VM or group named %s already exists: choose another name", g.Name)
 	case d.s.Groups[g.Name] != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s is already highly available", g.Name)
 	case g.Type == TypeRole && (g.Volume != "" || len(g.Resources) > 0):
@@ -69,11 +69,11 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 	if res := cmp.Or(d.admitAtOnce(c, g.Name, opDelete), refuseReplicated(d.s, g.Name, true)); res != nil {
 		return res
 	}
-	if CheckpointsUnsettled(g) && !NobodyReaches(d.s, d.s.Volumes[g.Volume]) { // its folder must have them
+	if CheckpointsUnsettled(g) && !NobodyReaches(d.s, d.s.Volumes[g.Volume]) { // the checkpoint list must be written to the VM's directory first
 		return refuseCheckpointsBusy(d.s, g)
 	}
 	d.freeLUNs(g.Resources...)
-	d.cancelBackups(c, g, "the machine was removed", func(*pb.BackupJob) bool { return true })
+	d.cancelBackups(c, g, "the VM was removed", func(*pb.BackupJob) bool { return true })
 	delete(d.s.Groups, k.Name)
 	d.forgetAffinities(k.Name)
 	d.forgetAfter(k.Name)
@@ -86,7 +86,7 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 }
 
 func refuseCluster(g *pb.Group) *pb.Result {
-	return refuse(pb.Code_CODE_REFUSED, "%s is the cluster itself, not a machine: change its address with `clusterctl cluster set --ip`", g.Name)
+	return refuse(pb.Code_CODE_REFUSED, "%s is the cluster itself, not a VM: change its address with `clusterctl cluster set --ip`", g.Name)
 }
 
 func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
@@ -131,7 +131,7 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 		d.cancelSave(c, g, "it is to be "+word)
 	}
 	if k.Desire == pb.Desire_DESIRE_STARTED {
-		d.cancelSave(c, g, "it is to run on")
+		d.cancelSave(c, g, "it was asked to keep running")
 		if g.Saved != nil {
 			g.Saved.Fault = ""
 		}
@@ -146,7 +146,7 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 	return ok()
 }
 
-// refuseTakeover refuses another owner for a group unless the present one is proved unable to run
+// refuseTakeover refuses another owner for a group unless the current one is proved unable to run
 // it.
 func (d *Database) refuseTakeover(g *pb.Group) *pb.Result {
 	old := d.s.Nodes[g.Owner]
@@ -160,14 +160,13 @@ func (d *Database) refuseTakeover(g *pb.Group) *pb.Result {
 		return refuseCheckpointsBusy(d.s, g)
 	case g.Status.GetNode() == old.Id && g.Status.GetEpoch() == g.Epoch &&
 		(g.Status.State == pb.GroupState_GROUP_STATE_OFFLINE || g.Status.State == pb.GroupState_GROUP_STATE_FAILED):
-		return nil // it reported that the group stopped
+		return nil // the owner reported that the group stopped
 	}
 	return refuse(pb.Code_CODE_REFUSED, "%s owns %s and is up", old.Name, g.Name)
 }
 
-// ownerStopped reports whether the owner of a group, which is down or was removed, can no longer
-// run it: its lease has expired, and it cannot write to the volume of the group. For an address
-// only the lease counts.
+// ownerStopped reports whether a group's owner, which is down or was removed, can no longer run it: its lease
+// has expired, and it cannot write to the group's volume. For an address the expired lease is enough.
 func ownerStopped(s *pb.State, g *pb.Group) bool {
 	old, v := s.Nodes[g.Owner], s.Volumes[g.Volume]
 	switch {
@@ -206,14 +205,14 @@ func (d *Database) groupAssign(c *pb.Command, k *pb.GroupAssign) *pb.Result {
 		return res
 	}
 	if g.Migration != nil {
-		d.endMigration(c, g, Warning, "the machine was given to another node")
+		d.endMigration(c, g, Warning, "the VM was given to another node")
 	}
-	d.cancelSave(c, g, "the machine was given to another node")
+	d.cancelSave(c, g, "the VM was given to another node")
 	if g.Saved != nil {
 		g.Saved.To, g.Saved.From = 0, 0
 	}
 	d.applyNextSize(g)
-	d.cancelStorageMove(c, g, "the machine was given to another node")
+	d.cancelStorageMove(c, g, "the VM was given to another node")
 	d.interruptCheckpoints(c, g, "its node was lost")
 	from := g.Owner
 	if k.To == from {
@@ -280,7 +279,7 @@ func (d *Database) groupReport(c *pb.Command, k *pb.GroupReport) *pb.Result {
 		d.recordColdStart(c, g)
 		g.Health = nil
 		if !mutant.On("copy outlives a start") {
-			d.cancelStorageMove(c, g, "the machine was started on its old volume")
+			d.cancelStorageMove(c, g, "the VM was started on its old volume")
 		}
 	case pb.GroupState_GROUP_STATE_ONLINE:
 		g.Restarts, g.NotBeforeMs, g.Resumed, g.Asked = 0, 0, 0, 0
@@ -326,7 +325,7 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 	case k.ShutDown && g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE && g.Status.GetState() != pb.GroupState_GROUP_STATE_PAUSED:
 		return refuse(pb.Code_CODE_STALE, "%s is %s, and its guest cannot have shut down", g.Name, GroupStateOf(g.Status.GetState()))
 	case hasProcess(k.Status.State) && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE && g.Status.Ending != pb.Ending_ENDING_UNKNOWN && FormatOf(d.s) >= MachineFormat:
-		// The node saw the process before it ended. The next one begins with a report that it is starting.
+		// This report predates the exit of the process. A new process first reports that it is starting.
 		return refuse(pb.Code_CODE_STALE, "%s has ended", g.Name)
 	case k.Status.State == pb.GroupState_GROUP_STATE_STARTING && (g.Checkpoints.GetWork() != 0 || reverting(g)):
 		return refuseCheckpointsBusy(d.s, g)
@@ -340,17 +339,17 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 	return nil
 }
 
-// hasProcess reports whether a machine in this state has a process that was started before.
+// hasProcess reports whether a VM in this state has a process that was started before.
 func hasProcess(state pb.GroupState) bool {
 	return state == pb.GroupState_GROUP_STATE_ONLINE || state == pb.GroupState_GROUP_STATE_PAUSED || state == pb.GroupState_GROUP_STATE_STOPPING
 }
 
-// pausedForNewReason reports whether a paused machine is now paused for another reason.
+// pausedForNewReason reports whether a paused VM is now paused for another reason.
 func pausedForNewReason(old, now *pb.GroupStatus) bool {
 	return now.State == pb.GroupState_GROUP_STATE_PAUSED && old.GetDetail() != now.Detail
 }
 
-// GroupStateOf is a state's name for operators.
+// GroupStateOf returns the name of a group state for operators.
 func GroupStateOf(s pb.GroupState) string {
 	switch s {
 	case pb.GroupState_GROUP_STATE_OFFLINE:

@@ -29,7 +29,7 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
 	case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.State != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running machine can be moved live", g.Name, GroupStateOf(g.Status.State))
+		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running VM can be live-migrated", g.Name, GroupStateOf(g.Status.State))
 	}
 	if res := d.refuseDraining(k.To); res != nil {
 		return res
@@ -97,18 +97,18 @@ func (d *Database) migrationSet(c *pb.Command, k *pb.MigrationSet) *pb.Result {
 		set = &pb.MigrationSettings{}
 	}
 	if set.Out > MaxMovesAtOnce || set.In > MaxMovesAtOnce {
-		return refuse(pb.Code_CODE_INVALID, "at most %d machines can move from or to a node at once", MaxMovesAtOnce)
+		return refuse(pb.Code_CODE_INVALID, "at most %d VMs can migrate from or to a node at once", MaxMovesAtOnce)
 	}
 	if err := migrationOptions(set.Options); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
 	}
 	d.s.Cluster.Migration = set
-	d.event(c, Info, "migration-set", d.s.Cluster.Name, "the migration settings were changed: at most %d machines leave a node at once, and %d come to one", MovesOut(d.s), MovesIn(d.s))
+	d.event(c, Info, "migration-set", d.s.Cluster.Name, "the migration settings were changed: at most %d outgoing and %d incoming migrations per node at once", MovesOut(d.s), MovesIn(d.s))
 	return ok()
 }
 
-// migrationSwitch makes the target the owner. Both processes are complete and paused, and the owner
-// after this command continues its one.
+// migrationSwitch makes the target the owner. Both QEMU processes are complete and paused, and the node that
+// is the owner after this command resumes its process.
 func (d *Database) migrationSwitch(c *pb.Command, k *pb.MigrationSwitch) *pb.Result {
 	g := d.s.Groups[k.Group]
 	switch {
@@ -133,7 +133,7 @@ func (d *Database) migrationSwitch(c *pb.Command, k *pb.MigrationSwitch) *pb.Res
 	d.recordMove(g.Name, from, g.Owner)
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_STARTING, Node: g.Owner, Epoch: g.Epoch, AtMs: c.AtMs, Detail: movedHere}
 	if g.Type == TypeRole {
-		g.Status.State, g.Status.Detail = pb.GroupState_GROUP_STATE_OFFLINE, "" // it is started there
+		g.Status.State, g.Status.Detail = pb.GroupState_GROUP_STATE_OFFLINE, "" // the VM will be started on the target
 	}
 	d.event(c, Info, "migration-switched", g.Name, "%s switched from %s to %s", g.Name, d.nodeName(from), d.nodeName(g.Owner))
 	return ok()

@@ -33,7 +33,7 @@ func (d *Database) nodeAdd(c *pb.Command, k *pb.NodeAdd) *pb.Result {
 	}
 	n.Id = d.s.NextNode
 	d.s.NextNode++
-	// It comes up like any node that was down, when it is heard.
+	// The new node comes up like any node that was down, once the leader hears from it.
 	n.State, n.Epoch = pb.NodeState_NODE_STATE_DOWN, 0
 	n.Drain, n.Returning, n.Held = nil, nil, ""
 	n.LostMs, n.QuarantinedMs = nil, 0
@@ -73,7 +73,7 @@ func (d *Database) nodeRemove(c *pb.Command, k *pb.NodeRemove) *pb.Result {
 // an empty string.
 func (d *Database) somethingOwned(id uint64) string {
 	for _, name := range slices.Sorted(maps.Keys(d.s.Groups)) {
-		// The cluster group gets another owner when this one has left.
+		// The cluster group gets another owner after this node has left.
 		if g := d.s.Groups[name]; g.Type != TypeCluster && (g.Owner == id || g.Migration.GetTo() == id) && !d.lunLost(id, g.Volume) {
 			return name
 		}
@@ -97,14 +97,14 @@ func (d *Database) nodeLeave(c *pb.Command, k *pb.NodeLeave) *pb.Result {
 		n.Leaving = false
 		return ok()
 	case len(d.s.Nodes) == 1:
-		return refuse(pb.Code_CODE_REFUSED, "%s is the last node of the cluster: to give the cluster up, stop clusterd and delete its state", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is the last node of the cluster: to dissolve the cluster, stop clusterd and delete its state", n.Name)
 	case !d.otherRemains(n.Id):
 		return refuse(pb.Code_CODE_REFUSED, "no other node would be up, so %s cannot be removed", n.Name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.s.Groups)) {
 		g := d.s.Groups[name]
 		if g.Type == TypeCluster {
-			continue // it moves when the node has stopped
+			continue // the group moves once the node has stopped
 		}
 		if n.State == pb.NodeState_NODE_STATE_UP && (g.Owner == n.Id || g.Migration.GetTo() == n.Id) {
 			return refuse(pb.Code_CODE_REFUSED, "node %s has %s: move it first with `clusterctl live-migrate %s`", n.Name, name, shell.Quote(name))
@@ -158,7 +158,7 @@ func (d *Database) nodeSet(c *pb.Command, k *pb.NodeSet) *pb.Result {
 	}
 	if n.Site != k.Site {
 		n.Site = k.Site
-		// Not by %q, which writes a character that this version of Unicode lacks in another way.
+		// Avoid %q, whose output depends on the Unicode version of the build.
 		d.event(c, Info, "node-site", n.Name, "node %s is in site \"%s\"", n.Name, n.Site)
 	}
 	return ok()
@@ -178,7 +178,7 @@ func (d *Database) nodeDown(c *pb.Command, k *pb.NodeDown) *pb.Result {
 			d.event(c, d.warningUnlessPlanned(stoppedAsPlanned(n)), "fence-moved", n.Name, "%s fences %s now", d.nodeName(k.Fencer), n.Name)
 		}
 		if k.SaidStopped && n.Fence.DoneMs == 0 {
-			d.saidStopped(c, n, k.Unsettled)
+			d.acceptStopReport(c, n, k.Unsettled)
 		}
 		return ok()
 	case !k.SaidStopped && disarmed(d.s) != nil:
@@ -198,7 +198,7 @@ func (d *Database) nodeDown(c *pb.Command, k *pb.NodeDown) *pb.Result {
 	d.forgetPaths(n.Id)
 	d.reportDown(c, n, k)
 	if !k.SaidStopped {
-		d.foundDead(c, n)
+		d.recordNodeFailure(c, n)
 	}
 	d.cancelVolumeMoves(c, n.Id)
 	for _, g := range d.holdings.migrating(d.s) {
@@ -208,15 +208,14 @@ func (d *Database) nodeDown(c *pb.Command, k *pb.NodeDown) *pb.Result {
 	}
 	switch {
 	case k.SaidStopped:
-		d.saidStopped(c, n, k.Unsettled)
+		d.acceptStopReport(c, n, k.Unsettled)
 	case n.Power.GetAlways() && !stoppedAsPlanned(n):
 		d.requestPowerOff(c, n, k.Reason)
 	}
 	return ok()
 }
 
-// fenced returns a node that has been down since this epoch, or a refusal if it has come back
-// since.
+// fenced returns a node that has been down since the given epoch, or a refusal if it has come back.
 func (d *Database) fenced(node, epoch uint64) (*pb.Node, *pb.Result) {
 	n := d.s.Nodes[node]
 	switch {
@@ -237,7 +236,7 @@ func (d *Database) fenceProof(c *pb.Command, k *pb.FenceProof) *pb.Result {
 	case no != nil:
 		return no
 	case k.Proof == nil:
-		return refuse(pb.Code_CODE_INVALID, "the proof against %s is empty", n.Name)
+		return refuse(pb.Code_CODE_INVALID, "the fencing proof for %s is empty", n.Name)
 	}
 	for _, p := range n.Fence.Proofs {
 		if p.Kind == k.Proof.Kind && p.Disk == k.Proof.Disk {
@@ -254,19 +253,19 @@ func (d *Database) prove(c *pb.Command, n *pb.Node, p *pb.Proof) {
 	d.recordProof(c, n, p)
 }
 
-// settleFence completes the fence of a node when all proofs are there.
+// settleFence marks a node as fenced once all proofs are present.
 func (d *Database) settleFence(c *pb.Command, n *pb.Node) {
 	if n.Fence.DoneMs == 0 && (CannotWrite(n.Fence) && DoesNotAnswer(n.Fence) || mutant.On("one proof is enough")) {
 		n.Fence.DoneMs = max(c.AtMs, 1)
 		if !stoppedAsPlanned(n) {
-			d.event(c, Warning, "node-fenced", n.Name, "node %s can neither write nor run machines: %s", n.Name, describeProofs(n.Fence))
+			d.event(c, Warning, "node-fenced", n.Name, "node %s can neither write nor run VMs: %s", n.Name, describeProofs(n.Fence))
 		}
 	}
 }
 
-// saidStopped accepts the report of a node that nothing runs on it, and that only writes to the
-// disks that it names may still be in flight.
-func (d *Database) saidStopped(c *pb.Command, n *pb.Node, unsettled []string) {
+// acceptStopReport accepts a node's report that nothing runs on it, and that writes may still be in flight
+// only to the listed disks.
+func (d *Database) acceptStopReport(c *pb.Command, n *pb.Node, unsettled []string) {
 	if len(unsettled) == 0 {
 		d.prove(c, n, &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_SAID_STOPPED, AtMs: c.AtMs})
 		return

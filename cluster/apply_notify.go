@@ -6,20 +6,21 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// maxNotifyTargets is the number of targets of notifications that a cluster can have.
+// maxNotifyTargets limits the number of notification targets.
 const maxNotifyTargets = 32
 
-// notifyAdd has a target get events from now on. What it is sent to was checked before.
+// notifyAdd adds a notification target, which receives events from now on. The caller has validated its
+// address.
 func (d *Database) notifyAdd(c *pb.Command, k *pb.NotifyAdd) *pb.Result {
 	t := k.Target
 	if t == nil || (t.Mail == nil) == (t.Webhook == "") {
-		return refuse(pb.Code_CODE_INVALID, "a target of notifications has either a mail server or a webhook")
+		return refuse(pb.Code_CODE_INVALID, "a notification target needs either a mail server or a webhook")
 	}
 	if err := CheckNewLabel(d.s, "target", t.Name, maps.Keys(d.s.Notify)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
 	}
 	if len(d.s.Notify) >= maxNotifyTargets {
-		return refuse(pb.Code_CODE_REFUSED, "there are %d targets of notifications, which is the limit: remove one with `clusterctl notify remove`", len(d.s.Notify))
+		return refuse(pb.Code_CODE_REFUSED, "there are %d notification targets, which is the limit: remove one with `clusterctl notify remove`", len(d.s.Notify))
 	}
 	if d.s.Notify == nil {
 		d.s.Notify = map[string]*pb.NotifyTarget{}
@@ -39,8 +40,8 @@ func (d *Database) notifyRemove(c *pb.Command, k *pb.NotifyRemove) *pb.Result {
 	return ok()
 }
 
-// notifyAdvance records what a target has got. Two leaders, one of which does not know yet that it is
-// none, cannot both record: the revision of one is outdated.
+// notifyAdvance records which events a target has received. A deposed leader and the new one cannot both
+// record progress, because one of them has an outdated revision.
 func (d *Database) notifyAdvance(c *pb.Command, k *pb.NotifyAdvance) *pb.Result {
 	t := d.s.Notify[k.Name]
 	switch {

@@ -12,7 +12,7 @@ import (
 	"quorate/internal/shell"
 )
 
-// maxPeers is the most clusters with which one replicates machines.
+// maxPeers limits the number of peer clusters for replication.
 const maxPeers = 16
 
 // applyPeer applies commands about the clusters at other sites.
@@ -61,7 +61,7 @@ func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
 	if was != nil && p.Bandwidth == 0 {
 		p.Bandwidth = was.Bandwidth
 	}
-	if was.GetVolume() != "" { // its points are there
+	if was.GetVolume() != "" { // the peer's restore points are on that volume
 		p.Volume = was.Volume
 	}
 	if d.s.Peers == nil {
@@ -90,8 +90,8 @@ func (d *Database) peerSet(c *pb.Command, k *pb.PeerSet) *pb.Result {
 	return ok()
 }
 
-// MinPeerBandwidth is the lowest limit of a line, in bytes a second. With less, the other cluster would
-// take the pauses between the parts of several transfers for a cut line.
+// MinPeerBandwidth is the lowest bandwidth limit for a peer, in bytes per second. Below it, the peer would
+// mistake the pauses between chunks of concurrent transfers for a broken link.
 const MinPeerBandwidth = 64 << 10
 
 func (d *Database) peerRemove(c *pb.Command, k *pb.PeerRemove) *pb.Result {
@@ -109,7 +109,7 @@ func (d *Database) peerRemove(c *pb.Command, k *pb.PeerRemove) *pb.Result {
 	return ok()
 }
 
-// siteAlive records that the cluster is alive. After an outage, each peer must be heard before a machine
+// siteAlive records that the cluster is alive. After an outage, each peer must be heard before a VM
 // that is replicated to it starts.
 func (d *Database) siteAlive(c *pb.Command) *pb.Result {
 	was := d.s.Alive
@@ -120,7 +120,7 @@ func (d *Database) siteAlive(c *pb.Command) *pb.Result {
 	return ok()
 }
 
-// doubtPeers makes the machines that are replicated wait until their peers have been heard.
+// doubtPeers makes the VMs that are replicated wait until their peers have been heard.
 func (d *Database) doubtPeers() {
 	d.s.Alive.Outages++
 	for _, p := range d.s.Peers {
@@ -128,8 +128,8 @@ func (d *Database) doubtPeers() {
 	}
 }
 
-// aliveNow makes the present count as a time at which the cluster was alive, if it has no machine that
-// could have been taken over in the time since it last recorded that.
+// aliveNow records that the cluster is alive now, provided that none of its VMs can have been taken over by a
+// peer since the last such record.
 func (d *Database) aliveNow(c *pb.Command) {
 	for _, r := range d.s.Replicas {
 		if Sends(r) {
@@ -139,7 +139,7 @@ func (d *Database) aliveNow(c *pb.Command) {
 	d.s.Alive = &pb.Alive{AtMs: c.AtMs, Term: d.term, Outages: d.s.Alive.GetOutages()}
 }
 
-// PeerNews reports whether what was heard of a peer changes anything.
+// PeerNews reports whether a peer's report would change the database.
 func PeerNews(s *pb.State, k *pb.PeerHeard) bool {
 	p := s.Peers[k.Peer]
 	if p == nil || k.Silent != "" {
@@ -150,7 +150,7 @@ func PeerNews(s *pb.State, k *pb.PeerHeard) bool {
 	}
 	theirs := byMachine(k.Machines)
 	for name, r := range s.Replicas {
-		if r.Peer == k.Peer && !proto.Equal(r, afterHearing(r, theirs[name])) {
+		if r.Peer == k.Peer && !proto.Equal(r, mergePeerStatus(r, theirs[name])) {
 			return true
 		}
 	}
@@ -165,19 +165,19 @@ func byMachine(all []*pb.ReplicaStanding) map[string]*pb.ReplicaStanding {
 	return out
 }
 
-// afterHearing returns the record of a machine after its peer has said how it stands there. theirs is nil if
-// the peer has no record. The result is nil if this one is not needed any more.
-func afterHearing(r *pb.Replica, theirs *pb.ReplicaStanding) *pb.Replica {
+// mergePeerStatus returns a VM's replication record updated with the peer's status. theirs is nil if the peer
+// has no record. The result is nil if the local record is no longer needed.
+func mergePeerStatus(r *pb.Replica, theirs *pb.ReplicaStanding) *pb.Replica {
 	r = proto.CloneOf(r)
 	theyOwn := theirs != nil && theirs.Role != standby
 	switch {
-	case r.Role == ended && (!theyOwn || theirs.Generation >= r.Generation): // otherwise they must still learn of it
+	case r.Role == ended && (!theyOwn || theirs.Generation >= r.Generation): // otherwise the peer has yet to learn that replication ended
 		return nil
 	case Sends(r) && theyOwn && theirs.Generation > r.Generation && !mutant.On("site failover ignored"):
 		r.Role, r.LocalNewest, r.Final, r.Point, r.Fault, r.Off = standby, true, false, nil, "", false
 	}
 	if r.Role == standby && theirs.GetRole() == standby && theirs.Generation > r.Generation {
-		r.LocalNewest = true // this record is from an old backup of the cluster, which has run the machine since
+		r.LocalNewest = true // this record is from an old backup of the cluster, which has run the VM since
 	}
 	r.Conflict = Sends(r) && theyOwn && theirs.Role != ended && theirs.Generation == r.Generation
 	r.Abandoned = r.Role == standby && (theirs == nil || theirs.Role == ended)
@@ -194,7 +194,7 @@ func (d *Database) peerHeard(c *pb.Command, k *pb.PeerHeard) *pb.Result {
 		return noPeer(k.Peer)
 	case k.ByPerson:
 		p.Unconfirmed = 0
-		d.event(c, Warning, "peer-confirmed", p.Name, "machines that are replicated to %s may start, although it was not asked whether it runs them", p.Name)
+		d.event(c, Warning, "peer-confirmed", p.Name, "VMs that are replicated to %s may start, although it was not asked whether it runs them", p.Name)
 		return ok()
 	case k.Silent != "" && p.Silent == "":
 		p.Silent, p.SilentMs = k.Silent, c.AtMs
@@ -209,7 +209,7 @@ func (d *Database) peerHeard(c *pb.Command, k *pb.PeerHeard) *pb.Result {
 	theirs := byMachine(k.Machines)
 	for _, name := range slices.Sorted(maps.Keys(d.s.Replicas)) {
 		if r := d.s.Replicas[name]; r.Peer == p.Name {
-			d.hear(c, r, theirs[name])
+			d.applyPeerStatus(c, r, theirs[name])
 		}
 	}
 	if k.Asked && k.Outage == p.Unconfirmed {
@@ -218,9 +218,9 @@ func (d *Database) peerHeard(c *pb.Command, k *pb.PeerHeard) *pb.Result {
 	return ok()
 }
 
-// hear changes the record of a machine by how its peer says that it stands there.
-func (d *Database) hear(c *pb.Command, r *pb.Replica, theirs *pb.ReplicaStanding) {
-	next := afterHearing(r, theirs)
+// applyPeerStatus updates a VM's replication record with the status that its peer reported.
+func (d *Database) applyPeerStatus(c *pb.Command, r *pb.Replica, theirs *pb.ReplicaStanding) {
+	next := mergePeerStatus(r, theirs)
 	if next == nil {
 		delete(d.s.Replicas, r.Machine)
 		return
@@ -237,7 +237,7 @@ func (d *Database) hear(c *pb.Command, r *pb.Replica, theirs *pb.ReplicaStanding
 	}
 }
 
-// standDown stops a machine that belongs to the peer now, and ends its transfers.
+// standDown stops a VM that belongs to the peer now, and ends its transfers.
 func (d *Database) standDown(c *pb.Command, r *pb.Replica) {
 	g := d.s.Groups[r.Machine]
 	if g == nil {

@@ -91,7 +91,7 @@ func (d *Database) nodesOf(g *pb.Group) []uint64 {
 	return out
 }
 
-// checkPolicy returns what is wrong with a policy as a whole.
+// checkPolicy validates a policy as a whole.
 func (d *Database) checkPolicy(p *pb.GroupPolicy) error {
 	for what, nodes := range map[string][]uint64{"preferred": p.Preferred, "possible": p.Possible} {
 		if len(nodes) > maxPolicyNodes {
@@ -127,8 +127,8 @@ func (d *Database) checkPolicy(p *pb.GroupPolicy) error {
 	return nil
 }
 
-// refuseBarred refuses a node on which a group must not run. For a group that is off only the
-// possible owners count: the rules are checked when it starts.
+// refuseBarred refuses a node on which a group must not run. For a stopped group only the possible owners are
+// checked; affinity rules are checked when it starts.
 func (d *Database) refuseBarred(g *pb.Group, node uint64) *pb.Result {
 	why := notPossible(g, node)
 	if !isStopped(g) {
@@ -162,8 +162,7 @@ func (d *Database) forgetOldFailovers(c *pb.Command, g *pb.Group) {
 	g.Failovers = within(g.Failovers, c.AtMs-period.Milliseconds())
 }
 
-// clearAway ends the wish to go back to a former node, if an administrator moved the group or it is
-// back.
+// clearAway cancels a pending failback if an administrator moved the group or it has returned.
 func (d *Database) clearAway(g *pb.Group, m *pb.Migration) {
 	if g.Away == g.Owner || !m.GetDrain() && !m.GetFailback() || m.GetFailback() && len(failbackTargets(g)) == 0 {
 		g.Away = 0

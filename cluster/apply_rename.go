@@ -9,15 +9,14 @@ import (
 	"quorate/internal/shell"
 )
 
-// groupRename gives a machine another name, also wherever another object names it. What was recorded
-// about the machine in the past keeps the old name.
+// groupRename renames a VM and updates all references to it. Historical records keep the old name.
 func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
 	case g == nil:
 		return notFound("machine", k.Name)
 	case g.Type != TypeVM:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not a machine, and keeps its name", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is not a VM, and keeps its name", g.Name)
 	case !isStopped(g) || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
 		return refuse(pb.Code_CODE_REFUSED, "%s is not off: stop it first with `clusterctl vm stop %s`", g.Name, shell.Quote(g.Name))
 	case g.Saved != nil:
@@ -29,7 +28,7 @@ func (d *Database) groupRename(c *pb.Command, k *pb.GroupRename) *pb.Result {
 	if res := cmp.Or(refuseReplicated(d.s, g.Name, false), refuseReplicated(d.s, k.NewName, false)); res != nil {
 		return res
 	}
-	if err := CheckNewLabel(d.s, "machine or group", k.NewName, others(d.s.Groups, g.Name)); err != nil {
+	if err := CheckNewLabel(d.s, "VM or group", k.NewName, others(d.s.Groups, g.Name)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
 	}
 	d.renameInBackups(c, g, k.NewName)
@@ -62,8 +61,8 @@ func replace(names []string, old, with string) {
 	}
 }
 
-// KeepsName returns why a machine cannot be renamed or leave the cluster now, or nil. Whoever changes its
-// folder for that asks first.
+// KeepsName returns why a VM cannot be renamed or removed from the cluster now, or nil. Call it before
+// changing the VM's directory.
 func KeepsName(s *pb.State, name string) error {
 	if res := refuseReplicated(s, name, false); res != nil {
 		return errors.New(res.Message)
@@ -74,7 +73,7 @@ func KeepsName(s *pb.State, name string) error {
 	return nil
 }
 
-// CheckRemovable returns an error if a machine cannot leave the cluster because it is replicated.
+// CheckRemovable returns an error if a VM cannot leave the cluster because it is replicated.
 func CheckRemovable(s *pb.State, name string) error {
 	if res := refuseReplicated(s, name, true); res != nil && s.Groups[name] != nil {
 		return errors.New(res.Message)

@@ -9,16 +9,16 @@ import (
 	"quorate/internal/shell"
 )
 
-// Limits of the replication of a machine. A week of hourly points is a chain that the store can read.
+// Limits of VM replication. The store can read a chain of one week of hourly restore points.
 const (
 	MinReplicaEvery = 5 * time.Second
 	MaxReplicaEvery = 24 * time.Hour
 	MaxReplicaKeep  = 7 * 24 * time.Hour
-	// maxReplicas is the most machines that a cluster replicates, so that their standings fit into one command.
+	// maxReplicas limits the number of replicated VMs, so that their statuses fit into one command.
 	maxReplicas = 4000
 )
 
-// applyReplica applies commands about machines that are replicated.
+// applyReplica applies commands about VMs that are replicated.
 func (d *Database) applyReplica(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
 	case *pb.Command_ReplicaEnable:
@@ -48,7 +48,7 @@ func (d *Database) withReplica(machine string, do func(*pb.Replica) *pb.Result) 
 	return refuse(pb.Code_CODE_NOT_FOUND, "%q is not replicated: see `clusterctl replica list`", machine)
 }
 
-// refuseReplicated refuses what would separate a machine from its replica. A copy of a machine that runs
+// refuseReplicated refuses what would separate a VM from its replica. A copy of a VM that runs
 // at the other site may be removed.
 func refuseReplicated(s *pb.State, name string, removes bool) *pb.Result {
 	if r := s.Replicas[name]; Sends(r) || r.GetRole() == standby && !removes {
@@ -60,7 +60,7 @@ func refuseReplicated(s *pb.State, name string, removes bool) *pb.Result {
 func refuseTimes(everyMS, keepMS int64) *pb.Result {
 	switch {
 	case everyMS < MinReplicaEvery.Milliseconds() || everyMS > MaxReplicaEvery.Milliseconds():
-		return refuse(pb.Code_CODE_INVALID, "a machine cannot be replicated every %d s: choose a time from %v to %v", everyMS/1000, MinReplicaEvery, MaxReplicaEvery)
+		return refuse(pb.Code_CODE_INVALID, "a VM cannot be replicated every %d s: choose a time from %v to %v", everyMS/1000, MinReplicaEvery, MaxReplicaEvery)
 	case keepMS < 0 || keepMS > MaxReplicaKeep.Milliseconds():
 		return refuse(pb.Code_CODE_INVALID, "the points of a replica cannot be kept for %d h: choose up to 7 days, and use backups for more", keepMS/3600_000)
 	}
@@ -69,7 +69,7 @@ func refuseTimes(everyMS, keepMS int64) *pb.Result {
 
 func (d *Database) putReplica(r *pb.Replica) *pb.Result {
 	if d.s.Replicas[r.Machine] == nil && len(d.s.Replicas) >= maxReplicas {
-		return refuse(pb.Code_CODE_REFUSED, "the cluster replicates %d machines, which is the limit", maxReplicas)
+		return refuse(pb.Code_CODE_REFUSED, "the cluster replicates %d VMs, which is the limit", maxReplicas)
 	}
 	if d.s.Replicas == nil {
 		d.s.Replicas = map[string]*pb.Replica{}
@@ -78,14 +78,15 @@ func (d *Database) putReplica(r *pb.Replica) *pb.Result {
 	return ok()
 }
 
-// replicaEnable begins to replicate a machine or changes how. It also cancels a handover that was cut off.
+// replicaEnable enables replication of a VM or changes its settings. It also cancels an interrupted planned
+// failover.
 func (d *Database) replicaEnable(c *pb.Command, k *pb.ReplicaEnable) *pb.Result {
 	g, r := d.s.Groups[k.Machine], d.s.Replicas[k.Machine]
 	switch {
 	case g == nil:
 		return notFound("group", k.Machine)
 	case g.Type != TypeVM:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not a machine: only machines are replicated", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is not a VM: only VMs are replicated", g.Name)
 	case d.s.Peers[k.Peer] == nil:
 		return noPeer(k.Peer)
 	case r.GetRole() == standby:
@@ -108,8 +109,8 @@ func (d *Database) replicaEnable(c *pb.Command, k *pb.ReplicaEnable) *pb.Result 
 	return ok()
 }
 
-// replicaDisable ends the replication of a machine in this cluster. A primary keeps its generation until
-// the peer knows it: that may be a former primary which has yet to learn of a failover.
+// replicaDisable ends the replication of a VM in this cluster. A primary keeps its generation until the peer
+// has seen it, because the peer may be a former primary that has not learned of a failover.
 func (d *Database) replicaDisable(c *pb.Command, r *pb.Replica) *pb.Result {
 	if g := d.s.Groups[r.Machine]; g != nil {
 		d.dropReplicaJobs(g)
@@ -127,12 +128,12 @@ func (d *Database) dropReplicaJobs(g *pb.Group) {
 	if b := g.Backups; b != nil {
 		b.Jobs = slices.DeleteFunc(b.Jobs, func(j *pb.BackupJob) bool { return IsReplicaTarget(j.Target) })
 		if IsReplicaTarget(b.Attempt.GetTarget()) {
-			interrupt(g, "it is no longer sent")
+			interruptBackup(g, "it is no longer sent")
 		}
 	}
 }
 
-// replicaDue queues the next point. The result is the number of its job.
+// replicaDue queues the next restore point. The result is the number of its job.
 func (d *Database) replicaDue(c *pb.Command, r *pb.Replica) *pb.Result {
 	g := d.s.Groups[r.Machine]
 	if g == nil || !Sends(r) {
@@ -152,8 +153,8 @@ func (d *Database) replicaLate(c *pb.Command, r *pb.Replica) *pb.Result {
 	return ok()
 }
 
-// arrived records the newest point of a replica.
-func (d *Database) arrived(c *pb.Command, r *pb.Replica, p *pb.BackupPoint, off bool) {
+// recordReplicaPoint records the newest restore point of a replica.
+func (d *Database) recordReplicaPoint(c *pb.Command, r *pb.Replica, p *pb.BackupPoint, off bool) {
 	r.Point, r.Off, r.Fault = p, off, ""
 	if lag, limit := ReplicaLag(r, c.AtMs); r.Late && lag <= limit {
 		r.Late = false
@@ -161,15 +162,15 @@ func (d *Database) arrived(c *pb.Command, r *pb.Replica, p *pb.BackupPoint, off 
 	}
 }
 
-// replicaSent ends an attempt to send a point, and its job: the next attempt has a point of another name,
-// so that no earlier snapshot is taken for its own.
+// replicaSent ends a replication attempt and its job. The next attempt uses a new restore point name, so that
+// it cannot mistake an earlier snapshot for its own.
 func (d *Database) replicaSent(c *pb.Command, g *pb.Group, a *pb.BackupAttempt, k *pb.BackupEnd) {
 	r, job := d.s.Replicas[g.Name], BackupJobOf(g, a.Job)
 	g.Backups.Jobs = slices.DeleteFunc(g.Backups.Jobs, func(j *pb.BackupJob) bool { return j == job })
 	switch {
 	case job == nil || !Sends(r):
 	case k.Point != nil:
-		d.arrived(c, r, k.Point, a.Off)
+		d.recordReplicaPoint(c, r, k.Point, a.Off)
 		r.Job, r.Final = job.Id, r.Role == leaving && a.Off && a.Interrupted == ""
 	case k.Failed && a.Interrupted == "" && BackupWaits(d.s, g) == "":
 		r.Job, r.Fault = job.Id, k.Reason
@@ -178,7 +179,7 @@ func (d *Database) replicaSent(c *pb.Command, g *pb.Group, a *pb.BackupAttempt, 
 	}
 }
 
-// replicaReceive admits a point of a peer, or records that it is stored or why it is not.
+// replicaReceive admits a restore point of a peer, or records that it is stored or why it is not.
 func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Result {
 	theirs, here := k.Machine, d.s.Cluster.Name
 	if d.s.Peers[k.Peer] == nil {
@@ -195,7 +196,7 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 	case r == nil && (k.Point != nil || k.Fault != ""):
 		return refuse(pb.Code_CODE_REFUSED, "the replica of %s was removed from %s meanwhile", theirs.Machine, here)
 	case r == nil && CheckNewLabel(d.s, "machine", theirs.Machine, others(d.s.Groups, "")) != nil, r != nil && r.Peer != k.Peer:
-		return refuse(pb.Code_CODE_REFUSED, "%s has another machine named %s: rename or delete one of them", here, theirs.Machine)
+		return refuse(pb.Code_CODE_REFUSED, "%s has another VM named %s: rename or delete one of them", here, theirs.Machine)
 	case r == nil:
 		r = &pb.Replica{Machine: theirs.Machine, Peer: k.Peer, Role: standby, SinceMs: c.AtMs}
 		if res := d.putReplica(r); res.Code != pb.Code_CODE_OK {
@@ -208,7 +209,7 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 	r.Generation, r.EveryMs, r.KeepMs, r.Abandoned = theirs.Generation, theirs.EveryMs, theirs.KeepMs, false
 	r.PeerScheduled = theirs.Scheduled
 	if k.Point != nil {
-		d.arrived(c, r, k.Point, k.Off)
+		d.recordReplicaPoint(c, r, k.Point, k.Off)
 		r.LocalNewest = false
 	} else if k.Fault != "" {
 		r.Fault = k.Fault
@@ -216,7 +217,7 @@ func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Resul
 	return ok()
 }
 
-// replicaLeave is a step of a planned failover in the cluster that the machine leaves.
+// replicaLeave is a step of a planned failover in the cluster that the VM leaves.
 func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave) *pb.Result {
 	g := d.s.Groups[r.Machine]
 	switch {
@@ -252,7 +253,7 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 	return ok()
 }
 
-// replicaTake makes this cluster the primary of a machine, whose folder has the disks with which it is to run.
+// replicaTake makes this cluster the primary of a VM whose disks are already in its directory.
 func (d *Database) replicaTake(c *pb.Command, r *pb.Replica, k *pb.ReplicaTake) *pb.Result {
 	if r.Role != standby && !r.Conflict {
 		return refuse(pb.Code_CODE_REFUSED, "%s already belongs to this cluster", r.Machine)
@@ -271,7 +272,7 @@ func (d *Database) replicaTake(c *pb.Command, r *pb.Replica, k *pb.ReplicaTake) 
 	return ok()
 }
 
-// replicaRestore brings a record back from a backup of the cluster. Much may have happened since.
+// replicaRestore restores a replication record from a backup of the cluster. The record may be stale.
 func (d *Database) replicaRestore(c *pb.Command, r *pb.Replica) *pb.Result {
 	switch {
 	case d.s.Peers[r.GetPeer()] == nil:

@@ -35,7 +35,7 @@ func (d *Database) requireRole(name string) *pb.Result {
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case g.Type != TypeRole:
-		return refuse(pb.Code_CODE_REFUSED, "%s is a machine and has no resources: create a group for them with `clusterctl group create`", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is a VM and has no resources: create a group for them with `clusterctl group create`", g.Name)
 	}
 	return nil
 }
@@ -82,15 +82,16 @@ func (d *Database) resourceSet(c *pb.Command, k *pb.ResourceSet) *pb.Result {
 	}
 	if !k.Add {
 		if fixed := changesFixed(g.Resources[i], next); fixed != "" {
-			return refuse(pb.Code_CODE_REFUSED, "%s of %s cannot be changed after it was added: add another resource with `clusterctl resource add %s`, and copy what is on this one", fixed, next.Name, shell.Quote(g.Name))
+			return refuse(pb.Code_CODE_REFUSED, "%s of %s cannot be changed after it was added: add another resource with `clusterctl resource add %s`, and copy the data to it", fixed, next.Name, shell.Quote(g.Name))
 		}
 	}
-	// Its policy may change at any time, its settings and needs only while the group is off.
+	// A resource's policy may change at any time, but its settings and dependencies only while the group is
+	// off.
 	if !k.Add && !isSettledOff(g) && (len(want.Settings) > 0 || slices.Contains(k.Fields, "needs")) {
-		return refuse(pb.Code_CODE_REFUSED, "%s is %s: stop it first with `clusterctl group stop %s`; how %s is watched and started again can be set at any time", g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name), next.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is %s: stop it first with `clusterctl group stop %s`; the check and restart settings of %s can be changed at any time", g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name), next.Name)
 	}
 	if lun := LUNOf(d.s, next); lun != nil && k.Add {
-		if res := d.claimed(lun, k.Claim); res != nil {
+		if res := d.checkDiskClaim(lun, k.Claim); res != nil {
 			return res
 		}
 		lun.Role, lun.Claim = pb.DiskRole_DISK_ROLE_GROUP, nil
@@ -104,7 +105,7 @@ func (d *Database) resourceSet(c *pb.Command, k *pb.ResourceSet) *pb.Result {
 	return ok()
 }
 
-// isSettledOff reports whether a group is off, and its present owner has reported that.
+// isSettledOff reports whether a group is off, and its current owner has reported that.
 func isSettledOff(g *pb.Group) bool { return isStopped(g) && g.Status.GetEpoch() == g.Epoch }
 
 // mergeResource sets the settings and fields of a resource that a command names.
@@ -147,7 +148,7 @@ func mergeResource(r, want *pb.Resource, fields []string) error {
 	return nil
 }
 
-// checkResource returns what is wrong with a resource, given all resources of its group.
+// checkResource validates a resource, given all resources of its group.
 func (d *Database) checkResource(g *pb.Group, r *pb.Resource, all []*pb.Resource) error {
 	typ, err := resources.TypeNamed(r.Type)
 	if err != nil {
@@ -183,8 +184,8 @@ func (d *Database) checkResource(g *pb.Group, r *pb.Resource, all []*pb.Resource
 	return errors.Join(errs...)
 }
 
-// checkUses returns why a group cannot have a resource with valid settings: something that they
-// name does not exist, or another resource has it.
+// checkUses returns an error if a resource's settings refer to something that does not exist or belongs to
+// another resource.
 func (d *Database) checkUses(g *pb.Group, r *pb.Resource, all []*pb.Resource, typ resources.Type) error {
 	if typ.Needs != "" && !slices.ContainsFunc(all, func(o *pb.Resource) bool { return o.Type == typ.Needs && needs(r, o.Name) }) {
 		return fmt.Errorf("it needs a resource of type %s in its group: name one with --needs", typ.Needs)
@@ -232,10 +233,10 @@ func (d *Database) conflicting(g *pb.Group, r *pb.Resource, s resources.Setting)
 	return "", ""
 }
 
-// checkPath refuses a directory that lies on a disk of the group's which the resource does not need.
+// checkPath refuses a directory on one of the group's disks unless the resource depends on that disk.
 func checkPath(r *pb.Resource, path string, all []*pb.Resource) error {
 	for _, disk := range all {
-		mount := used(disk, resources.UseMount)
+		mount := settingFor(disk, resources.UseMount)
 		if mount != "" && strings.HasPrefix(path+"/", mount+"/") && !needs(r, disk.Name) {
 			return fmt.Errorf("%s is on the disk %s: name that with --needs", path, disk.Name)
 		}
@@ -243,8 +244,8 @@ func checkPath(r *pb.Resource, path string, all []*pb.Resource) error {
 	return nil
 }
 
-// used returns the setting of a resource that the cluster uses in this way, or an empty string.
-func used(r *pb.Resource, use resources.Use) string {
+// settingFor returns the setting of a resource that the cluster uses in this way, or an empty string.
+func settingFor(r *pb.Resource, use resources.Use) string {
 	return resources.ValueOf(r.Type, r.Settings, use)
 }
 
@@ -256,7 +257,7 @@ func needs(r *pb.Resource, name string) bool {
 // AddressesOf returns the addresses that a resource needs, given all resources of its group.
 func AddressesOf(r *pb.Resource, all []*pb.Resource) (out []string) {
 	for _, other := range all {
-		if ip := used(other, resources.UseAddress); ip != "" && needs(r, other.Name) {
+		if ip := settingFor(other, resources.UseAddress); ip != "" && needs(r, other.Name) {
 			out = append(out, ip)
 		}
 	}
@@ -266,7 +267,7 @@ func AddressesOf(r *pb.Resource, all []*pb.Resource) (out []string) {
 // volumeOf returns the volume that has the disks of a group of resources, or an empty string.
 func volumeOf(all []*pb.Resource) string {
 	for _, r := range all {
-		if volume := used(r, resources.UseVolume); volume != "" {
+		if volume := settingFor(r, resources.UseVolume); volume != "" {
 			return volume
 		}
 	}
@@ -276,7 +277,7 @@ func volumeOf(all []*pb.Resource) string {
 // changesFixed returns the name of a setting that differs though it cannot be changed, or an empty
 // string.
 func changesFixed(before, next *pb.Resource) string {
-	typ, _ := resources.TypeNamed(next.Type) // known, for it was checked
+	typ, _ := resources.TypeNamed(next.Type) // the type was validated earlier
 	for _, s := range typ.Settings {
 		if s.Fixed && before.Settings[s.Name] != next.Settings[s.Name] {
 			return s.Name
@@ -287,7 +288,7 @@ func changesFixed(before, next *pb.Resource) string {
 
 // LUNOf returns the LUN that a resource uses, or nil.
 func LUNOf(s *pb.State, r *pb.Resource) *pb.Disk {
-	name := used(r, resources.UseLUN)
+	name := settingFor(r, resources.UseLUN)
 	if name == "" {
 		return nil
 	}
@@ -335,7 +336,7 @@ func (d *Database) checkVolume(g *pb.Group, name string, all []*pb.Resource) err
 func (d *Database) checkLUN(r *pb.Resource) error {
 	lun := LUNOf(d.s, r)
 	if lun == nil {
-		return fmt.Errorf("there is no disk %q: see `clusterctl disk list`", used(r, resources.UseLUN))
+		return fmt.Errorf("there is no disk %q: see `clusterctl disk list`", settingFor(r, resources.UseLUN))
 	}
 	if lun.Role != pb.DiskRole_DISK_ROLE_AVAILABLE && lun.Role != pb.DiskRole_DISK_ROLE_GROUP {
 		return fmt.Errorf("%s is already in use, as %s: choose an available disk (`clusterctl disk list`)", lun.Name, RoleOf(lun.Role))
@@ -384,7 +385,7 @@ func (d *Database) resourceRemove(c *pb.Command, k *pb.ResourceRemove) *pb.Resul
 // DescribeResource returns a resource in one line, without secrets.
 func DescribeResource(r *pb.Resource) string {
 	out := r.Type
-	typ, _ := resources.TypeNamed(r.Type) // one of a later version has its type alone
+	typ, _ := resources.TypeNamed(r.Type) // a type from a later version is described by its name only
 	for _, s := range typ.Settings {
 		if value := r.Settings[s.Name]; s.Brief && value != "" {
 			out += " " + value

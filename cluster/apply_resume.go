@@ -36,7 +36,7 @@ func (d *Database) nodeResume(c *pb.Command, k *pb.NodeResume) *pb.Result {
 	return ok()
 }
 
-// startAfterDrain starts a machine again that was stopped or saved for a drain.
+// startAfterDrain starts a VM again that was stopped or saved for a drain.
 func (d *Database) startAfterDrain(c *pb.Command, n *pb.Node, name string) {
 	g := d.s.Groups[name]
 	if g == nil {
@@ -54,7 +54,7 @@ func (d *Database) startAfterDrain(c *pb.Command, n *pb.Node, name string) {
 	d.allowStart(g)
 }
 
-// nodeReturned records that all groups and volumes that could return to a node have.
+// nodeReturned records that the failback to a node after its drain is complete.
 func (d *Database) nodeReturned(c *pb.Command, k *pb.NodeReturned) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	if n.GetReturning() == nil {
@@ -65,6 +65,6 @@ func (d *Database) nodeReturned(c *pb.Command, k *pb.NodeReturned) *pb.Result {
 	if len(k.Stay) > 0 {
 		level = Warning
 	}
-	d.event(c, level, "node-returned", n.Name, "the return of machines and volumes to %s has ended%s", n.Name, withNames("these stay on the nodes that have them now: ", k.Stay))
+	d.event(c, level, "node-returned", n.Name, "the return of VMs and volumes to %s has ended%s", n.Name, withNames("these stay on the nodes that have them now: ", k.Stay))
 	return ok()
 }

@@ -9,11 +9,10 @@ import (
 	"quorate/internal/shell"
 )
 
-// The memory of a machine is valid either in a file on its volume or in one process, never in both.
-// The commands below pass it on: groupSaved to the file, groupResume to a process. The latest of
-// them that was committed decides which one may continue, and the other never runs again. A failure
-// before the command changes nothing. After a failure that follows it, the machine starts from its
-// disk.
+// A VM's memory is valid either in a file on its volume or in one process, never in both. The commands below
+// transfer it: groupSaved to the file, groupResume to a process. The last one committed decides which copy
+// may continue, and the other never runs again. A failure before the command changes nothing. After a failure
+// that follows it, the VM boots from disk.
 
 func (d *Database) groupSave(c *pb.Command, k *pb.GroupSave) *pb.Result {
 	g := d.s.Groups[k.Name]
@@ -33,11 +32,11 @@ func (d *Database) groupSave(c *pb.Command, k *pb.GroupSave) *pb.Result {
 	return &pb.Result{Number: g.Saving.Id}
 }
 
-// refuseSave refuses a machine that cannot be saved as it is.
+// refuseSave refuses a VM that cannot be saved as it is.
 func (d *Database) refuseSave(g *pb.Group) *pb.Result {
 	switch busy := d.admit(nil, g.Name, opSave); {
 	case g.Type == TypeRole:
-		return refuse(pb.Code_CODE_REFUSED, "%s is a group of resources: only a machine can be saved", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is a group of resources: only a VM can be saved", g.Name)
 	case busy != nil:
 		return busy
 	case g.Saved != nil:
@@ -45,12 +44,12 @@ func (d *Database) refuseSave(g *pb.Group) *pb.Result {
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
 	case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running machine can be saved", g.Name, GroupStateOf(g.Status.GetState()))
+		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running VM can be saved", g.Name, GroupStateOf(g.Status.GetState()))
 	}
 	return nil
 }
 
-// refuseTarget refuses a node on which a saved machine cannot continue. 0 means that none is named.
+// refuseTarget refuses a node on which a saved VM cannot continue. 0 means that none is named.
 func (d *Database) refuseTarget(g *pb.Group, to uint64) *pb.Result {
 	switch {
 	case to == 0:
@@ -110,7 +109,7 @@ func (d *Database) groupSaveEnd(c *pb.Command, k *pb.GroupSaveEnd) *pb.Result {
 	return ok()
 }
 
-// refuseStaleOwner refuses a report that is not from the present owner of a group, at its present
+// refuseStaleOwner refuses a report that is not from the current owner of a group, at its current
 // epoch.
 func (d *Database) refuseStaleOwner(g *pb.Group, epoch, nodeEpoch uint64) *pb.Result {
 	switch {
@@ -144,8 +143,8 @@ func (d *Database) groupSaved(c *pb.Command, k *pb.GroupSaved) *pb.Result {
 	return ok()
 }
 
-// handOverSaved gives a saved machine to the node on which it is to continue, when its owner has no
-// process of it any longer. If that node is down, the machine continues on its owner.
+// handOverSaved gives a saved VM to the node on which it is to continue, when its owner has no
+// process of it any longer. If that node is down, the VM continues on its owner.
 func (d *Database) handOverSaved(c *pb.Command, g *pb.Group) {
 	to := g.Saved.GetTo()
 	if to == 0 {
@@ -170,7 +169,7 @@ func describeMove(d *Database, group string, from, to uint64, why string) string
 	return fmt.Sprintf("%s moved from %s to %s: %s", group, d.nodeName(from), d.nodeName(to), why)
 }
 
-// changeOwner gives a machine without a process to another node.
+// changeOwner gives a VM without a process to another node.
 func (d *Database) changeOwner(c *pb.Command, g *pb.Group, to uint64, why string) {
 	from := g.Owner
 	g.Owner = to
@@ -182,8 +181,8 @@ func (d *Database) changeOwner(c *pb.Command, g *pb.Group, to uint64, why string
 	d.event(c, Info, "group-moved", g.Name, "%s", describeMove(d, g.Name, from, to, why))
 }
 
-// restoreFailed handles that a saved machine could not continue on its owner. If it was saved to
-// move there, it goes back. A saved state that is unusable is not tried again without a request.
+// restoreFailed handles a saved VM that could not resume on its owner. If it was saved for a quick migration,
+// it returns to its previous node. An unusable saved state is not retried without a request.
 func (d *Database) restoreFailed(c *pb.Command, g *pb.Group, useless bool, why string) {
 	from := g.Saved.From
 	g.Saved.From = 0
@@ -197,7 +196,7 @@ func (d *Database) restoreFailed(c *pb.Command, g *pb.Group, useless bool, why s
 	}
 }
 
-// recordColdStart notes that a machine starts, with an event if it starts from its disk because the
+// recordColdStart notes that a VM starts, with an event if it starts from its disk because the
 // process with its memory ended before it was reported to run.
 func (d *Database) recordColdStart(c *pb.Command, g *pb.Group) {
 	if g.Resumed != 0 {
@@ -217,7 +216,7 @@ func (d *Database) groupResume(c *pb.Command, k *pb.GroupResume) *pb.Result {
 	case g.Saved.Attempt != k.Attempt:
 		return refuse(pb.Code_CODE_STALE, "attempt %d to restore %s has ended", k.Attempt, g.Name)
 	case g.Desire != pb.Desire_DESIRE_STARTED:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not to run", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is meant to stay off", g.Name)
 	}
 	if res := d.refuseStaleOwner(g, k.Epoch, k.NodeEpoch); res != nil {
 		return res
@@ -245,7 +244,7 @@ func (d *Database) groupDiscard(c *pb.Command, k *pb.GroupDiscard) *pb.Result {
 	return &pb.Result{Number: id}
 }
 
-// groupMove gives another owner to a machine that is off or saved.
+// groupMove gives another owner to a VM that is off or saved.
 func (d *Database) groupMove(c *pb.Command, k *pb.GroupMove) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
@@ -254,7 +253,7 @@ func (d *Database) groupMove(c *pb.Command, k *pb.GroupMove) *pb.Result {
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || !isStopped(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not off (it is %s): move a running machine with `clusterctl live-migrate %s`", g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, "%s is not off (it is %s): move a running VM with `clusterctl live-migrate %s`", g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name))
 	case copyingStorage(g):
 		return d.admit(c, g.Name, opMigration)
 	case k.To == 0:
@@ -266,6 +265,6 @@ func (d *Database) groupMove(c *pb.Command, k *pb.GroupMove) *pb.Result {
 	if res := d.refuseTakeover(g); res != nil {
 		return res
 	}
-	d.changeOwner(c, g, k.To, "an administrator asked for it")
+	d.changeOwner(c, g, k.To, "an administrator requested it")
 	return ok()
 }

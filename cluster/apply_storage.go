@@ -72,8 +72,8 @@ func (d *Database) diskClaim(_ *pb.Command, k *pb.DiskClaim) *pb.Result {
 	return ok()
 }
 
-// claimed refuses the use of a disk without its present claim. A disk without a claim needs none.
-func (d *Database) claimed(disk *pb.Disk, claim uint64) *pb.Result {
+// checkDiskClaim refuses the use of a claimed disk unless the command has the current claim.
+func (d *Database) checkDiskClaim(disk *pb.Disk, claim uint64) *pb.Result {
 	if have := disk.GetClaim(); have.GetId() != claim {
 		return refuse(pb.Code_CODE_REFUSED, "%s was claimed meanwhile by %s, as %s: see `clusterctl disk list`, and try again", disk.Name, d.nodeName(have.GetNode()), have.GetPurpose())
 	}
@@ -118,7 +118,7 @@ func (d *Database) replaceWitness(disk, share string, claim uint64) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "the previous witness still has a vote: try again when `clusterctl quorum show` no longer lists it")
 	}
 	if disk != "" && disk != q.WitnessDisk {
-		if res := d.claimed(d.s.Disks[disk], claim); res != nil {
+		if res := d.checkDiskClaim(d.s.Disks[disk], claim); res != nil {
 			return res
 		}
 	}
@@ -196,7 +196,7 @@ func (d *Database) volumeAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	case d.s.Nodes[k.Coordinator] == nil:
 		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Coordinator)
 	}
-	if res := d.claimed(disk, k.Claim); res != nil {
+	if res := d.checkDiskClaim(disk, k.Claim); res != nil {
 		return res
 	}
 	name, res := d.volumeName(k.Name)
@@ -274,7 +274,7 @@ func (d *Database) volumeReport(c *pb.Command, k *pb.VolumeReport) *pb.Result {
 	case v == nil:
 		return notFound("volume", k.Name)
 	case n == nil || n.Epoch != k.NodeEpoch || n.State != pb.NodeState_NODE_STATE_UP:
-		return refuse(pb.Code_CODE_STALE, "the report of node %d is of epoch %d, which has ended", k.Node, k.NodeEpoch)
+		return refuse(pb.Code_CODE_STALE, "the report of node %d is from epoch %d, which has ended", k.Node, k.NodeEpoch)
 	case k.CloseEpoch != 0 && (k.CloseEpoch != v.CloseEpoch || !wantsClosed(v)), k.CloseEpoch == 0 && k.Status.GetState() == Closed:
 		return refuse(pb.Code_CODE_STALE, "%s was opened again since node %d closed it", v.Name, k.Node)
 	}
@@ -285,7 +285,7 @@ func (d *Database) volumeReport(c *pb.Command, k *pb.VolumeReport) *pb.Result {
 		old := v.Status[k.Node]
 		k.Status.NodeEpoch = k.NodeEpoch
 		v.Status[k.Node] = k.Status
-		opened(v, n)
+		recordOpened(v, n)
 		worse := FormatOf(d.s) >= plannedFormat && old != nil && routineAccess(old) && !routineAccess(k.Status)
 		if old.GetState() != k.Status.State || worse {
 			level := Info
@@ -302,7 +302,7 @@ func (d *Database) volumeReport(c *pb.Command, k *pb.VolumeReport) *pb.Result {
 	if k.Size > 0 && (v.Coordinator == k.Node || v.Directory != "") {
 		v.Size, v.Used = k.Size, k.Used
 		if k.Free != nil {
-			d.space(c, v, *k.Free)
+			d.recordFreeSpace(c, v, *k.Free)
 		}
 	}
 	return ok()

@@ -22,13 +22,13 @@ func copyingStorage(g *pb.Group) bool {
 	return activeStorageMove(g).GetStep() == pb.StorageStep_STORAGE_STEP_COPYING
 }
 
-// sharesDisks reports whether a storage move is in the part of its copy beside which a backup can run. A mirror can neither begin nor
-// end while a backup has its filter in QEMU.
+// sharesDisks reports whether a storage move is in the phase that allows a concurrent backup. A mirror can
+// neither start nor finish while a backup has its filter in QEMU.
 func sharesDisks(g *pb.Group) bool {
 	return copyingStorage(g) && g.StorageMove.Shared && !g.StorageMove.Finishing
 }
 
-// copiesOn returns the machines that are moving to or from a volume.
+// copiesOn returns the VMs that are moving to or from a volume.
 func copiesOn(s *pb.State, volume string) []string {
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
@@ -39,7 +39,7 @@ func copiesOn(s *pb.State, volume string) []string {
 	return out
 }
 
-// refuseVolumeCopying refuses to close a volume while machines are moving to or from it.
+// refuseVolumeCopying refuses to close a volume while VMs are moving to or from it.
 func refuseVolumeCopying(s *pb.State, volume string) *pb.Result {
 	names := copiesOn(s, volume)
 	if len(names) == 0 {
@@ -56,7 +56,7 @@ func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.R
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case g.Type == TypeRole:
-		return refuse(pb.Code_CODE_REFUSED, "%s is a group of resources: only a machine can move to another volume", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is a group of resources: only a VM can move to another volume", g.Name)
 	case to == nil:
 		return notFound("volume", k.To)
 	case busy != nil:
@@ -104,13 +104,13 @@ func (d *Database) findStorageMove(name string, id uint64) (*pb.Group, *pb.Stora
 	}
 	m := activeStorageMove(g)
 	if m == nil || m.Id != id {
-		return nil, nil, refuse(pb.Code_CODE_REFUSED, "move %d of the files of %s has ended", id, name)
+		return nil, nil, refuse(pb.Code_CODE_REFUSED, "storage move %d of %s has ended", id, name)
 	}
 	return g, m, nil
 }
 
-// storageMoveBegin records that a node copies. A node that finds a move begun which it does not run
-// itself knows that the copying was interrupted.
+// storageMoveBegin records that a node has started copying. If a node finds a begun move that it is not
+// running, the copy was interrupted.
 func (d *Database) storageMoveBegin(k *pb.StorageMoveBegin) *pb.Result {
 	g, m, res := d.findStorageMove(k.Group, k.Id)
 	switch {
@@ -128,8 +128,8 @@ func (d *Database) storageMoveBegin(k *pb.StorageMoveBegin) *pb.Result {
 	return ok()
 }
 
-// storageMoveSwitch makes the new volume the volume of the machine: its next start is from there.
-// The two copies are equal, and the machine writes nothing until it is told of the switch.
+// storageMoveSwitch makes the new volume the volume of the VM: its next start is from there.
+// The two copies are equal, and the VM writes nothing until it is told of the switch.
 func (d *Database) storageMoveSwitch(c *pb.Command, k *pb.StorageMoveSwitch) *pb.Result {
 	g, m, res := d.findStorageMove(k.Group, k.Id)
 	switch {
@@ -156,7 +156,7 @@ func (d *Database) storageMoveFail(c *pb.Command, k *pb.StorageMoveFail) *pb.Res
 	case m.Step == pb.StorageStep_STORAGE_STEP_CLEANING:
 		return refuse(pb.Code_CODE_REFUSED, "%s is already on %s", g.Name, m.To)
 	}
-	if c.AskedBy != "" { // its node fails a move by itself
+	if c.AskedBy != "" { // without a user, the node itself reported the failure
 		d.markCancelled(c, g, opStorageMove)
 	}
 	d.cancelStorageMove(c, g, k.Reason)
@@ -205,8 +205,8 @@ func (d *Database) abandonStorageMoves(c *pb.Command, volume string) {
 	}
 }
 
-// StorageLeft reports whether the last move of a group between volumes is not cleaned up: its
-// process must be told, and a folder removed.
+// StorageLeft reports whether a group's last storage move still needs cleanup: QEMU must be told the result,
+// and a directory must be removed.
 func StorageLeft(g *pb.Group) bool { return leftoverVolume(g.GetStorageMove()) != "" }
 
 // leftoverVolume returns the volume from which the files of a move must be removed, or an empty

@@ -43,7 +43,7 @@ func (d *Database) taskProgress(k *pb.TaskProgress) *pb.Result {
 	return ok()
 }
 
-// taskCancel asks a task to end without its effect. The task ends when its node has cleaned up.
+// taskCancel requests the cancellation of a task. The task ends when its node has cleaned up.
 func (d *Database) taskCancel(c *pb.Command, k *pb.TaskCancel) *pb.Result {
 	t := TaskByID(d.s, k.Id)
 	switch {
@@ -74,7 +74,7 @@ func (d *Database) taskCancel(c *pb.Command, k *pb.TaskCancel) *pb.Result {
 	return ok()
 }
 
-// cancelOperation cancels an operation that the fields of a group drive.
+// cancelOperation cancels an operation that is recorded in a group's own fields.
 func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why string) *pb.Result {
 	tooLate := func(because string) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s can no longer be cancelled: %s", TaskTitle(t), because)
@@ -82,7 +82,7 @@ func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why s
 	switch t.Operation {
 	case opStart:
 		if g.Resumed != 0 {
-			return tooLate("it already has its memory back. Stop it with `clusterctl vm stop " + shell.Quote(g.Name) + "`")
+			return tooLate("its memory is already restored. Stop it with `clusterctl vm stop " + shell.Quote(g.Name) + "`")
 		}
 		return d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STOPPED, Hard: g.Saved == nil})
 	case opStop:
@@ -116,7 +116,7 @@ func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why s
 // cancelReplication ends one transfer to a peer. The next one is due after the replica's interval.
 func (d *Database) cancelReplication(g *pb.Group, job uint64, why string) {
 	if g.Backups.Attempt.GetJob() == job {
-		interrupt(g, why)
+		interruptBackup(g, why)
 	}
 	g.Backups.Jobs = slices.DeleteFunc(g.Backups.Jobs, func(j *pb.BackupJob) bool { return j.Id == job })
 	if r := d.s.Replicas[g.Name]; r != nil {

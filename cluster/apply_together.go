@@ -24,7 +24,7 @@ func (d *Database) refuseRule(a *pb.Affinity) *pb.Result {
 		}
 	}
 	if !together(a) {
-		return d.apartNow(a)
+		return d.refuseViolatedApart(a)
 	}
 	if !d.commonOwner(a, "", nil) {
 		return refuse(pb.Code_CODE_REFUSED, "no node could satisfy rule %s, because none is a possible owner of all of %s", a.Name, strings.Join(a.Groups, ", "))
@@ -62,7 +62,7 @@ func (d *Database) refuseUnsatisfiable(g *pb.Group, possible []uint64) *pb.Resul
 	return nil
 }
 
-// refuseFollowers refuses a node that has no room for the groups that would follow this one.
+// refuseFollowers refuses a node that has no capacity for the groups that would follow this one.
 func (d *Database) refuseFollowers(g *pb.Group, to uint64) *pb.Result {
 	rules := relationsOf(d.s, g.Name)
 	if g.Desire != pb.Desire_DESIRE_STARTED || !slices.ContainsFunc(rules, func(r relation) bool { return together(r.rule) }) {

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// formatTrust is the format from which on the database says who is trusted.
+	// formatTrust is the first database format that stores CAs and user certificates.
 	formatTrust = 10
 )
 
@@ -19,24 +19,23 @@ func (d *Database) trust() *pb.Trust {
 	return d.s.Cluster.Trust
 }
 
-// authorityAdd begins to replace the certificate authority. If a replacement is in progress and no
-// node has the key of the new authority, that key is lost: the authority is dropped, or, if nodes
-// have certificates of it, stays valid until the replacement ends.
+// authorityAdd begins a CA rotation. If a rotation is in progress and no node has the new CA's key, that key
+// is lost: the CA is dropped or, if nodes have certificates from it, stays valid until the rotation ends.
 func (d *Database) authorityAdd(c *pb.Command, k *pb.AuthorityAdd) *pb.Result {
 	if len(k.Certificate) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "the command to replace the authority has no certificate")
+		return refuse(pb.Code_CODE_INVALID, "the command to replace the CA has no certificate")
 	}
 	t := d.trust()
 	switch len(t.Authorities) {
 	case 0:
 		if len(k.Replaces) == 0 {
-			return refuse(pb.Code_CODE_INVALID, "the command to replace the authority does not say which")
+			return refuse(pb.Code_CODE_INVALID, "the command to replace the CA has no CA ID")
 		}
 		t.Authorities, t.NextAuthority = []*pb.Authority{{Id: 1, Certificate: k.Replaces, SinceMs: d.s.Cluster.CreatedMs, Shown: true, Unlisted: true}}, 2
 	case 1:
 	default:
 		newest := t.Authorities[len(t.Authorities)-1]
-		used := newest.Shown // nodes whose noded does not answer may have used it
+		used := newest.Shown // nodes whose noded does not respond may have used it
 		for _, n := range d.s.Nodes {
 			if n.Facts.GetTrust().GetSigns() >= newest.Id {
 				return refuse(pb.Code_CODE_REFUSED, "the authority is already being replaced: continue with `clusterctl trust rotate`")
@@ -54,18 +53,18 @@ func (d *Database) authorityAdd(c *pb.Command, k *pb.AuthorityAdd) *pb.Result {
 	return &pb.Result{Number: a.Id}
 }
 
-// authorityAdvance takes the next step of the replacement when all nodes are ready for it.
+// authorityAdvance takes the next step of a CA rotation when all nodes are ready for it.
 func (d *Database) authorityAdvance(c *pb.Command, k *pb.AuthorityAdvance) *pb.Result {
 	t := d.trust()
 	newest := newestAuthority(d.s)
 	if newest == nil || newest.Id != k.Id {
-		return refuse(pb.Code_CODE_STALE, "authority %d is not the newest", k.Id)
+		return refuse(pb.Code_CODE_STALE, "CA %d is not the newest", k.Id)
 	}
 	switch {
 	case !k.Retire && newest.Shown, k.Retire && len(t.Authorities) == 1:
 		return ok()
 	case k.Retire && !newest.Shown:
-		return refuse(pb.Code_CODE_REFUSED, "nodes do not show certificates of the new authority yet")
+		return refuse(pb.Code_CODE_REFUSED, "the nodes do not present certificates from the new CA yet")
 	}
 	if waits := TrustWaits(d.s); len(waits) > 0 {
 		return refuse(pb.Code_CODE_REFUSED, "%s", waits[0])
@@ -81,8 +80,7 @@ func (d *Database) authorityAdvance(c *pb.Command, k *pb.AuthorityAdvance) *pb.R
 	return ok()
 }
 
-// renewGossip begins a new generation of the gossip key, because someone knows the present one who
-// must not.
+// renewGossip starts a new generation of the gossip key, because an untrusted party knows the current key.
 func (d *Database) renewGossip() {
 	t := d.trust()
 	t.Gossip++

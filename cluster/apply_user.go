@@ -9,12 +9,11 @@ import (
 // maxAdministrators bounds the certificates that are listed.
 const maxAdministrators = 1000
 
-// administratorAdd lists a certificate of a user: of a new one, of one who gets another, or one that
-// renews another.
+// administratorAdd records a user certificate: a new user's, an additional one, or a renewal.
 func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.Result {
 	t, a := d.trust(), k.Administrator
 	if a == nil || len(a.Certificate) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "the command to list a user has no certificate")
+		return refuse(pb.Code_CODE_INVALID, "the command to add a user has no certificate")
 	}
 	if err := CheckLabel(d.s, "user", a.User); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
@@ -28,7 +27,7 @@ func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.R
 			return refuse(pb.Code_CODE_REFUSED, "%v", err)
 		}
 		a.Role = role
-	} else if res := d.mayBecome(c, a); res != nil {
+	} else if res := d.checkUserRole(c, a); res != nil {
 		return res
 	}
 	t.Administrators = slices.DeleteFunc(t.Administrators, func(b *pb.Administrator) bool { return b.UntilMs < c.AtMs })
@@ -48,9 +47,9 @@ func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.R
 	return ok()
 }
 
-// mayBecome refuses a role that a user cannot have, or that differs from the one in the user's other
-// certificates: one who was an administrator would otherwise stay one by them.
-func (d *Database) mayBecome(c *pb.Command, a *pb.Administrator) *pb.Result {
+// checkUserRole refuses an invalid role, or one that differs from the role in the user's other certificates:
+// a demoted administrator would otherwise keep access through them.
+func (d *Database) checkUserRole(c *pb.Command, a *pb.Administrator) *pb.Result {
 	if err := CanHaveRole(d.s, a.Role); err != nil {
 		return refuse(pb.Code_CODE_REFUSED, "%v", err)
 	}

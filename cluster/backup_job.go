@@ -10,16 +10,16 @@ import (
 )
 
 type (
-	// RunBackup commits that an attempt at a job begins, makes a point of the machine, and reports
-	// what came of it. Attempts is how many the job has had. Off: the machine has no process.
+	// RunBackup commits the start of a backup attempt, creates a restore point of the VM, and reports the
+	// result. Attempts is the number of attempts so far. Off is true if the VM has no process.
 	RunBackup struct {
 		Group      string
 		Job, Epoch uint64
 		Attempts   uint32
 		Off        bool
 	}
-	// CleanBackup removes from a machine's QEMU what an attempt has left that no one continues, and
-	// reports that. Off: the attempt read the machine's files, and has nothing in any QEMU.
+	// CleanBackup removes the remains of an abandoned backup attempt from a VM's QEMU, and reports that. Off
+	// is true if the attempt read the VM's files and left nothing in QEMU.
 	CleanBackup struct {
 		Group          string
 		Attempt, Epoch uint64
@@ -27,23 +27,24 @@ type (
 	}
 )
 
-// Lane implements Action. It is not that of a storage move, beside which a backup can run: the database keeps apart what conflicts.
+// Lane implements Action. The lane differs from that of a storage move, which can run concurrently. The
+// database prevents conflicts.
 func (a RunBackup) Lane() string { return storageLane(a.Group) + "/backup" }
 
 // Lane implements Action. It is the lane of RunBackup: if an attempt has begun and no action of the
 // lane is in progress, no one on this node continues it.
 func (a CleanBackup) Lane() string { return RunBackup{Group: a.Group}.Lane() }
 
-// CaptureOpen reports whether a backup may have something in the QEMU of a machine, or may be reading
-// its files. No migration, save, move between volumes or work on checkpoints begins until that has ended.
+// CaptureOpen reports whether a backup may have state in a VM's QEMU or be reading its files. No migration,
+// save, storage move or checkpoint operation begins until it has ended.
 func CaptureOpen(g *pb.Group) bool {
 	return g.GetBackups().GetAttempt() != nil && !mutant.On("moves with an open capture")
 }
 
-// BackupWaits returns why a machine cannot be backed up now, or an empty string. A backup in progress
-// is interrupted by the command after which this is not empty. So this is a rule of Apply.
+// BackupWaits returns why a VM cannot be backed up now, or an empty string. A command that makes the result
+// non-empty interrupts a backup in progress, so this function is part of Apply's rules.
 func BackupWaits(s *pb.State, g *pb.Group) string {
-	if claim, held := claimHolding(s, g.Name, opBackup); held {
+	if claim, held := blockingClaim(s, g.Name, opBackup); held {
 		return claim.title() + " comes first"
 	}
 	switch v := s.Volumes[g.Volume]; {
@@ -71,8 +72,8 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 	return ""
 }
 
-// deletionWaitsForMove reports whether the directory of a VM lacks only the deletion of checkpoints, which is written after a move that
-// may take days. The layers that a backup reads are the same with and without it.
+// deletionWaitsForMove reports whether the only unwritten change to a VM's checkpoint list is a deletion that
+// waits for a storage move, which may take days. A backup reads the same layers either way.
 func deletionWaitsForMove(g *pb.Group) bool {
 	return g.Checkpoints.OnlyDeletions == g.Checkpoints.Revision && (g.Migration != nil || copyingStorage(g))
 }
@@ -88,7 +89,7 @@ func staysOff(s *pb.State, g *pb.Group) bool {
 	case g.Status.State == pb.GroupState_GROUP_STATE_FAILED:
 		return g.Restarts >= maxRestarts
 	}
-	_, claimed := claimHolding(s, g.Name, opStart)
+	_, claimed := blockingClaim(s, g.Name, opStart)
 	return g.Status.State == pb.GroupState_GROUP_STATE_OFFLINE && !claimed && StartHeld(s, g) != ""
 }
 
@@ -106,10 +107,10 @@ const (
 	MaxBackupsAtOnce = 16
 )
 
-// BackupsAtOnce returns how many machines a node backs up to a target at once.
+// BackupsAtOnce returns how many VMs a node backs up to a target at once.
 func BackupsAtOnce(t *pb.BackupTarget) int { return int(cmp.Or(t.GetAtOnce(), defaultBackups)) }
 
-// attemptsOn counts the attempts of a node's machines, by target.
+// attemptsOn counts the attempts of a node's VMs, by target.
 func attemptsOn(node uint64, groups []*pb.Group) map[string]int {
 	count := map[string]int{}
 	for _, g := range groups {
@@ -120,8 +121,8 @@ func attemptsOn(node uint64, groups []*pb.Group) map[string]int {
 	return count
 }
 
-// backups returns the actions of a node for the backups of its machines. The oldest jobs begin first.
-func backups(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
+// backupActions returns the actions of a node for the backups of its VMs. The oldest jobs begin first.
+func backupActions(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 	type ready struct {
 		g   *pb.Group
 		job *pb.BackupJob
@@ -158,7 +159,7 @@ func backups(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 	return out
 }
 
-// firstFor returns the oldest job of a machine for a target.
+// firstFor returns the oldest job of a VM for a target.
 func firstFor(g *pb.Group, target string) *pb.BackupJob {
 	return findJob(g, func(j *pb.BackupJob) bool { return j.Target == target })
 }
@@ -170,13 +171,13 @@ func findJob(g *pb.Group, is func(*pb.BackupJob) bool) *pb.BackupJob {
 	return nil
 }
 
-// BackupJobOf returns a job of a machine that has not ended, or nil.
+// BackupJobOf returns a job of a VM that has not ended, or nil.
 func BackupJobOf(g *pb.Group, id uint64) *pb.BackupJob {
 	return findJob(g, func(j *pb.BackupJob) bool { return j.Id == id })
 }
 
-// retryDelays returns how long a job waits after each failure. It has failed after one more. Somebody
-// waits for a job that was asked for, and a target may be away for some minutes in the night.
+// retryDelays returns the delay after each failure of a job; one more failure fails the job. A user is
+// waiting for a manual job, whereas a scheduled job should survive a target that is down for some minutes.
 func retryDelays(j *pb.BackupJob) []time.Duration {
 	if j.Schedule == "" {
 		return []time.Duration{2 * time.Second, 5 * time.Second}
@@ -193,7 +194,7 @@ func BackupDelayed(j *pb.BackupJob, nowMS int64) bool {
 	return left > 0 && left <= slices.Max(retryDelays(j)).Milliseconds()
 }
 
-// BackupInterrupted returns why an attempt must end without a point, or an empty string.
+// BackupInterrupted returns why an attempt must end without a restore point, or an empty string.
 func BackupInterrupted(g *pb.Group, attempt uint64) string {
 	if a := g.GetBackups().GetAttempt(); a.GetId() == attempt {
 		return a.GetInterrupted()
@@ -201,7 +202,7 @@ func BackupInterrupted(g *pb.Group, attempt uint64) string {
 	return "the attempt has ended"
 }
 
-// NeedsFullBackup reports whether the next point of a machine in a target must not need an earlier one.
+// NeedsFullBackup reports whether a VM's next backup to a target must be a full one.
 func NeedsFullBackup(g *pb.Group, target string) bool {
 	return slices.Contains(g.Backups.GetDamaged(), target)
 }

@@ -12,7 +12,7 @@ import (
 // Zones returns the time zone of a name. If it is nil, or returns nil, the zone is UTC.
 type Zones func(name string) *time.Location
 
-// PlanOf returns the times of a schedule.
+// PlanOf returns the run times of a backup schedule.
 func PlanOf(b *pb.BackupSchedule, zones Zones) schedule.Plan {
 	p := schedule.Plan{
 		Every: time.Duration(b.EveryMs) * time.Millisecond, Since: time.UnixMilli(b.SinceMs),
@@ -24,7 +24,7 @@ func PlanOf(b *pb.BackupSchedule, zones Zones) schedule.Plan {
 	return p
 }
 
-// KeepOf returns which points of a schedule stay.
+// KeepOf returns the retention policy of a backup schedule.
 func KeepOf(b *pb.BackupSchedule) schedule.Keep {
 	k := b.Keep
 	return schedule.Keep{Last: int(k.GetLast()), Hours: int(k.GetHours()), Days: int(k.GetDays()), Weeks: int(k.GetWeeks()), Months: int(k.GetMonths()), Years: int(k.GetYears())}
@@ -35,11 +35,11 @@ func Covers(b *pb.BackupSchedule, g *pb.Group) bool {
 	return g.Type == TypeVM && (len(b.Machines) == 0 || slices.Contains(b.Machines, g.Name)) && !slices.Contains(b.Except, g.Name)
 }
 
-// clockSkew is by how much the clocks of two leaders may differ. A slot that was dealt with and lies
-// further ahead comes from a clock that was wrong, and must not hold up the backups until then.
+// clockSkew is the tolerated difference between the clocks of two leaders. A completed slot further in the
+// future comes from a wrong clock, and must not delay backups until then.
 const clockSkew = time.Hour
 
-// backupSlots returns what the schedules ask for now.
+// backupSlots returns the commands for the schedule slots that are due.
 func backupSlots(in Input) (out []*pb.Command) {
 	now := time.UnixMilli(in.WallMS)
 	for _, name := range slices.Sorted(maps.Keys(in.State.BackupSchedules)) {
@@ -63,7 +63,7 @@ func backupSlots(in Input) (out []*pb.Command) {
 	return out
 }
 
-// Overdue returns, for each machine that lacks a point which a schedule should have made by now, the
+// Overdue returns, for each VM that lacks a restore point which a schedule should have made by now, the
 // name of that schedule.
 func Overdue(s *pb.State, now time.Time, zones Zones) map[string]string {
 	out := map[string]string{}

@@ -7,8 +7,8 @@ import (
 	"quorate/internal/mutant"
 )
 
-// After a site failover the first site keeps a copy of the VM that no longer changes. A backup of it would pass for the
-// current state, and would make the real restore points expire.
+// After a site failover the first site keeps a copy of the VM that no longer changes. A backup of that copy
+// would look current, and would make the real restore points expire.
 
 // IsStandbyCopy reports whether a VM of this cluster is the copy of one that a peer has taken over.
 func IsStandbyCopy(s *pb.State, name string) bool {

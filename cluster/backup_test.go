@@ -84,7 +84,7 @@ func TestBackupGoesOnAfterAFailoverWithTheSamePoint(t *testing.T) {
 	d.must(askBackup("sql")) // the job that waits serves both
 	first := only[RunBackup](t, d.storageActs(2, running))
 	attempt := d.must(beginBackup(first)).Number
-	d.refused(beginBackup(first), "has gone on")
+	d.refused(beginBackup(first), "has already advanced")
 	id := d.s.Groups["sql"].Backups.Jobs[0].PointId
 	for _, c := range []*pb.Command{down(2, 1), proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""), proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"), assign(1, 1), status(1, 2, pb.GroupState_GROUP_STATE_ONLINE)} {
 		d.must(c)
@@ -129,8 +129,8 @@ func TestFewBackupsRunAtOnce(t *testing.T) {
 	for _, a := range acts {
 		d.must(beginBackup(a.(RunBackup)))
 	}
-	d.refused(beginBackup(RunBackup{Group: "c", Job: 3, Epoch: 1, Off: true}), "waits for others")
-	// A start is not held up, and the attempt remembers it when the machine is off again.
+	d.refused(beginBackup(RunBackup{Group: "c", Job: 3, Epoch: 1, Off: true}), "waiting for other backups")
+	// A start is not held up, and the attempt remembers it when the VM is off again.
 	d.must(desire("a", pb.Desire_DESIRE_STARTED))
 	d.must(desire("a", pb.Desire_DESIRE_STOPPED))
 	if a := d.s.Groups["a"].Backups.Attempt; a.Interrupted != "it is being started" {
@@ -153,7 +153,7 @@ func TestScheduleQueuesOnceAndTellsWhatWasMissed(t *testing.T) {
 			cmds[0].AtMs = now.UnixMilli()
 			d.must(cmds[0])
 			if k := cmds[0].GetBackupSlot(); k.SlotMs != k.AfterMs {
-				d.refused(cmds[0], "has gone on") // of a second leader
+				d.refused(cmds[0], "has already advanced") // of a second leader
 			}
 		}
 	}

@@ -17,10 +17,10 @@ import (
 // Settings of load balancing, and the rules that Apply checks for it.
 
 const (
-	// BalancedFor is how long a machine stays after it was moved to balance the load.
+	// BalancedFor is how long a VM stays after it was moved to balance the load.
 	BalancedFor = time.Hour
 	// minBalanceAfter and maxBalanceAfter limit how long a load difference must last before a
-	// machine moves.
+	// VM moves.
 	minBalanceAfter = 10 * time.Second
 	maxBalanceAfter = 24 * time.Hour
 	maxBalanceHours = 8
@@ -41,7 +41,7 @@ var balanceLevels = map[string]pb.BalanceLevel{
 func ParseBalanceLevel(word string) (pb.BalanceLevel, error) {
 	l, known := balanceLevels[word]
 	if !known {
-		return 0, fmt.Errorf("%q is not a level of the balance: choose off, rules, low, medium or high", word)
+		return 0, fmt.Errorf("%q is not a load-balancing level: choose off, rules, low, medium or high", word)
 	}
 	return l, nil
 }
@@ -67,14 +67,14 @@ func ParseBalanceHours(words string) ([]*pb.BalanceHours, error) {
 		a, err := strconv.ParseUint(from, 10, 8)
 		b, err2 := strconv.ParseUint(until, 10, 8)
 		if !is || err != nil || err2 != nil || a > 23 || b > 23 || a == b {
-			return nil, fmt.Errorf("%q is not a time of the day: write any, or the hours between which machines may move (UTC), as in 22-6,12-13", word)
+			return nil, fmt.Errorf("%q is not a time of the day: write any, or the hours between which VMs may move (UTC), as in 22-6,12-13", word)
 		}
 		out = append(out, &pb.BalanceHours{From: uint32(a), Until: uint32(b)})
 	}
 	return out, nil
 }
 
-// BalanceHoursOf is what ParseBalanceHours reads.
+// BalanceHoursOf formats hours in the syntax of ParseBalanceHours.
 func BalanceHoursOf(all []*pb.BalanceHours) string {
 	var out []string
 	for _, h := range all {
@@ -86,13 +86,13 @@ func BalanceHoursOf(all []*pb.BalanceHours) string {
 	return strings.Join(out, ",")
 }
 
-// BalanceOpen reports whether machines may move by themselves at a time.
+// BalanceOpen reports whether automatic load balancing is allowed at a time.
 func BalanceOpen(set *pb.BalanceSettings, at time.Time) bool {
 	hour := uint32(at.UTC().Hour())
 	return len(set.GetHours()) == 0 || slices.ContainsFunc(set.Hours, func(h *pb.BalanceHours) bool { return within24(hour, h.From, h.Until) })
 }
 
-// eagerness returns the parameters of a level. moves is false if only rules move machines, or
+// eagerness returns the parameters of a level. moves is false if only rules move VMs, or
 // nothing does.
 func eagerness(set *pb.BalanceSettings) (by resources.Eagerness, moves bool) {
 	switch set.GetLevel() {
@@ -111,7 +111,7 @@ func eagerness(set *pb.BalanceSettings) (by resources.Eagerness, moves bool) {
 	return by, true
 }
 
-// BalanceAfter returns how long a load difference must last before a machine moves.
+// BalanceAfter returns how long a load difference must last before a VM moves.
 func BalanceAfter(set *pb.BalanceSettings) time.Duration {
 	by, _ := eagerness(set)
 	return by.After
@@ -147,7 +147,7 @@ func BalanceRuleOf(r *pb.BalanceRule) string { return ruleOf(r).String() }
 func (d *Database) balanceSet(c *pb.Command, k *pb.BalanceSet) *pb.Result {
 	want, next := k.Settings, &pb.BalanceSettings{}
 	if want == nil || len(k.Fields) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "the command sets nothing of the balance")
+		return refuse(pb.Code_CODE_INVALID, "no load-balancing setting was given")
 	}
 	proto.Merge(next, d.s.Cluster.Balance)
 	for _, f := range k.Fields {
@@ -161,14 +161,14 @@ func (d *Database) balanceSet(c *pb.Command, k *pb.BalanceSet) *pb.Result {
 		case "rules":
 			next.Rules = want.Rules
 		default:
-			return refuse(pb.Code_CODE_INVALID, "the balance has no field %q: it has %s", f, strings.Join(BalanceFields, ", "))
+			return refuse(pb.Code_CODE_INVALID, "load balancing has no setting %q: it has %s", f, strings.Join(BalanceFields, ", "))
 		}
 	}
 	if err := checkBalance(next); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
 	}
 	d.s.Cluster.Balance = next
-	d.event(c, Info, "balance-set", d.s.Cluster.Name, "the balance of load was changed, its level is %s: %s", BalanceLevelOf(next.Level), strings.Join(k.Fields, ", "))
+	d.event(c, Info, "balance-set", d.s.Cluster.Name, "the load-balancing settings were changed, the level is %s: %s", BalanceLevelOf(next.Level), strings.Join(k.Fields, ", "))
 	return ok()
 }
 
@@ -176,11 +176,11 @@ func checkBalance(b *pb.BalanceSettings) error {
 	after := time.Duration(b.AfterMs) * time.Millisecond
 	switch {
 	case len(b.Hours) > maxBalanceHours:
-		return fmt.Errorf("at most %d times of the day can be named, not %d", maxBalanceHours, len(b.Hours))
+		return fmt.Errorf("at most %d time windows can be given, not %d", maxBalanceHours, len(b.Hours))
 	case len(b.Rules) > maxBalanceRules:
 		return fmt.Errorf("there can be %d rules at most, not %d", maxBalanceRules, len(b.Rules))
 	case b.AfterMs != 0 && (after < minBalanceAfter || after > maxBalanceAfter):
-		return fmt.Errorf("a load difference must last between %v and %v before a machine moves, not %v", minBalanceAfter, maxBalanceAfter, after)
+		return fmt.Errorf("a load difference must last between %v and %v before a VM moves, not %v", minBalanceAfter, maxBalanceAfter, after)
 	}
 	for _, h := range b.Hours {
 		if h.From > 23 || h.Until > 23 || h.From == h.Until {
@@ -228,7 +228,7 @@ func classesWords(classes []string) string {
 	return "the classes " + strings.Join(classes, ", ")
 }
 
-// balancedLately reports whether a machine was moved to balance the load within the last
+// balancedLately reports whether a VM was moved to balance the load within the last
 // BalancedFor.
 func balancedLately(g *pb.Group, nowMs int64) bool {
 	return !mutant.On("balanced again at once") && g.BalancedMs != 0 && max(nowMs-g.BalancedMs, g.BalancedMs-nowMs) < BalancedFor.Milliseconds()
@@ -241,7 +241,7 @@ func (d *Database) refuseBalance(c *pb.Command, g *pb.Group, k *pb.MigrationStar
 	case k.Balance == "":
 		return nil
 	case c.Term != 0 && disarmed(d.s) != nil:
-		return refuse(pb.Code_CODE_REFUSED, "the cluster is disarmed: no machine is moved automatically")
+		return refuse(pb.Code_CODE_REFUSED, "the cluster is disarmed: no VM is moved automatically")
 	case balancedLately(g, c.AtMs):
 		return refuse(pb.Code_CODE_REFUSED, "%s was moved to balance the load within the last %v, and is not moved again yet", g.Name, BalancedFor)
 	}

@@ -13,11 +13,10 @@ import (
 	"quorate/resources"
 )
 
-// Load balancing. Each node measures what it and its machines use, and averages that. The leader
-// asks all nodes for their load while balancing is on, so the load is not in the database, and a
-// new leader has it at once. Since when a load difference lasts is remembered by the leader alone,
-// and starts again with the next leader. That a machine was moved is committed with its move, and
-// it stays for an hour under any leader.
+// Load balancing. Each node measures and averages its own load and that of its VMs. While balancing is on,
+// the leader polls all nodes, so the load is not in the database and a new leader has it at once. Only the
+// leader remembers how long an imbalance has lasted, so that time restarts with a new leader. The time of a
+// VM's last balancing migration is committed, so the VM stays for an hour under any leader.
 
 const (
 	// LoadWindow is the time over which nodes average their load.
@@ -26,11 +25,11 @@ const (
 	balanceEvery = 10 * time.Second
 	// balanceSettles is how long the load of two nodes needs to settle after a migration.
 	balanceSettles = 2 * LoadWindow
-	// ruleFills is the highest load, in thousandths, up to which a rule moves machines to a node.
+	// ruleFills is the highest load, in thousandths, up to which a rule moves VMs to a node.
 	ruleFills = 800
 )
 
-// NodeLoad is what a node measured of itself and its machines, averaged over LoadWindow.
+// NodeLoad is what a node measured of itself and its VMs, averaged over LoadWindow.
 type NodeLoad struct {
 	Used resources.Load `json:"used"`
 	// CPUStalled, MemoryStalled and IOStalled are the shares of time, in thousandths, in which work
@@ -53,11 +52,11 @@ func (l NodeLoad) Loaded(n *pb.Node) int64 {
 type BalanceMove struct {
 	Group    string
 	From, To uint64
-	Rule     string // it is for; empty: for none
+	Rule     string // the rule that caused the move, or empty
 	Why      string
 }
 
-// balancing is a plan that is being made.
+// balancing is a load-balancing plan under construction.
 type balancing struct {
 	*planner
 	h     *Holdings
@@ -66,7 +65,7 @@ type balancing struct {
 	load  map[uint64]NodeLoad
 	moves []BalanceMove
 	moved map[string]bool
-	away  map[string]bool // machines that are to go back to a node that is, or was, drained
+	away  map[string]bool // VMs that are to go back to a node that is, or was, drained
 }
 
 // newBalancing begins a plan. busy reports nodes whose load is about to change.
@@ -94,15 +93,15 @@ func newBalancing(s *pb.State, h *Holdings, load map[uint64]NodeLoad, busy func(
 	return b
 }
 
-// movable reports whether a machine may be moved to balance the load at all.
+// movable reports whether a VM may be moved to balance the load at all.
 func (b *balancing) movable(g *pb.Group) bool {
-	return g.Type == TypeVM && runsWell(b.s, g) && !balancedLately(g, b.with.wallMS) && !failsBack(g) && !b.away[g.Name] && !b.moved[g.Name] &&
+	return g.Type == TypeVM && runsIdle(b.s, g) && !balancedLately(g, b.with.wallMS) && !failsBack(g) && !b.away[g.Name] && !b.moved[g.Name] &&
 		!slices.ContainsFunc(b.with.relations(g.Name), func(r relation) bool { return together(r.rule) }) // all of them would have to move
 }
 
-// may reports whether a machine can move to a node that its policy prefers no less than the present
+// mayMove reports whether a VM can migrate to a node that its policy prefers at least as much as the current
 // one.
-func (b *balancing) may(g *pb.Group, to uint64) bool {
+func (b *balancing) mayMove(g *pb.Group, to uint64) bool {
 	set := make([]resources.Candidate, 0, 2)
 	for _, c := range b.nodes {
 		if c.ID == to || c.ID == g.Owner {
@@ -120,7 +119,7 @@ func (b *balancing) may(g *pb.Group, to uint64) bool {
 	return set[at].Instead(&set[1-at], needOf(g))
 }
 
-// keptIn returns the class of nodes in which a rule keeps a machine, if the machine runs on such a
+// keptIn returns the class of nodes in which a rule keeps a VM, if the VM runs on such a
 // node and the other node does not have the class.
 func (b *balancing) keptIn(g *pb.Group, to uint64) string {
 	for _, r := range b.set.GetRules() {
@@ -131,8 +130,8 @@ func (b *balancing) keptIn(g *pb.Group, to uint64) string {
 	return ""
 }
 
-// make adds a move to the plan.
-func (b *balancing) make(g *pb.Group, m BalanceMove) {
+// addMove adds a move to the plan.
+func (b *balancing) addMove(g *pb.Group, m BalanceMove) {
 	need := needOf(g)
 	for i := range b.nodes {
 		switch b.nodes[i].ID {
@@ -147,8 +146,8 @@ func (b *balancing) make(g *pb.Group, m BalanceMove) {
 	b.moves = append(b.moves, m)
 }
 
-// host is a node's index among the hosts, or -1.
-func (b *balancing) host(id uint64) int {
+// hostIndex is a node's index among the hosts, or -1.
+func (b *balancing) hostIndex(id uint64) int {
 	return slices.IndexFunc(b.hosts, func(h resources.Host) bool { return h.ID == id })
 }
 
@@ -183,21 +182,21 @@ func (b *balancing) rules(met func(r resources.Rule, machine string, value int64
 					continue
 				}
 				if value, known := b.measured(r, g); known && met(r, g.Name, value) && h.Gives && b.movable(g) {
-					b.follow(r, g, value)
+					b.applyRule(r, g, value)
 				}
 			}
 		}
 	}
 }
 
-// follow plans the move of one rule.
-func (b *balancing) follow(r resources.Rule, g *pb.Group, value int64) {
+// applyRule plans the move of one rule.
+func (b *balancing) applyRule(r resources.Rule, g *pb.Group, value int64) {
 	takes := b.load[g.Owner].Machines[g.Name]
 	set := slices.Clone(b.nodes)
 	b.with.applyPolicy(g, set)
 	for i := range set {
 		c := &set[i]
-		at := b.host(c.ID)
+		at := b.hostIndex(c.ID)
 		switch {
 		case c.Unfit != "":
 		case !slices.Contains(b.s.Nodes[c.ID].Classes, r.Class):
@@ -211,13 +210,13 @@ func (b *balancing) follow(r resources.Rule, g *pb.Group, value int64) {
 		}
 	}
 	if p := resources.Place(needOf(g), set); p.Node != 0 {
-		from, to := &b.hosts[b.host(g.Owner)], &b.hosts[b.host(p.Node)]
+		from, to := &b.hosts[b.hostIndex(g.Owner)], &b.hosts[b.hostIndex(p.Node)]
 		from.Used, to.Used = from.Used.Minus(takes), to.Used.Plus(takes)
-		b.make(g, BalanceMove{Group: g.Name, From: g.Owner, To: p.Node, Rule: r.Name, Why: fmt.Sprintf("rule %s, its %s is at %d%%", r.Name, r.Measure, value/10)})
+		b.addMove(g, BalanceMove{Group: g.Name, From: g.Owner, To: p.Node, Rule: r.Name, Why: fmt.Sprintf("rule %s, its %s is at %d%%", r.Name, r.Measure, value/10)})
 	}
 }
 
-// spread plans moves that even out the load. gives tells from which nodes machines may go now.
+// spread plans migrations that even out the load. gives reports whether VMs may leave a node now.
 func (b *balancing) spread(by resources.Eagerness, gives func(uint64) bool, most int) {
 	var guests []resources.Guest
 	hosts := slices.Clone(b.hosts)
@@ -234,12 +233,12 @@ func (b *balancing) spread(by resources.Eagerness, gives func(uint64) bool, most
 	}
 	plan := resources.NewBalancer(by, hosts, guests)
 	for range most {
-		m, more := plan.Next(func(name string, to uint64) bool { return b.may(b.s.Groups[name], to) })
+		m, more := plan.Next(func(name string, to uint64) bool { return b.mayMove(b.s.Groups[name], to) })
 		if !more {
 			return
 		}
-		b.make(b.s.Groups[m.Guest], BalanceMove{Group: m.Guest, From: m.From, To: m.To, Why: fmt.Sprintf(
-			"the load of %s is %d%%, and after the move %d%%, that of %s %d%%", nodeNamed(b.s, m.From), m.Before/10, m.Left/10, nodeNamed(b.s, m.To), m.There/10)})
+		b.addMove(b.s.Groups[m.Guest], BalanceMove{Group: m.Guest, From: m.From, To: m.To, Why: fmt.Sprintf(
+			"the load of %s is %d%%; after the migration it will be %d%%, and that of %s %d%%", nodeNamed(b.s, m.From), m.Before/10, m.Left/10, nodeNamed(b.s, m.To), m.There/10)})
 	}
 }
 
@@ -262,7 +261,7 @@ func (b *balancing) keepReserve() {
 	}
 }
 
-// afterMoves returns the state after these moves. It shares everything else with the present state.
+// afterMoves returns the state after these moves. It shares everything else with the current state.
 func afterMoves(s *pb.State, moves []BalanceMove) *pb.State {
 	out := &pb.State{Cluster: s.Cluster, Nodes: s.Nodes, Disks: s.Disks, Volumes: s.Volumes, Affinities: s.Affinities, VirtualNetworks: s.VirtualNetworks, Groups: maps.Clone(s.Groups)}
 	for _, m := range moves {
@@ -277,7 +276,7 @@ func afterMoves(s *pb.State, moves []BalanceMove) *pb.State {
 const maxBalanced = 4096
 
 // BalancePlan returns the moves that would balance the load now, by the settings, without waiting
-// until a load difference has lasted. Level off counts as medium.
+// until a load difference has lasted. Level off is considered medium.
 func BalancePlan(s *pb.State, load map[uint64]NodeLoad, now time.Time) []BalanceMove {
 	h := HoldingsOf(s)
 	moving := nodesMoving(s, h)
@@ -306,8 +305,8 @@ func nodesMoving(s *pb.State, h *Holdings) map[uint64]bool {
 // balanceMemory is what a leader remembers for load balancing.
 type balanceMemory struct {
 	next time.Time
-	// since when a node has a move that would even out the load, or the condition of a rule holds
-	// for a machine.
+	// since holds when a worthwhile migration first appeared for a node, or a rule's condition first held for
+	// a VM.
 	since map[string]time.Time
 	// moved is when a migration from or to a node was last in progress.
 	moved map[uint64]time.Time
@@ -318,7 +317,7 @@ func BalanceWanted(s *pb.State) bool {
 	return s.GetCluster().GetBalance().GetLevel() != pb.BalanceLevel_BALANCE_LEVEL_OFF && disarmed(s) == nil
 }
 
-// balance moves machines to even out the load.
+// balance moves VMs to even out the load.
 func (c *Controller) balance(in Input) []*pb.Command {
 	set := in.State.Cluster.GetBalance()
 	m := &c.balances

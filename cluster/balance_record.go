@@ -23,7 +23,7 @@ type Sample struct {
 	AtMS int64 `json:"at_ms"`
 	// Cluster is the state of the cluster, in the first line, without what balancing does not need.
 	Cluster json.RawMessage     `json:"cluster,omitempty"`
-	Load    map[uint64]NodeLoad `json:"load"` // by the nodes' numbers
+	Load    map[uint64]NodeLoad `json:"load"` // by node ID
 }
 
 // BalanceSample is a line of a recording; first adds the state of the cluster.
@@ -31,7 +31,7 @@ func BalanceSample(s *pb.State, load map[uint64]NodeLoad, now time.Time, first b
 	out := Sample{AtMS: now.UnixMilli(), Load: load}
 	if first {
 		var err error
-		if out.Cluster, err = protojson.Marshal(balanced(s)); err != nil {
+		if out.Cluster, err = protojson.Marshal(stateForBalancing(s)); err != nil {
 			return nil, err
 		}
 	}
@@ -39,8 +39,8 @@ func BalanceSample(s *pb.State, load map[uint64]NodeLoad, now time.Time, first b
 	return append(line, '\n'), err
 }
 
-// balanced returns the parts of the state that load balancing needs, without secrets.
-func balanced(s *pb.State) *pb.State {
+// stateForBalancing returns the parts of the state that load balancing needs, without secrets.
+func stateForBalancing(s *pb.State) *pb.State {
 	c := s.Cluster
 	out := &pb.State{
 		Cluster: &pb.Cluster{Id: c.Id, Name: c.Name, Format: c.Format, Placement: c.Placement, Balance: c.Balance, Migration: c.Migration},
@@ -63,16 +63,16 @@ func balanced(s *pb.State) *pb.State {
 // Replayed has the moves that load balancing would have made during a recording.
 type Replayed struct {
 	FromMS, UntilMS int64
-	Cluster         *pb.State // as it would be then
+	Cluster         *pb.State // the state at the end of the replay
 	Moves           []BalanceMove
-	AtMS            []int64 // of each move
+	AtMS            []int64 // the time of each move
 }
 
 // maxReplayed is the longest recording that can be replayed.
 const maxReplayed = 31 * 24 * time.Hour
 
 // ReplayBalance runs load balancing through a recording, with the recorded settings and the fields
-// that change sets. Level off counts as medium. A machine that has moved puts its recorded load on
+// that change sets. Level off is considered medium. A VM that has moved puts its recorded load on
 // its new node; how long work waits on a node stays as recorded.
 func ReplayBalance(recording []byte, change *pb.BalanceSet) (*Replayed, error) {
 	lines, s, err := readRecording(recording)
@@ -100,7 +100,7 @@ func ReplayBalance(recording []byte, change *pb.BalanceSet) (*Replayed, error) {
 		if at != was {
 			now = lines[at].load()
 		}
-		in := Input{Now: time.UnixMilli(ms), WallMS: ms, State: s, Holdings: d.holdings, Load: elsewhere(s, now)}
+		in := Input{Now: time.UnixMilli(ms), WallMS: ms, State: s, Holdings: d.holdings, Load: relocateLoad(s, now)}
 		for _, cmd := range c.balance(in) {
 			k := cmd.GetMigrationStart()
 			from := s.Groups[k.Group].GetOwner()
@@ -126,7 +126,7 @@ type recorded struct {
 
 func (r recorded) load() map[uint64]NodeLoad {
 	var x Sample
-	_ = json.Unmarshal(r.text, &x) // it could be read before
+	_ = json.Unmarshal(r.text, &x) // the line was parsed successfully before
 	return x.Load
 }
 
@@ -162,8 +162,8 @@ func readRecording(recording []byte) (lines []recorded, s *pb.State, err error) 
 	return lines, s, nil
 }
 
-// elsewhere returns a recorded load with each machine on its present node.
-func elsewhere(s *pb.State, was map[uint64]NodeLoad) map[uint64]NodeLoad {
+// relocateLoad returns a recorded load with each VM's load attributed to its current node.
+func relocateLoad(s *pb.State, was map[uint64]NodeLoad) map[uint64]NodeLoad {
 	out := map[uint64]NodeLoad{}
 	for id, l := range was {
 		for _, use := range l.Machines {

@@ -15,8 +15,8 @@ import (
 )
 
 // TestBalanceHasATwin compares what the balance plans, on clusters made at random, with a
-// twin that is slow and obvious: for each move it looks at every machine on every node, by
-// sums that it makes anew.
+// twin that is slow and obvious: for each move it looks at every VM on every node, by
+// sums that it makes again.
 func TestBalanceHasATwin(t *testing.T) {
 	now := time.UnixMilli(1_800_000_000_000)
 	spread, ruled, none := 0, 0, 0
@@ -124,7 +124,7 @@ func (w *balanceTwin) make(g *pb.Group, to uint64, rule string) {
 	w.moved[g.Name] = to
 }
 
-// use is what a node's machines ask for, in thousandths of it.
+// use is what a node's VMs ask for, in thousandths of it.
 func (w *balanceTwin) use(id uint64, and ...string) int64 {
 	l := w.load[id]
 	cpu, memory := l.Used.CPUMilli, l.Used.MemoryMiB
@@ -163,7 +163,7 @@ func (w *balanceTwin) use(id uint64, and ...string) int64 {
 	return max(max(cpu, 0)/int64(f.Cpus), max(memory, 0)*1000/int64(f.MemoryMib))
 }
 
-// gives tells whether machines may leave a node, takes whether they may come.
+// gives reports whether VMs may leave a node, takes whether they may come.
 func (w *balanceTwin) gives(id uint64) bool {
 	_, known := w.load[id]
 	n := w.s.Nodes[id]
@@ -189,7 +189,7 @@ func (w *balanceTwin) moves(g *pb.Group) bool {
 	return g.Type == TypeVM && w.moved[g.Name] == 0 && !recent && g.Desire == pb.Desire_DESIRE_STARTED && g.Status.State == pb.GroupState_GROUP_STATE_ONLINE
 }
 
-// fits tells whether a machine can go to a node.
+// fits reports whether a VM can go to a node.
 func (w *balanceTwin) fits(g *pb.Group, id uint64) (scores []int64, fits bool) {
 	if id == g.Owner || !w.takes(id) || w.s.Volumes[g.Volume].Status[id].State != "direct" {
 		return nil, false
@@ -243,7 +243,7 @@ func hasOf(n *pb.Node) resources.Load {
 	return resources.Load{CPUMilli: int64(n.Facts.Cpus) * 1000, MemoryMiB: int64(n.Facts.MemoryMib)}
 }
 
-// measured is what a node is taken to use once rules have moved machines.
+// measured is what a node is taken to use once rules have moved VMs.
 func (w *balanceTwin) measured(id uint64) resources.Load {
 	used := w.load[id].Used
 	for _, m := range w.made {
@@ -257,7 +257,7 @@ func (w *balanceTwin) measured(id uint64) resources.Load {
 	return used
 }
 
-// kept tells whether a rule keeps a machine where it is.
+// kept reports whether a rule keeps a VM where it is.
 func (w *balanceTwin) kept(g *pb.Group, to uint64) bool {
 	for _, r := range w.s.Cluster.Balance.Rules {
 		if g.Name[:2] == r.Machines[:2] && slices.Contains(w.s.Nodes[g.Owner].Classes, r.Class) && !slices.Contains(w.s.Nodes[to].Classes, r.Class) {
@@ -330,7 +330,7 @@ func (w *balanceTwin) even() {
 	}
 }
 
-// keep leaves moves out that take room away which is kept for the loss of nodes.
+// keep leaves moves out that take capacity away which is kept for the loss of nodes.
 func (w *balanceTwin) keep() {
 	short := func(moves []twinMove) map[string]uint32 {
 		s := proto.CloneOf(w.s)

@@ -134,7 +134,7 @@ func TestRequestsForCheckpointsAreChecked(t *testing.T) {
 }
 
 // TestWorkOnCheckpointsExcludesTheRest: a late step counts no more, an incomplete checkpoint is deleted,
-// and the machine neither starts nor changes hands meanwhile.
+// and the VM neither starts nor changes hands meanwhile.
 func TestWorkOnCheckpointsExcludesTheRest(t *testing.T) {
 	d := newDB(t)
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))

@@ -14,7 +14,7 @@ func CheckpointOf(cp *pb.Checkpoints, id uint64) *pb.Checkpoint {
 	return nil
 }
 
-// UsableCheckpoints returns the checkpoints to which a machine can return, the oldest first.
+// UsableCheckpoints returns the checkpoints to which a VM can return, the oldest first.
 func UsableCheckpoints(cp *pb.Checkpoints) []*pb.Checkpoint {
 	return slices.DeleteFunc(slices.Clone(cp.GetList()), func(c *pb.Checkpoint) bool { return c.Deleted || !c.Complete })
 }
@@ -29,8 +29,8 @@ func LayersOf(cp *pb.Checkpoints, id uint64) []uint64 {
 	return out
 }
 
-// PresentLayers returns the layers that make up the present state of a machine's disks, beginning
-// with layer 0. The machine writes to the last one.
+// PresentLayers returns the layers that make up the current state of a VM's disks, beginning
+// with layer 0. The VM writes to the last one.
 func PresentLayers(cp *pb.Checkpoints) []uint64 {
 	return append(LayersOf(cp, cp.GetCurrent()), cp.GetTop())
 }
@@ -52,14 +52,14 @@ func layersAbove(cp *pb.Checkpoints, id uint64) (out []uint64) {
 // place. The upper layer hides all that is written to the lower one, so a merge can be interrupted
 // and repeated.
 type Merge struct {
-	// Checkpoint is the deleted one.
+	// Checkpoint is the ID of the deleted checkpoint.
 	Checkpoint uint64
 	// Layers begin with layer 0. The last one is copied into the one before it.
 	Layers []uint64
 	// Above are the layers that are directly based on the last one.
 	Above []uint64
-	// Present tells whether the machine's present state is based on these layers, and Top whether
-	// the machine writes to the last one.
+	// Present reports whether the VM's present state is based on these layers, and Top whether
+	// the VM writes to the last one.
 	Present, Top bool
 }
 
@@ -109,7 +109,7 @@ func prune(cp *pb.Checkpoints) {
 	}
 }
 
-// StoredCheckpoints returns the part of a machine's checkpoints that its folder has too.
+// StoredCheckpoints returns the part of a VM's checkpoint state that is also stored in its directory.
 func StoredCheckpoints(cp *pb.Checkpoints) *pb.Checkpoints {
 	return &pb.Checkpoints{
 		List: cp.GetList(), Current: cp.GetCurrent(), Top: cp.GetTop(), Disks: cp.GetDisks(),
@@ -117,7 +117,7 @@ func StoredCheckpoints(cp *pb.Checkpoints) *pb.Checkpoints {
 	}
 }
 
-// isTree tells whether checkpoints from a file form one tree with the present state, in which each
+// isTree reports whether checkpoints from a file form one tree with the current state, in which each
 // layer has a higher number than the one below it.
 func isTree(cp *pb.Checkpoints) bool {
 	if len(cp.List) == 0 {

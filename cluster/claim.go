@@ -68,7 +68,7 @@ func (d *Database) taskBegin(c *pb.Command, k *pb.TaskBegin) *pb.Result {
 		made = k.Machine
 	}
 	if d.s.Groups[made] != nil {
-		return refuse(pb.Code_CODE_REFUSED, "there is already a machine or group %s: choose another name", made)
+		return refuse(pb.Code_CODE_REFUSED, "there is already a VM or group %s: choose another name", made)
 	}
 	if res := d.admit(c, k.Machine, k.Operation); res != nil {
 		return res
@@ -125,8 +125,8 @@ func (d *Database) endClaim(c *pb.Command, t *pb.Task, outcome pb.TaskOutcome, r
 	d.recordEnd(c, t, outcome)
 }
 
-// followClaims is called after each command. It ends the claims of nodes that can no longer write, and grants those that have
-// nothing in their way any more.
+// followClaims is called after each command. It ends the claims of nodes that can no longer write, and grants
+// the claims that are no longer blocked.
 func (d *Database) followClaims(c *pb.Command) {
 	for _, t := range slices.Clone(d.s.Claims) {
 		n := d.s.Nodes[t.Node]

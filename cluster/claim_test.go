@@ -87,7 +87,7 @@ func TestCloneReservesItsNewNameInAnyCase(t *testing.T) {
 	d.must(clone)
 	d.refused(claimOf(opImport, "web"), "the clone of sql is in progress")
 	d.refused(claimOf(opDelete, "WEB"), "the clone of sql is in progress")
-	d.refused(claimOf(opCreate, "sql"), "there is already a machine")
+	d.refused(claimOf(opCreate, "sql"), "there is already a VM")
 }
 
 func TestSettingsDoNotChangeInTheLastStepOfAStorageMove(t *testing.T) {
@@ -117,11 +117,11 @@ func TestFilesOnAVolumeThatDoesNotAnswerHoldUpNothing(t *testing.T) {
 		t.Error("the backup does not begin")
 	}
 	l := Local{Node: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume2": {State: "paused"}}}
-	if acts := leftovers(d.s, l); len(acts) > 0 {
+	if acts := leftoverActions(d.s, l); len(acts) > 0 {
 		t.Errorf("on a volume that is paused the node does %v", acts)
 	}
 	l.Volumes["Volume2"] = LocalVolume{State: "direct"}
-	if got := only[RemoveLeftover](t, leftovers(d.s, l)); got.Volume != "Volume2" || got.Move != cleanup.Ref {
+	if got := only[RemoveLeftover](t, leftoverActions(d.s, l)); got.Volume != "Volume2" || got.Move != cleanup.Ref {
 		t.Errorf("the node removes %+v, want what move %d has left on Volume2", got, cleanup.Ref)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"quorate/quorum"
 )
 
-// db is a database with two nodes, a witness, a volume and a machine on node 2.
+// db is a database with two nodes, a witness, a volume and a VM on node 2.
 type db struct {
 	*Database
 	t  *testing.T
@@ -490,16 +490,16 @@ func TestDelayOfAStartIsItsOwners(t *testing.T) {
 	failed.AtMs = 1 << 50 // by a clock that runs ahead
 	d.must(failed)
 	g := d.State().Groups["sql"]
-	if !delayed(Local{WallMS: 1<<50 + 1}, g) || delayed(Local{WallMS: 1<<50 + restartDelay}, g) {
+	if !inRestartDelay(Local{WallMS: 1<<50 + 1}, g) || inRestartDelay(Local{WallMS: 1<<50 + restartDelay}, g) {
 		t.Error("a start that failed is not waited after, or for too long")
 	}
-	if delayed(Local{WallMS: 1 << 40}, g) {
+	if inRestartDelay(Local{WallMS: 1 << 40}, g) {
 		t.Error("a clock that was set back is waited for")
 	}
 	d.must(down(2, 1))
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_POWER_OFF, ""))
 	d.must(assign(1, 1))
-	if g := d.State().Groups["sql"]; g.Restarts != 0 || delayed(Local{WallMS: 1<<50 + 1}, g) {
+	if g := d.State().Groups["sql"]; g.Restarts != 0 || inRestartDelay(Local{WallMS: 1<<50 + 1}, g) {
 		t.Errorf("the next owner waits: %v", g)
 	}
 }

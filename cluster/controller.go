@@ -17,16 +17,16 @@ import (
 type Heard struct {
 	// Raft: a frame from its clusterd, over any network.
 	Raft time.Time
-	// Renewed: a request for the lease from its noded, at the present epoch of the node.
+	// Renewed: a request for the lease from its noded, at the current epoch of the node.
 	Renewed time.Time
-	// Granted: the moment from which the last renewal of the lease runs. The lease expires at most
-	// one lease time later.
+	// Granted is the start of the node's latest lease renewal. The lease expires at most one lease duration
+	// later.
 	Granted time.Time
 	// DiskFault is why its noded cannot write to the system disk, as of Renewed; empty if it can.
 	DiskFault string
 }
 
-// Input is all that the controller decides from.
+// Input holds everything that the controller bases its decisions on.
 type Input struct {
 	Now time.Time
 	// WallMS is the wall clock of the leader, in ms since 1970. It is used for hours of the day and
@@ -34,7 +34,7 @@ type Input struct {
 	WallMS int64
 	Self   uint64
 	State  *pb.State
-	// Holdings are State's (Database.Holdings); if nil, they are computed.
+	// Holdings is the index of State (Database.Holdings). If nil, it is computed.
 	Holdings *Holdings
 	// Term is the term of the leader: its decisions are valid only in this term.
 	Term uint64
@@ -51,8 +51,8 @@ type Input struct {
 	// Conf is the configuration of raft. CaughtUp has the members that answer and are up to date.
 	Conf     quorum.Configuration
 	CaughtUp map[uint64]bool
-	// Changing: a change of that configuration is in progress, and not in Conf yet. Until it is, no
-	// votes are changed and no node is removed, because that node might be getting a vote.
+	// Changing is true while a configuration change is in progress and not yet in Conf. Meanwhile no votes
+	// are changed and no node is removed, because that node might be getting a vote.
 	Changing bool
 	// Load is the load of the nodes that reported it recently.
 	Load map[uint64]NodeLoad
@@ -65,16 +65,16 @@ type Input struct {
 type Decisions struct {
 	Commands []*pb.Command
 	Changes  []quorum.Change
-	// Again is after what time the next lease ends unless it is renewed, or 0. A failover may wait
-	// for that, so the next step should come no later.
+	// Again is the time until the next lease expires unless renewed, or 0. A failover may be waiting for
+	// that, so Step should be called again by then.
 	Again time.Duration
 }
 
-// Controller runs on the leader. It only remembers since when it has observed what is not in the
-// database. A new leader starts without that.
+// Controller makes the leader's decisions. Its only state is the start times of observations that are not in
+// the database. A new leader starts without them.
 type Controller struct {
 	profile  Profile // the longest timings that any node may still use
-	named    Profile // of a database that names none
+	named    Profile // the default for a database that names no profile
 	pathLost map[uint64]withoutPath
 	up       map[uint64]upSince
 	votes    *VoteWatch
@@ -89,18 +89,18 @@ type Controller struct {
 	updating updateSeen
 }
 
-// upSince is since when a node has been up at an epoch, as this leader observed it.
+// upSince records when this leader first saw a node up at an epoch.
 type upSince struct {
 	epoch uint64
 	since time.Time
 }
 
-// NewController makes one for a leader's term.
+// NewController returns a controller for one leader term.
 func NewController(p Profile) *Controller {
 	return &Controller{profile: p, named: p, pathLost: map[uint64]withoutPath{}, up: map[uint64]upSince{}, votes: NewVoteWatch(p), drains: newDrainMemory(), failbacks: map[string]sentBack{}, follows: map[string]sentBack{}}
 }
 
-// Step decides what comes next.
+// Step returns the commands and raft configuration changes to propose next.
 func (c *Controller) Step(in Input) Decisions {
 	if in.State.Cluster == nil {
 		return Decisions{}
@@ -121,7 +121,7 @@ func (c *Controller) Step(in Input) Decisions {
 			d.Again = left + ms
 		}
 		if n.State == pb.NodeState_NODE_STATE_UP {
-			seen := c.watch(in, n)
+			seen := c.checkLiveness(in, n)
 			if held {
 				seen = withhold(n, seen)
 			}
@@ -131,24 +131,24 @@ func (c *Controller) Step(in Input) Decisions {
 			d.Commands = append(d.Commands, c.fence(in, n)...)
 		}
 	}
-	d.Commands = append(d.Commands, c.volumes(in)...)
+	d.Commands = append(d.Commands, c.reassignVolumes(in)...)
 	d.Commands = append(d.Commands, c.handOver(in)...)
 	if !held {
-		d.Commands = append(d.Commands, c.spread(in)...)
-		d.Commands = append(d.Commands, c.groups(in)...)
-		d.Commands = append(d.Commands, c.follow(in)...)
+		d.Commands = append(d.Commands, c.spreadVolumes(in)...)
+		d.Commands = append(d.Commands, c.reassignGroups(in)...)
+		d.Commands = append(d.Commands, c.followRules(in)...)
 		d.Commands = append(d.Commands, c.drain(in)...)
 		d.Commands = append(d.Commands, c.failback(in)...)
 		d.Commands = append(d.Commands, c.balance(in)...)
 		d.Commands = append(d.Commands, c.update(in)...)
 	}
-	d.Commands = append(d.Commands, c.room(in)...)
+	d.Commands = append(d.Commands, c.checkReserve(in)...)
 	d.Commands = append(d.Commands, diskFaults(in)...)
 	d.Commands = append(d.Commands, backupSlots(in)...)
-	d.Commands = append(d.Commands, replicas(in)...)
+	d.Commands = append(d.Commands, replicaCommands(in)...)
 	d.Commands = append(d.Commands, quarantinesOver(in)...)
 	d.Commands = append(d.Commands, dropFormer(in)...)
-	d.Commands = append(d.Commands, removals(in)...)
+	d.Commands = append(d.Commands, removalCommands(in)...)
 	d.Commands = append(d.Commands, removeVolumes(in.State)...)
 	for _, cmd := range d.Commands {
 		cmd.Term = in.Term
@@ -160,8 +160,8 @@ func (c *Controller) Step(in Input) Decisions {
 	return d
 }
 
-// silent returns how long a node has not been heard by one path, at most since this leader was
-// elected or the node came up.
+// silent returns how long a node has been silent on one path, counted at most from this leader's election or
+// from when the node came up.
 func (c *Controller) silent(in Input, n *pb.Node, last time.Time) time.Duration {
 	if last.IsZero() {
 		last = in.LeaderSince
@@ -175,8 +175,8 @@ func (c *Controller) silent(in Input, n *pb.Node, last time.Time) time.Duration 
 // foundWithin is the time within which a noded finds a new leader.
 func (p Profile) foundWithin() time.Duration { return max(4*p.LeaseBeat, p.Dead*2/3) }
 
-// watch checks whether a node that is up is still alive.
-func (c *Controller) watch(in Input, n *pb.Node) []*pb.Command {
+// checkLiveness checks whether a node that is up is still alive.
+func (c *Controller) checkLiveness(in Input, n *pb.Node) []*pb.Command {
 	h := in.Heard[n.Id]
 	p := c.profile
 	if seen, known := c.up[n.Id]; !known || seen.epoch != n.Epoch {
@@ -194,7 +194,7 @@ func (c *Controller) watch(in Input, n *pb.Node) []*pb.Command {
 	keeperSilent, unheard := noLease >= p.Dead, min(noRaft, noLease)
 	if h.Renewed.IsZero() {
 		// A noded that is alive finds a new leader within a few renewals. When its lease is over,
-		// it has stopped its machines, and nothing is gained by waiting for it.
+		// it has stopped its VMs, and nothing is gained by waiting for it.
 		keeperSilent = noLease >= p.foundWithin() || in.Now.After(c.LeaseEnd(in, n.Id))
 		unheard = min(noRaft, noLease+in.Quiet)
 	}
@@ -205,10 +205,10 @@ func (c *Controller) watch(in Input, n *pb.Node) []*pb.Command {
 		return c.downSilent(in, n, fmt.Sprintf("%s has not renewed its lease for %s", n.Name, seconds(noLease)))
 	}
 	if lost := c.lostPath(in, n); lost != "" {
-		return c.down(in, n, lost)
+		return c.declareDown(in, n, lost)
 	}
 	if holds := c.blocksVolume(in, n); holds != "" {
-		return c.down(in, n, holds)
+		return c.declareDown(in, n, holds)
 	}
 	// After a power cut, the last renewal may be a little later than the last message of raft. That does not show that noded runs.
 	renews := n.Unmonitored || noLease < p.Dead/2
@@ -227,7 +227,7 @@ type withoutPath struct {
 }
 
 // lostPath returns a reason if a node has had no path for too long to a volume that it coordinates
-// or that its machines are on.
+// or that its VMs are on.
 func (c *Controller) lostPath(in Input, n *pb.Node) string {
 	var lost []string
 	for name, v := range in.State.Volumes {
@@ -243,7 +243,7 @@ func (c *Controller) lostPath(in Input, n *pb.Node) string {
 		of, known := c.pathLost[n.Id]
 		through := in.State.Volumes[name].Coordinator
 		if !known || of.volume == name && of.through != through {
-			// Its time with a new coordinator begins now.
+			// The timeout restarts with a new coordinator.
 			of.since = in.Now
 		}
 		of.volume, of.through = name, through
@@ -266,15 +266,15 @@ func (c *Controller) othersReach(in Input, v *pb.Volume, but uint64) bool {
 	return false
 }
 
-// down declares a node dead, and chooses the node that fences it: the leader, or another node if
+// declareDown declares a node dead, and chooses the node that fences it: the leader, or another node if
 // the leader itself is dead. The reason is shown while the node is down, and describes the moment
 // of the decision.
-func (c *Controller) down(in Input, n *pb.Node, reason string) []*pb.Command {
+func (c *Controller) declareDown(in Input, n *pb.Node, reason string) []*pb.Command {
 	fencer := c.fencer(in, n.Id)
 	if fencer == 0 {
 		return nil
 	}
-	// Gossip notices a death late: "alive" says nothing yet.
+	// Gossip detects failures late, so "alive" proves nothing.
 	if said := in.Gossip[n.Id]; said != "" && said != "alive" && n.State == pb.NodeState_NODE_STATE_UP {
 		reason += "; gossip also reports it as " + said
 	}
@@ -287,14 +287,14 @@ func (c *Controller) down(in Input, n *pb.Node, reason string) []*pb.Command {
 
 // downSilent is down for a node that is no longer heard.
 func (c *Controller) downSilent(in Input, n *pb.Node, reason string) []*pb.Command {
-	out := c.down(in, n, reason)
+	out := c.declareDown(in, n, reason)
 	for _, cmd := range out {
 		cmd.GetNodeDown().Silent = FormatOf(in.State) >= plannedFormat
 	}
 	return out
 }
 
-// seconds is a time as operators read it: "1.5 s", or "1h2m3s" where it is longer.
+// seconds formats a duration for operators: "1.5 s", or "1h2m3s" for longer ones.
 func seconds(d time.Duration) string {
 	if d >= time.Minute {
 		return d.Round(time.Second).String()
@@ -332,21 +332,21 @@ func (c *Controller) fence(in Input, n *pb.Node) []*pb.Command {
 	}
 	var out []*pb.Command
 	if f := in.State.Nodes[n.Fence.Fencer]; f == nil || f.State != pb.NodeState_NODE_STATE_UP {
-		out = append(out, c.down(in, n, n.Fence.Reason)...)
+		out = append(out, c.declareDown(in, n, n.Fence.Reason)...)
 	}
 	if !proves(n.Fence, pb.ProofKind_PROOF_KIND_LEASE_OVER, "") && (in.Now.After(c.LeaseEnd(in, n.Id)) || mutant.On("lease not waited for")) {
 		out = append(out, &pb.Command{Kind: &pb.Command_FenceProof{FenceProof: &pb.FenceProof{
 			Node: n.Id, Epoch: n.Fence.Epoch, Proof: &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_LEASE_OVER},
 		}}})
 	}
-	return append(out, c.unfenced(in, n)...)
+	return append(out, c.powerOffUnfenced(in, n)...)
 }
 
-// removals removes nodes that are leaving and have stopped, once other nodes have taken over
+// removalCommands removes nodes that are leaving and have stopped, once other nodes have taken over
 // everything and they have no vote. The vote of a removed node would never be cast again, but would
 // still count for the majority.
-func removals(in Input) []*pb.Command {
-	var leaving []uint64 // few, if any
+func removalCommands(in Input) []*pb.Command {
+	var leaving []uint64 // usually empty
 	s := in.State
 	for id, n := range s.Nodes {
 		if n.Leaving {
@@ -368,8 +368,8 @@ func removals(in Input) []*pb.Command {
 	return out
 }
 
-// volumes gives another coordinator to volumes that have lost theirs.
-func (c *Controller) volumes(in Input) []*pb.Command {
+// reassignVolumes gives another coordinator to volumes that have lost theirs.
+func (c *Controller) reassignVolumes(in Input) []*pb.Command {
 	var out []*pb.Command
 	var have map[uint64]int
 	for _, name := range slices.Sorted(maps.Keys(in.State.Volumes)) {
@@ -398,8 +398,8 @@ func (c *Controller) coordinator(in Input, v *pb.Volume, have map[uint64]int) ui
 	return nextCoordinator(in.State, v, have, in.Self, 0)
 }
 
-// nextCoordinator is like coordinator, but prefers first among equals and leaves but out. A
-// quarantined node is the last choice.
+// nextCoordinator is like coordinator, but breaks ties in favour of the node first and excludes the node but.
+// A quarantined node is the last choice.
 func nextCoordinator(s *pb.State, v *pb.Volume, have map[uint64]int, first, but uint64) uint64 {
 	best := uint64(0)
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {

@@ -7,7 +7,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// recentModelsFormat is the format of the database from which all nodes know recentModels.
+// recentModelsFormat is the database format from which all nodes know recentModels.
 const recentModelsFormat = 16
 
 // recentModels are the CPU models that earlier versions do not have in migration.Models.
@@ -16,7 +16,7 @@ var recentModels = []string{
 	"EPYC-Rome-v4", "EPYC-Milan-v2", "EPYC-Turin",
 }
 
-// modelKnownIn reports whether every version that supports a format of the database knows a model of migration.Models.
+// modelKnownIn reports whether every version that supports a database format knows a model of migration.Models.
 func modelKnownIn(format uint32, model string) bool {
 	return (format >= autoFormat || !slices.Contains(laterModels, model)) &&
 		(format >= recentModelsFormat || !slices.Contains(recentModels, model))

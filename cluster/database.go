@@ -24,7 +24,7 @@ type Database struct {
 	// recent has the results of s.Recent by the ids of their commands.
 	recent   map[uint64]*pb.Result
 	holdings *Holdings
-	// term is that of the command that is being applied.
+	// term is the raft term of the command being applied.
 	term uint64
 }
 
@@ -35,7 +35,7 @@ func newDatabase(s *pb.State) *Database {
 	return &Database{s: s, recent: map[uint64]*pb.Result{}, holdings: HoldingsOf(s)}
 }
 
-// Found begins the database of a new cluster.
+// Found creates the database of a new cluster.
 func Found(c *pb.Cluster, first *pb.Node) *Database {
 	d := NewDatabase()
 	d.s.Cluster = c
@@ -50,7 +50,7 @@ func Found(c *pb.Cluster, first *pb.Node) *Database {
 // State returns the state of the database. Callers must not change it.
 func (d *Database) State() *pb.State { return d.s }
 
-// Holdings returns the holdings of the state. Callers must not change them.
+// Holdings returns the index of groups by node. Callers must not change it.
 func (d *Database) Holdings() *Holdings { return d.holdings }
 
 // Snapshot encodes the whole database.
@@ -67,9 +67,9 @@ func (d *Database) Restore(data []byte) error {
 	}
 	switch have := s.GetCluster().GetFormat(); {
 	case have > Format:
-		return tooNew("the database is of format %d", have)
+		return tooNew("the database has format %d", have)
 	case have > 0 && have < OldestFormat:
-		return fmt.Errorf("the database is of format %d: %w", have, ErrTooOld)
+		return fmt.Errorf("the database has format %d: %w", have, ErrTooOld)
 	}
 	d.s, d.recent, d.holdings = s, map[uint64]*pb.Result{}, HoldingsOf(s)
 	for _, r := range s.Recent {
@@ -83,7 +83,7 @@ func (d *Database) Restore(data []byte) error {
 // decisions that a leader made in an earlier term are refused. The error is ErrTooNew: the command
 // is of a later version, and this replica must end.
 func (d *Database) Apply(c *pb.Command, term uint64) (*pb.Result, error) {
-	need, err := demand(c)
+	need, err := requiredFormat(c)
 	if err != nil {
 		return nil, fmt.Errorf("command %d of a database of format %d: %w", c.Id, FormatOf(d.s), err)
 	}
@@ -96,19 +96,19 @@ func (d *Database) Apply(c *pb.Command, term uint64) (*pb.Result, error) {
 	var res *pb.Result
 	switch {
 	case c.Term != 0 && c.Term != term && !mutant.On("yesterday's leader decides"):
-		res = refuse(pb.Code_CODE_STALE, "the leader of term %d decided it, and this is term %d", c.Term, term)
+		res = refuse(pb.Code_CODE_STALE, "the command is from the leader of term %d, but the current term is %d", c.Term, term)
 	case need > FormatOf(d.s):
 		res = refuse(pb.Code_CODE_REFUSED, "%s", tooEarly(d.s, need))
 	default:
 		d.term = term
-		res = d.carryOut(c)
+		res = d.execute(c)
 	}
 	d.remember(c.Id, res)
 	return res, nil
 }
 
-// carryOut applies a command that is allowed, and updates the holdings.
-func (d *Database) carryOut(c *pb.Command) *pb.Result {
+// execute applies a command that is allowed, and updates the holdings.
+func (d *Database) execute(c *pb.Command) *pb.Result {
 	changed, all := d.holdings.changes(c)
 	res := d.apply(c)
 	for _, name := range changed {
@@ -129,7 +129,7 @@ func (d *Database) remember(id uint64, res *pb.Result) {
 	d.s.Recent = append(d.s.Recent, &pb.Applied{Id: id, Result: res})
 	for len(d.s.Recent) > maxRecent {
 		delete(d.recent, d.s.Recent[0].Id)
-		d.s.Recent = d.s.Recent[1:] // append copies the rest to new memory now and then
+		d.s.Recent = d.s.Recent[1:] // append copies the rest to new memory periodically
 	}
 }
 
@@ -139,11 +139,11 @@ func refuse(code pb.Code, format string, a ...any) *pb.Result {
 	return &pb.Result{Code: code, Message: fmt.Sprintf(format, a...)}
 }
 
-// lists has the commands that list the things of each kind.
+// lists maps each kind of object to the command that lists it.
 var lists = map[string]string{
 	"backup schedule": "`clusterctl backup schedule list`",
 	"backup target":   "`clusterctl backup target list`",
-	"group":           "`clusterctl group list`; make a new machine highly available with `clusterctl vm add`",
+	"group":           "`clusterctl group list`; make a new VM highly available with `clusterctl vm add`",
 	"disk":            "`clusterctl disk list`",
 	"network":         "`clusterctl network list`",
 	"target":          "`clusterctl notify list`",
@@ -161,7 +161,7 @@ func notFound(what, name string) *pb.Result {
 }
 
 func stale(what string, have, want uint64) *pb.Result {
-	return refuse(pb.Code_CODE_STALE, "%s is at epoch %d, the command is of epoch %d", what, have, want)
+	return refuse(pb.Code_CODE_STALE, "%s is at epoch %d, but the command is from epoch %d", what, have, want)
 }
 
 // Levels of events.

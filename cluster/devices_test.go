@@ -9,7 +9,7 @@ import (
 )
 
 // TestNodeWithoutAFirmwareGetsNoMachineThatNeedsIt: the reason names the node and the package. A node that
-// has not said what it can emulate counts as one that can.
+// has not said what it can emulate is considered one that can.
 func TestNodeWithoutAFirmwareGetsNoMachineThatNeedsIt(t *testing.T) {
 	s := &pb.State{}
 	node := func(h *pb.Hardware) *pb.Node { return &pb.Node{Name: "s2", Facts: &pb.NodeFacts{Hardware: h}} }

@@ -4,16 +4,16 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// A volume may lie in a directory of a file system that all nodes share (NFSv4, GFS2, OCFS2,
-// CephFS). It has no disk and no coordinator. Each node attaches it and watches it. A node that
-// alone cannot reach it is declared dead, like a node without a path to a LUN. The file system
-// keeps such a node from writing: it breaks the locks that the machines there have on their disks.
+// A volume may be a directory on a file system that all nodes share (NFSv4, GFS2, OCFS2, CephFS). It has no
+// disk and no coordinator. Each node attaches and monitors it. A node that is the only one unable to reach it
+// is declared dead, like a node without a path to a LUN. The file system keeps such a node from writing by
+// breaking the locks that its VMs hold on their disks.
 
 func refuseDirectory(v *pb.Volume) *pb.Result {
 	return refuse(pb.Code_CODE_REFUSED, "%s is in the directory %s: it has neither a disk nor a coordinator", v.Name, v.Directory)
 }
 
-// directoryAdd adds such a volume.
+// directoryAdd adds a volume that is a shared directory.
 func (d *Database) directoryAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	if k.DirectoryId == "" || k.Directory[0] != '/' || k.Disk != "" {
 		return refuse(pb.Code_CODE_INVALID, "the directory %q must be an absolute path with an id, and without a disk", k.Directory)
@@ -46,8 +46,8 @@ func reportsSpace(s *pb.State, v *pb.Volume, l Local, have LocalVolume) bool {
 	return have.State == "direct"
 }
 
-// directory returns the actions of a node for such a volume.
-func directory(s *pb.State, l Local, v *pb.Volume, have LocalVolume, attached bool) []Action {
+// directoryActions returns a node's actions for a volume that is a shared directory.
+func directoryActions(s *pb.State, l Local, v *pb.Volume, have LocalVolume, attached bool) []Action {
 	var out []Action
 	if l.Lease && !attached {
 		out = append(out, Attach{Volume: v.Name, Path: v.Path, Epoch: v.Epoch, Directory: v.Directory, DirectoryID: v.DirectoryId})

@@ -8,7 +8,7 @@ import (
 )
 
 // TestDirectoryIsAVolumeWithoutACoordinator: neither a disk nor a coordinator, moves it or fences on
-// it; nodes attach it, and one that alone has lost it while its machine lies there is
+// it; nodes attach it, and one that alone has lost it while its VM lies there is
 // given up.
 func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 	d := newDB(t)

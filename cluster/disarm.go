@@ -10,14 +10,14 @@ import (
 )
 
 // A disarmed cluster does nothing without a request: it declares no node dead and fences none,
-// takes over, starts and restarts nothing, and pauses drains and balancing. Running machines and
+// takes over, starts and restarts nothing, and pauses drains and balancing. Running VMs and
 // operations continue. Nodes still stop everything when their lease expires, because that keeps a
-// machine from running twice. Quorum is maintained, but no vote is taken away. A volume whose
-// coordinator has reported that it stopped gets another one, because the machines of all nodes
+// VM from running twice. Quorum is maintained, but no vote is taken away. A volume whose
+// coordinator has reported that it stopped gets another one, because the VMs of all nodes
 // would wait for it.
 //
 // The leader counts the remaining time by its own clock, so no two clocks are compared. It commits
-// the remaining time now and then, and a new leader continues from there. Without a leader the time
+// the remaining time periodically, and a new leader continues from there. Without a leader the time
 // stands still, and nothing happens anyway.
 
 const (
@@ -86,17 +86,17 @@ func (d *Database) nodeHeld(c *pb.Command, k *pb.NodeHeld) *pb.Result {
 	case n.Held == "" && k.Reason != "":
 		d.event(c, Warning, "node-held", n.Name, "%s would be declared dead if the cluster were not disarmed: %s", n.Name, k.Reason)
 	case n.Held != "" && k.Reason == "":
-		d.event(c, Info, "node-held", n.Name, "%s is well again", n.Name)
+		d.event(c, Info, "node-held", n.Name, "%s is healthy again", n.Name)
 	}
 	n.Held = k.Reason
 	return ok()
 }
 
-// allowStart records that an administrator requested the start of a machine, which is allowed while
+// allowStart records that an administrator requested the start of a VM, which is allowed while
 // the cluster is disarmed.
 func (d *Database) allowStart(g *pb.Group) { g.Asked = disarmed(d.s).GetId() }
 
-// StartHeld returns why a machine cannot start on its owner now, or an empty string.
+// StartHeld returns why a VM cannot start on its owner now, or an empty string.
 func StartHeld(s *pb.State, g *pb.Group) string {
 	switch n := s.Nodes[g.Owner]; {
 	case g.Type == TypeCluster:
@@ -106,7 +106,7 @@ func StartHeld(s *pb.State, g *pb.Group) string {
 	case disarmed(s) != nil && g.Asked != disarmed(s).Id:
 		return "the cluster is disarmed"
 	}
-	if claim, held := claimHolding(s, g.Name, opStart); held {
+	if claim, held := blockingClaim(s, g.Name, opStart); held {
 		return claim.describe()
 	}
 	return cmp.Or(replicaHolds(s, g.Name), placing{s: s}.barsStart(g), startsAfter(s, g))
@@ -138,7 +138,7 @@ func (c *Controller) disarmed(in Input) (held bool, out []*pb.Command) {
 	return true, out
 }
 
-// withhold replaces the decision that a node is dead by a note, while the cluster is disarmed.
+// withhold replaces the decision to declare a node dead with a NodeHeld record while the cluster is disarmed.
 func withhold(n *pb.Node, decided []*pb.Command) []*pb.Command {
 	out := decided[:0]
 	reason := ""

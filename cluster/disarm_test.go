@@ -79,7 +79,7 @@ func TestDisarmedTimeGoesOnWithTheNextLeader(t *testing.T) {
 	}
 }
 
-// TestDisarmedClusterStartsNothingUnasked: a machine whose process has ended stays so,
+// TestDisarmedClusterStartsNothingUnasked: a VM whose process has ended stays so,
 // its owner's word that it starts is refused, and an administrator's wish counts.
 func TestDisarmedClusterStartsNothingUnasked(t *testing.T) {
 	d := newDB(t)
@@ -134,7 +134,7 @@ func TestDisarmedClusterMovesNothing(t *testing.T) {
 	}
 }
 
-// TestDrainRestsWhileDisarmed: and goes on afterwards.
+// TestDrainRestsWhileDisarmed: and continues afterwards.
 func TestDrainRestsWhileDisarmed(t *testing.T) {
 	w := newTown(t)
 	w.must(disarmFor(20 * time.Second))

@@ -6,7 +6,7 @@
 // in as values, commands and actions go out as values. cluster/node carries them out, and so does
 // the simulator.
 //
-// Traps: Act reads the replica of this node, which may be outdated. Before an action starts
+// Caveats: Act reads the replica of this node, which may be outdated. Before an action starts
 // something, the caller must check with a linearizable read and the lease that it is still valid.
 package cluster
 

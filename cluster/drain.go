@@ -11,41 +11,41 @@ import (
 	"quorate/resources"
 )
 
-// How something leaves a node that is being drained.
+// The ways in which a group or volume leaves a node that is being drained.
 const (
-	LeaveLive  = "live"   // a running machine moves
-	LeaveOff   = "off"    // a machine that is off, or saved, gets another owner
-	LeaveStart = "start"  // a machine that should run and does not starts on another node
-	LeaveHands = "hands"  // the coordination of a volume, or the cluster's address, changes hands
-	LeaveWaits = "waits"  // another operation on it is in progress, and it leaves afterwards
-	LeaveNot   = "cannot" // it cannot leave in its present state
-	LeaveStays = "stays"  // it is off, and no other node can have it: it stays, and does not block the drain
+	LeaveLive  = "live"   // a running VM is live-migrated
+	LeaveOff   = "off"    // a VM that is off, or saved, gets another owner
+	LeaveStart = "start"  // a VM that should run but is off starts on another node
+	LeaveHands = "hands"  // a volume's coordinator role or the cluster address is handed over
+	LeaveWaits = "waits"  // the group or volume leaves after an operation in progress has ended
+	LeaveNot   = "cannot" // the group or volume cannot leave in its current state
+	LeaveStays = "stays"  // a stopped group that no other node can own stays, and does not block the drain
 	LeaveAnew  = "anew"   // a group of resources is stopped, and starts on another node
-	leaveAgain = "again"  // a machine that was stopped for the drain starts, and its owner is also a candidate
+	leaveAgain = "again"  // a VM that was stopped for the drain starts, and its owner is also a candidate
 )
 
-// What leaves a node.
+// The kinds of objects that leave a node.
 const (
 	kindMachine = "machine"
 	kindVolume  = "volume"
 	kindAddress = "address"
-	kindRole    = "group" // for operators: decisions treat it as a machine
+	kindRole    = "group" // only shown to operators; decisions treat a group of resources like a VM
 )
 
-// maxSetbacks is the number of failed moves after which a machine counts as one that cannot leave.
-// The move is still tried again.
+// maxSetbacks is the number of failed migrations after which a VM is considered unable to leave. The
+// migration is still retried.
 const maxSetbacks = 3
 
 // Leave is what a drain does with one group or volume of a node.
 type Leave struct {
 	Name string // of a group or a volume
-	Kind string // "machine", "group", "address", "volume"
+	Kind string // "VM", "group", "address", "volume"
 	How  string
 	To   uint64 // the node that it would move to now; 0: none
 	Why  string // why it waits, cannot leave, or stays
 }
 
-// DrainPlan returns what a drain would do now with everything on a node, in order: machines, then
+// DrainPlan returns what a drain would do now with everything on a node, in order: VMs, then
 // volumes, then the address of the cluster.
 func DrainPlan(s *pb.State, node uint64, now time.Time) []Leave {
 	h := HoldingsOf(s)
@@ -61,12 +61,12 @@ func DrainPlan(s *pb.State, node uint64, now time.Time) []Leave {
 	return plan
 }
 
-// ownGroups returns the machines of a node, in the order in which they leave it.
+// ownGroups returns the VMs of a node, in the order in which they leave it.
 func ownGroups(h *Holdings, node uint64) []*pb.Group {
 	return slices.DeleteFunc(inOrder(h.of(node).groups), func(g *pb.Group) bool { return g.Owner != node })
 }
 
-// drainPlan is DrainPlan for some of the machines.
+// drainPlan is DrainPlan for some of the VMs.
 func drainPlan(s *pb.State, h *Holdings, node uint64, groups []*pb.Group, wallMS int64) []Leave {
 	p := newPlanner(s, h, wallMS)
 	var out []Leave
@@ -89,7 +89,7 @@ func drainPlan(s *pb.State, h *Holdings, node uint64, groups []*pb.Group, wallMS
 	return out
 }
 
-// inOrder sorts the machines of a node as they leave it: running machines first, then by priority.
+// inOrder sorts the VMs of a node as they leave it: running VMs first, then by priority.
 func inOrder(groups []*pb.Group) []*pb.Group {
 	runs := func(g *pb.Group) int {
 		if g.Desire == pb.Desire_DESIRE_STARTED {
@@ -97,10 +97,10 @@ func inOrder(groups []*pb.Group) []*pb.Group {
 		}
 		return 1
 	}
-	return slices.SortedStableFunc(slices.Values(groups), func(a, b *pb.Group) int { return cmp.Or(cmp.Compare(runs(a), runs(b)), inTurn(a, b)) })
+	return slices.SortedStableFunc(slices.Values(groups), func(a, b *pb.Group) int { return cmp.Or(cmp.Compare(runs(a), runs(b)), comparePriority(a, b)) })
 }
 
-// planner places groups, and takes into account the room that migrations in progress will need.
+// planner places groups, and takes into account the capacity that migrations in progress will need.
 type planner struct {
 	s     *pb.State
 	nodes []resources.Candidate
@@ -134,7 +134,7 @@ func storageMoveHint(s *pb.State, g *pb.Group) string {
 	return ""
 }
 
-// leave returns how a machine leaves its owner.
+// leave returns how a VM leaves its owner.
 func (p *planner) leave(g *pb.Group) Leave {
 	l := Leave{Name: g.Name, Kind: kindMachine}
 	state := g.Status.GetState()
@@ -174,7 +174,7 @@ func (p *planner) leave(g *pb.Group) Leave {
 	return l
 }
 
-// place chooses the node for a machine. A node to which its move has failed is the last choice.
+// place chooses the node for a VM. A node to which its move has failed is the last choice.
 func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why string) {
 	need := needOf(g)
 	set := slices.Clone(p.nodes)
@@ -182,7 +182,7 @@ func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why stri
 		p.with.applyPolicy(g, set)
 	}
 	if how == LeaveOff {
-		need.MemoryMiB, need.CPUs = 0, 0 // it needs no room
+		need.MemoryMiB, need.CPUs = 0, 0 // a stopped group needs no capacity
 	}
 	for i := range set {
 		if set[i].Unfit == "" {
@@ -204,12 +204,12 @@ func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why stri
 	return how, best.Node, ""
 }
 
-// unfit returns why a node cannot have a machine that leaves its owner in this way, or an empty
+// unfit returns why a node cannot have a VM that leaves its owner in this way, or an empty
 // string.
 func (p *planner) unfit(g *pb.Group, node uint64, how string) string {
 	n := p.s.Nodes[node]
 	if node == g.Owner && how != leaveAgain {
-		return "the machine is leaving it"
+		return "the VM is leaving it"
 	}
 	if !mounted(p.s, g, node) {
 		return "it does not reach " + g.Volume
@@ -230,7 +230,7 @@ func (p *planner) unfit(g *pb.Group, node uint64, how string) string {
 			return why
 		}
 		if lacks := cannotRun(g, n, FormatOf(p.s)); lacks != "" {
-			return fmt.Sprintf("it runs with the processor model %s, and %s", g.Status.CpuModel, lacks)
+			return fmt.Sprintf("it runs with the CPU model %s, and %s", g.Status.CpuModel, lacks)
 		}
 	}
 	if how != LeaveOff {

@@ -16,7 +16,7 @@ func (c *Controller) giveBack(in Input, n *pb.Node) []*pb.Command {
 		seen = returnSeen{n.Returning.SinceMs, in.Now}
 		c.drains.returns[n.Id] = seen
 	}
-	over := in.Now.Sub(seen.since) >= returnPatience
+	over := in.Now.Sub(seen.since) >= failbackTimeout
 	var out []*pb.Command
 	var stay []string
 	waits := false
@@ -33,7 +33,7 @@ func (c *Controller) giveBack(in Input, n *pb.Node) []*pb.Command {
 			continue
 		}
 		set := n.Returning.Setbacks[name]
-		cmd, why := p.back(in, g, n)
+		cmd, why := p.failbackCommand(in, g, n)
 		switch {
 		case set.GetTimes() >= maxSetbacks:
 			stay = append(stay, name+" ("+set.Why+")")
@@ -50,7 +50,7 @@ func (c *Controller) giveBack(in Input, n *pb.Node) []*pb.Command {
 		}
 	}
 	if waits {
-		return out // volumes return after the machines
+		return out // volumes return after the VMs
 	}
 	volumes, kept, more := volumesBack(in.State, n, over)
 	out, stay = append(out, volumes...), append(stay, kept...)
@@ -61,8 +61,8 @@ func (c *Controller) giveBack(in Input, n *pb.Node) []*pb.Command {
 	return append(out, &pb.Command{Kind: &pb.Command_NodeReturned{NodeReturned: &pb.NodeReturned{Node: n.Id, Stay: stay}}})
 }
 
-// back returns the command that moves a machine back to a node, or why it cannot return now.
-func (p *planner) back(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Command, why string) {
+// failbackCommand returns the command that moves a VM back to a node, or why it cannot return now.
+func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Command, why string) {
 	how := LeaveLive
 	switch state := g.Status.GetState(); {
 	case quarantined(n):
@@ -85,7 +85,7 @@ func (p *planner) back(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Command, why 
 		need.MemoryMiB, need.CPUs = 0, 0
 	} else {
 		if rule, seat := p.with.apartFromRule(g); rule != "" {
-			return nil, fmt.Sprintf("it follows other machines to %s, by rule %s", nodeNamed(in.State, seat), rule)
+			return nil, fmt.Sprintf("it follows other VMs to %s, by rule %s", nodeNamed(in.State, seat), rule)
 		}
 		p.with.addFollowers(p.with.relations(g.Name), g, &set[0])
 	}

@@ -17,36 +17,36 @@ const beingDrained = "it is being drained"
 const (
 	// setbackPause, times the number of failed moves, is the delay before the next attempt.
 	setbackPause = 10 * time.Second
-	// forceAfter is how long a machine must be unable to leave before it is stopped or saved: the
-	// lack of room may be temporary.
+	// forceAfter is how long a VM must be unable to leave before it is stopped or saved: the
+	// lack of capacity may be temporary.
 	forceAfter = 15 * time.Second
-	// waitsSaid is how long an operation must be in progress before the drain reports that it waits
-	// for it.
-	waitsSaid = 30 * time.Second
-	// waitsGrain is the shortest time between two reports of what a drain waits for.
-	waitsGrain = 5 * time.Second
+	// waitReportDelay is how long an operation must be in progress before the drain reports that it is
+	// waiting for it.
+	waitReportDelay = 30 * time.Second
+	// waitReportInterval is the shortest time between two reports of what a drain waits for.
+	waitReportInterval = 5 * time.Second
 	// lookPause and idlePause are the delays before a node is checked again, after a decision and
-	// without one: placing all machines of a node again at each commit would take longer than the
-	// commits. At most maxLooked machines are placed at a time.
+	// without one: placing all VMs of a node again at each commit would take longer than the
+	// commits. At most maxLooked VMs are placed at a time.
 	lookPause = 200 * time.Millisecond
 	idlePause = 500 * time.Millisecond
 	maxLooked = 128
-	// returnPatience is how long the return of groups and volumes to a node is tried.
-	returnPatience = 10 * time.Minute
+	// failbackTimeout is how long the return of groups and volumes to a resumed node is retried.
+	failbackTimeout = 10 * time.Minute
 )
 
 // drainMemory is what a leader remembers of drains.
 type drainMemory struct {
 	setbacks map[string]setbackSeen
 	stuck    map[string]time.Time
-	waiting  map[string]time.Time // by machine and reason
+	waiting  map[string]time.Time // by VM and reason
 	said     map[uint64]time.Time
 	returns  map[uint64]returnSeen
-	looks    map[uint64]look
+	looks    map[uint64]drainCursor
 }
 
-// look is when a node is checked next, and from which of its machines on.
-type look struct {
+// drainCursor holds when a node is checked next, and at which of its VMs the check continues.
+type drainCursor struct {
 	next time.Time
 	from int
 }
@@ -64,13 +64,13 @@ type returnSeen struct {
 func newDrainMemory() drainMemory {
 	return drainMemory{
 		setbacks: map[string]setbackSeen{}, stuck: map[string]time.Time{}, waiting: map[string]time.Time{},
-		said: map[uint64]time.Time{}, returns: map[uint64]returnSeen{}, looks: map[uint64]look{},
+		said: map[uint64]time.Time{}, returns: map[uint64]returnSeen{}, looks: map[uint64]drainCursor{},
 	}
 }
 
 // drain advances all drains, and returns after drains, by one step.
 func (c *Controller) drain(in Input) []*pb.Command {
-	var ids []uint64 // few, if any
+	var ids []uint64 // usually empty
 	for id, n := range in.State.Nodes {
 		if draining(n) || n.Returning != nil {
 			ids = append(ids, id)
@@ -133,7 +133,7 @@ func (c *Controller) drainNode(in Input, n *pb.Node) []*pb.Command {
 		again[cmd.GetDrainHold().GetGroup()] = true
 	}
 	plan := drainPlan(in.State, in.Holdings, n.Id, some, in.WallMS)
-	// While the coordinator of a volume changes, its users wait, and no machine can move there.
+	// While the coordinator of a volume changes, its users wait, and no VM can move there.
 	busy := len(some) < len(groups) || slices.ContainsFunc(plan, func(l Leave) bool { return l.Kind == kindMachine && (l.How == LeaveLive || l.How == LeaveWaits) })
 	for _, l := range plan {
 		if busy && l.Kind == kindVolume || again[l.Name] {
@@ -152,10 +152,10 @@ func (c *Controller) drainNode(in Input, n *pb.Node) []*pb.Command {
 		at.next = in.Now.Add(idlePause)
 	}
 	c.drains.looks[n.Id] = at
-	return append(out, c.drainSays(in, n, waits)...)
+	return append(out, c.reportDrainWaits(in, n, waits)...)
 }
 
-// restartHeld starts machines that were stopped for a drain on other nodes, if possible: a machine
+// restartHeld starts VMs that were stopped for a drain on other nodes, if possible: a VM
 // that cannot move while it runs may still start there.
 func restartHeld(in Input, n *pb.Node) []*pb.Command {
 	if len(n.Drain.Held) == 0 || !otherAccepting(in.State, n.Id) {
@@ -189,7 +189,7 @@ func (c *Controller) leave(in Input, n *pb.Node, l Leave, moving *int) (cmd *pb.
 	case l.How == LeaveLive && set.GetTimes() < maxSetbacks || l.How == LeaveLive && n.Drain.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED:
 		delete(c.drains.stuck, l.Name)
 		if set != nil {
-			why = fmt.Sprintf("its move to %s failed %s, and will be tried again: %s", nodeNamed(in.State, set.To), resources.Often(int(set.Times)), set.Why)
+			why = fmt.Sprintf("its move to %s failed %s, and will be retried: %s", nodeNamed(in.State, set.To), resources.Often(int(set.Times)), set.Why)
 		}
 		if c.pauses(in, l.Name, set) || *moving >= MovesOut(in.State) {
 			return nil, why
@@ -208,7 +208,7 @@ func (c *Controller) leave(in Input, n *pb.Node, l Leave, moving *int) (cmd *pb.
 		since, known := c.drains.waiting[l.Name+l.Why]
 		if !known {
 			c.drains.waiting[l.Name+l.Why] = in.Now
-		} else if in.Now.Sub(since) >= waitsSaid {
+		} else if in.Now.Sub(since) >= waitReportDelay {
 			return nil, l.Why
 		}
 	}
@@ -234,7 +234,7 @@ func (c *Controller) pauses(in Input, name string, set *pb.Setback) bool {
 	return in.Now.Sub(seen.since) < time.Duration(min(set.Times, maxDelays))*setbackPause
 }
 
-// force stops or saves a machine that cannot leave, if the drain allows it.
+// force stops or saves a VM that cannot leave, if the drain allows it.
 func (c *Controller) force(in Input, n *pb.Node, g *pb.Group, why string) (*pb.Command, string) {
 	since, known := c.drains.stuck[g.Name]
 	if !known {
@@ -253,23 +253,23 @@ func (c *Controller) force(in Input, n *pb.Node, g *pb.Group, why string) (*pb.C
 	return &pb.Command{Kind: &pb.Command_DrainHold{DrainHold: &pb.DrainHold{Node: n.Id, Group: g.Name, Epoch: g.Epoch}}}, why
 }
 
-// drainSays reports what a drain waits for, if that has changed.
-func (c *Controller) drainSays(in Input, n *pb.Node, waits []string) []*pb.Command {
+// reportDrainWaits reports what a drain waits for, if that has changed.
+func (c *Controller) reportDrainWaits(in Input, n *pb.Node, waits []string) []*pb.Command {
 	why := summary(waits)
 	first := why == "" || n.Drain.Waits == ""
-	if drained(n) || why == n.Drain.Waits || !first && in.Now.Sub(c.drains.said[n.Id]) < waitsGrain {
+	if drained(n) || why == n.Drain.Waits || !first && in.Now.Sub(c.drains.said[n.Id]) < waitReportInterval {
 		return nil
 	}
 	c.drains.said[n.Id] = in.Now
 	return []*pb.Command{{Kind: &pb.Command_DrainWaits{DrainWaits: &pb.DrainWaits{Node: n.Id, Why: why}}}}
 }
 
-// maxTold is the number of reasons that a drain reports.
-const maxTold = 4
+// maxWaitReasons limits the number of reasons that a drain reports.
+const maxWaitReasons = 4
 
 func summary(waits []string) string {
-	if len(waits) > maxTold {
-		return fmt.Sprintf("%s; and %d others", strings.Join(waits[:maxTold], "; "), len(waits)-maxTold)
+	if len(waits) > maxWaitReasons {
+		return fmt.Sprintf("%s; and %d others", strings.Join(waits[:maxWaitReasons], "; "), len(waits)-maxWaitReasons)
 	}
 	return strings.Join(waits, "; ")
 }

@@ -11,7 +11,7 @@ import (
 	"quorate/quorum"
 )
 
-// town is a cluster of three nodes with machines on the second, and a leader's
+// town is a cluster of three nodes with VMs on the second, and a leader's
 // controller. What it decides is applied, and work does what nodes would.
 type town struct {
 	*db
@@ -19,7 +19,7 @@ type town struct {
 	now time.Time
 	// refuses are the nodes to which every migration fails.
 	refuses map[uint64]bool
-	// most is how many machines were seen to move from the second node at once.
+	// most is how many VMs were seen to move from the second node at once.
 	most int
 }
 
@@ -142,7 +142,7 @@ func sortedKeys[V any](m map[string]V) []string {
 	return out
 }
 
-// until goes on, at most so many seconds, until a thing is so.
+// until continues, at most so many seconds, until a thing is so.
 func (w *town) until(seconds int, what string, is func() bool) {
 	w.t.Helper()
 	for range seconds {
@@ -186,7 +186,7 @@ func (w *town) event(kind string) string {
 	return ""
 }
 
-// TestDrainSaysThatAGroupOfResourcesStops: it goes at the same moment as machines that move
+// TestDrainSaysThatAGroupOfResourcesStops: it goes at the same moment as VMs that move
 // live, and who uses it notices.
 func TestDrainSaysThatAGroupOfResourcesStops(t *testing.T) {
 	w := newTown(t)
@@ -198,7 +198,7 @@ func TestDrainSaysThatAGroupOfResourcesStops(t *testing.T) {
 	}
 }
 
-// TestDrainMovesEverythingAndFailsBack: machines that run move, two at once; what is off
+// TestDrainMovesEverythingAndFailsBack: VMs that run move, two at once; what is off
 // changes owner, the volume and the address change hands; and all of it comes back.
 func TestDrainMovesEverythingAndFailsBack(t *testing.T) {
 	w := newTown(t)
@@ -259,7 +259,7 @@ func TestDrainSurvivesItsLeader(t *testing.T) {
 	}
 }
 
-// TestDrainWaitsForRoomAndSaysSo: it goes on by itself when there is room.
+// TestDrainWaitsForRoomAndSaysSo: it continues by itself when there is capacity.
 func TestDrainWaitsForRoomAndSaysSo(t *testing.T) {
 	w := newTown(t)
 	w.room(3072, 8192, 1024)
@@ -327,7 +327,7 @@ func TestStoppedMachineStartsWhereThereIsRoom(t *testing.T) {
 	}
 }
 
-// TestMachineThatCannotMoveStartsElsewhere: what runs with a processor that no other
+// TestMachineThatCannotMoveStartsElsewhere: what runs with a CPU that no other
 // node has is stopped, and starts with another.
 func TestMachineThatCannotMoveStartsElsewhere(t *testing.T) {
 	w := newTown(t)
@@ -457,7 +457,7 @@ func TestDrainTurnsAwayWhatComes(t *testing.T) {
 	}
 }
 
-// TestDrainWithoutAnotherNode: it is refused unless machines may be stopped; then the
+// TestDrainWithoutAnotherNode: it is refused unless VMs may be stopped; then the
 // node keeps what nobody else can have, off.
 func TestDrainWithoutAnotherNode(t *testing.T) {
 	w := newTown(t)
@@ -480,7 +480,7 @@ func TestDrainWithoutAnotherNode(t *testing.T) {
 	w.until(10, "it runs again", func() bool { return w.State().Groups["web"].Status.State == pb.GroupState_GROUP_STATE_ONLINE })
 }
 
-// TestDrainForAShutdownEndsAfterIt: and not before the node has booted anew.
+// TestDrainForAShutdownEndsAfterIt: and not before the node has booted again.
 func TestDrainForAShutdownEndsAfterIt(t *testing.T) {
 	w := newTown(t)
 	w.State().Nodes[2].Facts = &pb.NodeFacts{BootId: "a"}
@@ -509,7 +509,7 @@ func TestWhatCannotComeBackStays(t *testing.T) {
 	w.until(30, "drained", w.isDrained)
 	w.room(8192, 4096, 8192)
 	w.resume(true)
-	w.until(int(returnPatience.Seconds())+60, "it is given up", func() bool { return w.State().Nodes[2].Returning == nil })
+	w.until(int(failbackTimeout.Seconds())+60, "it is given up", func() bool { return w.State().Nodes[2].Returning == nil })
 	if got := w.event("node-returned"); !strings.Contains(got, "these stay on the nodes that have them now: wiki (no node can run it; not s2: 0 MiB are free, 1024 are needed)") {
 		t.Errorf("said is %q", got)
 	}
@@ -562,7 +562,7 @@ func TestDrainedNodeSaysWhatItDoesNotRun(t *testing.T) {
 	g := w.State().Groups["web"]
 	g.Epoch++ // it has said nothing by this one
 	l := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: "direct"}}}
-	acts := group(w.State(), l, g, &moving{s: w.State(), holdings: w.Holdings(), l: l})
+	acts := groupActions(w.State(), l, g, &migrationPlanner{s: w.State(), holdings: w.Holdings(), l: l})
 	if len(acts) != 1 || acts[0].(Report).Command.GetGroupReport().Status.State != pb.GroupState_GROUP_STATE_OFFLINE {
 		t.Errorf("%v", acts)
 	}

@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestStoppedGroupOfALostNode: a machine that is to be stopped, whose node is lost and which
+// TestStoppedGroupOfALostNode: a VM that is to be stopped, whose node is lost and which
 // no other node may have, is offline, and is not shown as what it was last.
 func TestStoppedGroupOfALostNode(t *testing.T) {
 	for _, last := range []pb.GroupState{pb.GroupState_GROUP_STATE_ONLINE, pb.GroupState_GROUP_STATE_FAILED} {

@@ -49,12 +49,12 @@ func evictions(s *pb.State, v *pb.Volume, have LocalVolume) []Action {
 	return []Action{a}
 }
 
-// unopened reports whether a node that is up, and blocks others, no longer uses what it held: it
-// has no path to the LUN, and has not opened the volume at its present epoch. After this time it
-// would have reported the volume open.
+// unopened reports whether a node that is up and blocks others no longer uses its leases and locks: it has no
+// path to the LUN, and has not opened the volume at its current epoch, although it has had time to report
+// that.
 func unopened(s *pb.State, v *pb.Volume, node uint64, have LocalVolume) bool {
 	st := v.Status[node]
-	return st.GetUnopened() && st.NodeEpoch == s.Nodes[node].Epoch && have.Owing[node] >= longest(s).PathLost
+	return st.GetUnopened() && st.NodeEpoch == s.Nodes[node].Epoch && have.Owing[node] >= longestProfile(s).PathLost
 }
 
 // heldUntil returns the last epoch of a node whose writes can no longer reach a volume; over is

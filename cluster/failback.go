@@ -32,8 +32,8 @@ func FailbackOpen(p *pb.GroupPolicy, at time.Time) bool {
 	return false
 }
 
-// within24 reports whether an hour of the day is between two others. If until is less than from, it
-// is an hour of the next day.
+// within24 reports whether an hour of the day is between from and until. If until is less than from, the
+// range spans midnight.
 func within24(hour, from, until uint32) bool {
 	if from < until {
 		return from <= hour && hour < until
@@ -42,7 +42,7 @@ func within24(hour, from, until uint32) bool {
 }
 
 // failbackTargets returns the nodes to which a group can go back, the best first: those that its
-// policy prefers to the present one, or, without preferred nodes, the former one.
+// policy prefers to the current one, or, without preferred nodes, the former one.
 func failbackTargets(g *pb.Group) []uint64 {
 	preferred := g.Policy.GetPreferred()
 	if len(preferred) == 0 {
@@ -66,7 +66,7 @@ func (b sentBack) pauses(in Input, g *pb.Group) bool {
 }
 
 // failback moves groups back live after a failover, when the node has been up for a while and has
-// room, and the group has not failed there recently.
+// capacity, and the group has not failed there recently.
 func (c *Controller) failback(in Input) []*pb.Command {
 	var out []*pb.Command
 	var p *planner
@@ -74,7 +74,7 @@ func (c *Controller) failback(in Input) []*pb.Command {
 		if len(out) == maxAssigned {
 			break
 		}
-		if !runsWell(in.State, g) || !FailbackOpen(g.Policy, time.UnixMilli(in.WallMS)) || c.failbacks[g.Name].pauses(in, g) {
+		if !runsIdle(in.State, g) || !FailbackOpen(g.Policy, time.UnixMilli(in.WallMS)) || c.failbacks[g.Name].pauses(in, g) {
 			continue
 		}
 		if p == nil {
@@ -84,7 +84,7 @@ func (c *Controller) failback(in Input) []*pb.Command {
 			continue
 		}
 		for _, id := range failbackTargets(g) {
-			if n := in.State.Nodes[id]; n == nil || !accepting(n) || quarantined(n) || c.upFor(in, n) < failbackQuiet || p.with.failedAt(g, id) || !p.has(g, id) {
+			if n := in.State.Nodes[id]; n == nil || !accepting(n) || quarantined(n) || c.upFor(in, n) < failbackQuiet || p.with.failedAt(g, id) || !p.tryReserve(g, id) {
 				continue
 			}
 			c.failbacks[g.Name] = sentBack{in.Now, g.Owner}
@@ -95,8 +95,8 @@ func (c *Controller) failback(in Input) []*pb.Command {
 	return out
 }
 
-// has reports whether a node can take a running machine, and reserves the room for it.
-func (p *planner) has(g *pb.Group, node uint64) bool {
+// tryReserve reports whether a node can take a running VM, and if so reserves the capacity.
+func (p *planner) tryReserve(g *pb.Group, node uint64) bool {
 	set := slices.DeleteFunc(slices.Clone(p.nodes), func(c resources.Candidate) bool { return c.ID != node })
 	if len(set) == 0 {
 		return false
@@ -113,8 +113,8 @@ func (p *planner) has(g *pb.Group, node uint64) bool {
 	return to.Node != 0
 }
 
-// runsWell reports whether a machine runs and no operation on it is in progress.
-func runsWell(s *pb.State, g *pb.Group) bool {
+// runsIdle reports whether a VM runs and no operation on it is in progress.
+func runsIdle(s *pb.State, g *pb.Group) bool {
 	return g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.Epoch == g.Epoch &&
 		g.Migration == nil && g.Saving == nil && g.Saved == nil && !CaptureOpen(g) && activeStorageMove(g) == nil && s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
 }

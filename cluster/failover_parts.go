@@ -13,11 +13,11 @@ type FailoverPart struct {
 	What, Group string
 	// Took is what was measured, Target what the profile allows for it.
 	Took, Target time.Duration
-	// Clocks: begin and end were measured by the clocks of two nodes.
+	// Clocks is true if the start and end were measured by different nodes' clocks.
 	Clocks bool
 }
 
-// FailoverParts returns the finished parts of a failover, in order. otherwise is the present profile of
+// FailoverParts returns the finished parts of a failover, in order. otherwise is the current profile of
 // the cluster.
 func FailoverParts(r *pb.FailoverRecord, otherwise Profile) []FailoverPart {
 	b := FailoverProfile(r, otherwise).Budget()
@@ -47,7 +47,7 @@ func FailoverParts(r *pb.FailoverRecord, otherwise Profile) []FailoverPart {
 }
 
 // FailoverProfile returns the profile that the cluster used when the node was lost. otherwise is
-// its present one.
+// its current one.
 func FailoverProfile(r *pb.FailoverRecord, otherwise Profile) Profile {
 	if p, err := ProfileNamed(r.Profile); err == nil && p.Name != otherwise.Name {
 		return p

@@ -3,7 +3,7 @@ package cluster
 import pb "quorate/cluster/clusterpb"
 
 // The record of a failover is derived from its commands. It has the duration of each part, from the
-// last sign of life of a node until its machines run on others. The times are from the nodes that
+// last sign of life of a node until its VMs run on others. The times are from the nodes that
 // proposed the commands, each with the node whose clock it is.
 
 const (
@@ -28,7 +28,7 @@ func (d *Database) recordLoss(c *pb.Command, n *pb.Node, k *pb.NodeDown) {
 
 func stamp(c *pb.Command) *pb.Stamp { return &pb.Stamp{AtMs: c.AtMs, By: c.By} }
 
-// recordOf returns the record of the present loss of a node, or nil.
+// recordOf returns the record of the current loss of a node, or nil.
 func (d *Database) recordOf(n *pb.Node) *pb.FailoverRecord {
 	for i := len(d.s.Failovers) - 1; i >= 0; i-- {
 		if r := d.s.Failovers[i]; r.Node == n.GetId() && r.Epoch == n.GetFence().GetEpoch() {
@@ -62,7 +62,7 @@ func (d *Database) recordState(c *pb.Command, g *pb.Group) {
 		d.recordStop(g)
 		return
 	}
-	for _, f := range d.awaited(g) {
+	for _, f := range d.pendingFailovers(g) {
 		if state == pb.GroupState_GROUP_STATE_ONLINE {
 			f.Online = stamp(c)
 		} else if f.Starting == nil {
@@ -75,14 +75,14 @@ func (d *Database) recordState(c *pb.Command, g *pb.Group) {
 // the failover.
 func (d *Database) recordStop(g *pb.Group) {
 	if g.Desire == pb.Desire_DESIRE_STOPPED {
-		for _, f := range d.awaited(g) {
+		for _, f := range d.pendingFailovers(g) {
 			f.Epoch = 0
 		}
 	}
 }
 
-// awaited returns the entries of a group that has not run since its failover.
-func (d *Database) awaited(g *pb.Group) (out []*pb.FailoverGroup) {
+// pendingFailovers returns the entries of a group that has not run since its failover.
+func (d *Database) pendingFailovers(g *pb.Group) (out []*pb.FailoverGroup) {
 	for _, r := range d.s.Failovers {
 		for _, f := range r.Groups {
 			if f.Name == g.Name && f.Epoch == g.Epoch && f.Online == nil {

@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestFailoverIsRecorded: a node is lost with two machines, one of which is stopped before
+// TestFailoverIsRecorded: a node is lost with two VMs, one of which is stopped before
 // it runs elsewhere.
 func TestFailoverIsRecorded(t *testing.T) {
 	p := newPlay(t)
@@ -50,7 +50,7 @@ func TestFailoverIsRecorded(t *testing.T) {
 	}
 }
 
-// TestFailoverRecordsAreBounded: the newest are kept, and of many machines the first.
+// TestFailoverRecordsAreBounded: the newest are kept, and of many VMs the first.
 func TestFailoverRecordsAreBounded(t *testing.T) {
 	p := newPlay(t)
 	p.line("cluster s1=8192 s2=8192")
@@ -74,7 +74,7 @@ func TestFailoverRecordsAreBounded(t *testing.T) {
 	}
 }
 
-// TestForcedQuorumIsNoFailoverOfItsOwnNode: it begins anew, and nobody found it dead.
+// TestForcedQuorumIsNoFailoverOfItsOwnNode: it begins again, and nobody found it dead.
 func TestForcedQuorumIsNoFailoverOfItsOwnNode(t *testing.T) {
 	d := newDB(t)
 	d.Force(1, 1000)

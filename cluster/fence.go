@@ -42,7 +42,7 @@ func CannotWriteTo(f *pb.Fence, disk string) bool {
 // target restarts and forgets the removal.
 func mayTakeDisk(f *pb.Fence, disk string) bool { return CannotWriteTo(f, disk) && DoesNotAnswer(f) }
 
-// DoesNotAnswer reports whether it is proved that the node's machines do not answer on the network.
+// DoesNotAnswer reports whether it is proved that the node's VMs do not respond on the network.
 func DoesNotAnswer(f *pb.Fence) bool {
 	return provesStopped(f) || proves(f, pb.ProofKind_PROOF_KIND_LEASE_OVER, "")
 }

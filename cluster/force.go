@@ -14,14 +14,14 @@ import (
 // Force makes the copy of one node the database of a new incarnation of the cluster, in which that
 // node is the only voter. Every node is marked as down, and the witness becomes a new voter. The
 // other nodes must be fenced. The node itself reports that it has stopped, and comes up at a new
-// epoch, because the others may have fenced its present one. They may also have reached higher
+// epoch, because the others may have fenced its current one. They may also have reached higher
 // epochs that this copy does not know, so the epochs of the new incarnation are above those. atMs
 // is the time by the clock of the node, in milliseconds.
 func (d *Database) Force(node uint64, atMs int64) {
 	c := &pb.Command{AtMs: atMs, By: node}
 	d.s.Cluster.Incarnation = nextIncarnation(d.s.Cluster.Incarnation, node, atMs)
 	d.event(c, Error, "quorum-forced", d.nodeName(node), "quorum was forced on %s: a new incarnation of the cluster begins with its copy of the database", d.nodeName(node))
-	d.s.Cluster.Disarmed = nil // whoever forces quorum wants the cluster to act
+	d.s.Cluster.Disarmed = nil // forcing quorum implies that the cluster should act
 	d.s.Nodes[node].Drain = nil
 	for _, id := range slices.Sorted(maps.Keys(d.s.Nodes)) {
 		n, why := d.s.Nodes[id], "quorum was forced without it"
@@ -30,14 +30,14 @@ func (d *Database) Force(node uint64, atMs int64) {
 		}
 		if n.State == pb.NodeState_NODE_STATE_UP {
 			d.nodeDown(c, &pb.NodeDown{Node: id, Epoch: n.Epoch, Fencer: node, Reason: why})
-			d.holdings = HoldingsOf(d.s) // the next call reads them
+			d.holdings = HoldingsOf(d.s) // the next call reads the index
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.s.Groups)) {
 		d.cancelStorageMove(c, d.s.Groups[name], "quorum was forced")
 	}
 	for _, n := range d.s.Nodes {
-		n.LostMs, n.QuarantinedMs = nil, 0 // they are marked as down because of this, and were not lost
+		n.LostMs, n.QuarantinedMs = nil, 0 // being marked down by forced quorum is not a node failure
 	}
 	d.s.NextNode += skippedNodes
 	d.raiseEpochs(d.s.Cluster.Incarnation / forcedBy)
@@ -51,9 +51,9 @@ func (d *Database) Force(node uint64, atMs int64) {
 	d.followTasks(c, nil, true)
 }
 
-// skippedNodes is how many numbers of nodes are left out when quorum is forced. Nodes that were added
-// after the copy was made have them, with certificates and keys on the LUNs. Such a node counts as
-// evicted, and a new one is not mistaken for it.
+// skippedNodes is how many node IDs are skipped when quorum is forced. Nodes that joined after the database
+// copy was made may have those IDs, with certificates and keys on the LUNs. Such a node is treated as
+// evicted, and a new node is not mistaken for it.
 const skippedNodes = 100
 
 // raiseEpochs raises all epochs to at least this value.
@@ -69,11 +69,11 @@ func (d *Database) raiseEpochs(least uint64) {
 	}
 }
 
-// forcedBy separates the id of the node from the rest of the number of an incarnation.
+// forcedBy is the factor that separates the node ID from the rest of an incarnation number.
 const forcedBy = 1 << 16
 
 // nextIncarnation returns the incarnation that begins when quorum is forced on a node. It is higher
-// than the present one, and than all that were forced earlier, as far as the clocks of the nodes
+// than the current one, and than all that were forced earlier, as far as the clocks of the nodes
 // agree. If quorum is forced on two nodes that cannot reach each other, the later incarnation
 // replaces the earlier one when they meet. No two incarnations have the same number.
 func nextIncarnation(now, node uint64, atMs int64) uint64 {
@@ -119,7 +119,7 @@ func ForceWarnings(s *pb.State, node uint64, reached map[uint64]bool) []string {
 		case reached[id]:
 			say("%s answers: it will discard its own copy and follow this one.", n.Name)
 		default:
-			say("%s does not answer. If it is running, its machines keep running until its keys are removed from the LUNs, and users may reach both copies of a machine.", n.Name)
+			say("%s does not answer. If it is running, its VMs keep running until its keys are removed from the LUNs, and users may reach both copies of a VM.", n.Name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {

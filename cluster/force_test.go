@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestForceBeginsANewIncarnation: the others count as down and are fenced as any
+// TestForceBeginsANewIncarnation: the others are considered down and are fenced as any
 // dead node, and the witness is a new voter.
 func TestForceBeginsANewIncarnation(t *testing.T) {
 	d := newDB(t)
@@ -73,7 +73,7 @@ func TestForcedEpochsLieBeyondWhatWasLost(t *testing.T) {
 	}
 }
 
-// TestForceCallsMovesOff: no move to or from a node goes on beyond a force.
+// TestForceCallsMovesOff: no move to or from a node continues beyond a force.
 func TestForceCallsMovesOff(t *testing.T) {
 	for to, from := range map[uint64]uint64{1: 2, 2: 1} {
 		d := newDB(t)

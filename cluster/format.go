@@ -14,7 +14,7 @@ import (
 	"quorate/internal/mutant"
 )
 
-// Format is the newest format of the database that this build supports. Nodes of adjacent versions
+// Format is the newest database format that this build supports. Nodes of adjacent versions
 // run together: the database keeps its format until all nodes support a newer one and an
 // administrator upgrades it (ClusterUpgrade). Until then no command is committed that an older node
 // does not know.
@@ -25,22 +25,22 @@ import (
 // command differently would have different databases.
 const Format = 16
 
-// AddressFormat is the format from which on the database remembers who owned a removed address.
+// AddressFormat is the first database format that records the owner of a removed address.
 const AddressFormat = 15
 
-// LeaseFormat is the format from which on the profile normal has its shorter lease.
+// LeaseFormat is the first database format in which the normal profile has the shorter lease.
 const LeaseFormat = 14
 
-// ProtectionFormat is the format from which on all nodes know checkpoints and backups of machines.
+// ProtectionFormat is the format from which all nodes know checkpoints and backups of VMs.
 const ProtectionFormat = 13
 
 // OldestFormat is the first format that was released. Every later build supports it.
 const OldestFormat = 8
 
-// The options of cluster.proto, by the full names of their fields, values and messages. since has
-// the format in which a field or a value was added. informs has later ones that need no format.
-// kept has the messages within commands that an older node stores whole. ClusterUpgrade is never in
-// since: it changes the format itself, and checks the nodes.
+// These maps hold the options declared in cluster.proto, by full name of field, value or message. since has
+// the format that added a field or value. informs has later additions that need no new format. kept has the
+// messages within commands that an older node stores unchanged. ClusterUpgrade is never in since: it changes
+// the format itself, and checks the nodes.
 var since, informs, kept = declarations(pb.File_cluster_clusterpb_cluster_proto)
 
 func declarations(file protoreflect.FileDescriptor) (since map[protoreflect.FullName]uint32, informs, kept map[protoreflect.FullName]bool) {
@@ -70,9 +70,9 @@ func declarations(file protoreflect.FileDescriptor) (since map[protoreflect.Full
 	return since, informs, kept
 }
 
-// setBy has the names that a command can list as the fields that it sets, each with the format in
-// which it was added, by the full name of the list. The field itself does not suffice: a command
-// that empties it contains only its name.
+// setBy maps each field-mask list of a command, by full name, to the names that it may contain and the format
+// that added each. Checking the field itself is not enough, because a command that clears a field contains
+// only its name.
 var setBy = namesOfFields(pb.File_cluster_clusterpb_cluster_proto)
 
 func namesOfFields(file protoreflect.FileDescriptor) map[protoreflect.FullName]map[string]uint32 {
@@ -102,10 +102,10 @@ func collectNames(m protoreflect.MessageDescriptor, at uint32, names map[string]
 }
 
 // ErrTooOld says that a database has a format from before the first release.
-var ErrTooOld = errors.New("no release had this format: create the cluster anew")
+var ErrTooOld = errors.New("no release had this format: create the cluster again")
 
-// ErrTooNew says that a command or a snapshot is of a later version than this build. The replica
-// would differ from the others without it, so it ends. The machines of its node keep running.
+// ErrTooNew means that a command or snapshot is from a later version than this build. Skipping it would make
+// the replica diverge, so the replica stops. The node's VMs keep running.
 var ErrTooNew = errors.New("upgrade this node")
 
 func tooNew(what string, a ...any) error {
@@ -136,11 +136,10 @@ func Reachable(s *pb.State) (format uint32, waits []string) {
 	return max(format, FormatOf(s)), waits
 }
 
-// Allowed returns an error if the format of the database does not have a command yet. Call it
-// before a command is proposed: when it is in the log, a node that does not know it ends its
-// replica.
+// Allowed returns an error if the database format does not support a command yet. Call it before proposing: a
+// node that finds an unknown command in the log stops its replica.
 func Allowed(s *pb.State, c *pb.Command) error {
-	need, err := demand(c)
+	need, err := requiredFormat(c)
 	if err != nil {
 		return err
 	}
@@ -184,18 +183,18 @@ func (d *Database) clusterUpgrade(c *pb.Command, k *pb.ClusterUpgrade) *pb.Resul
 	return ok()
 }
 
-// demand returns the format that a command needs. The error is ErrTooNew if this build does not
-// know the command.
-func demand(c *pb.Command) (format uint32, err error) {
+// requiredFormat returns the format that a command needs. The error is ErrTooNew if this build does not know
+// the command.
+func requiredFormat(c *pb.Command) (format uint32, err error) {
 	if u := c.GetClusterUpgrade(); u != nil && u.Format > Format {
-		return 0, tooNew("the database goes on to format %d", u.Format)
+		return 0, tooNew("the database is being upgraded to format %d", u.Format)
 	}
-	return demanded(c.ProtoReflect(), false)
+	return messageFormat(c.ProtoReflect(), false)
 }
 
-// demanded returns the newest format that any part of a message needs. keeps: unknown fields are
+// messageFormat returns the newest format that any part of a message needs. keeps: unknown fields are
 // allowed, because the message is stored whole.
-func demanded(m protoreflect.Message, keeps bool) (format uint32, err error) {
+func messageFormat(m protoreflect.Message, keeps bool) (format uint32, err error) {
 	format = OldestFormat
 	if raw := m.GetUnknown(); len(raw) > 0 && !keeps {
 		number, _, _ := protowire.ConsumeTag(raw)
@@ -205,7 +204,7 @@ func demanded(m protoreflect.Message, keeps bool) (format uint32, err error) {
 		format = max(format, since[f.FullName()])
 		one := func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 			var need uint32
-			need, err = demandedByValue(f, v, keeps)
+			need, err = valueFormat(f, v, keeps)
 			format = max(format, need)
 			return err == nil
 		}
@@ -223,8 +222,8 @@ func demanded(m protoreflect.Message, keeps bool) (format uint32, err error) {
 	return format, err
 }
 
-// demandedByValue is demanded for one value of a field.
-func demandedByValue(f protoreflect.FieldDescriptor, v protoreflect.Value, keeps bool) (format uint32, err error) {
+// valueFormat is demanded for one value of a field.
+func valueFormat(f protoreflect.FieldDescriptor, v protoreflect.Value, keeps bool) (format uint32, err error) {
 	switch {
 	case f.Enum() != nil:
 		value := f.Enum().Values().ByNumber(v.Enum())
@@ -233,7 +232,7 @@ func demandedByValue(f protoreflect.FieldDescriptor, v protoreflect.Value, keeps
 		}
 		return since[value.FullName()], nil
 	case f.Message() != nil:
-		return demanded(v.Message(), keeps || kept[f.Message().FullName()])
+		return messageFormat(v.Message(), keeps || kept[f.Message().FullName()])
 	case setBy[f.FullName()] != nil:
 		return setBy[f.FullName()][v.String()], nil
 	}

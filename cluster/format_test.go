@@ -109,7 +109,7 @@ func TestEveryCommandHasItsFormat(t *testing.T) {
 	}
 }
 
-// TestEverySettingOfAMachineHasItsFormat: the settings of a machine go with it to other nodes,
+// TestEverySettingOfAMachineHasItsFormat: the settings of a VM go with it to other nodes,
 // and one of an older version refuses what it does not know. So a new setting declares with the
 // tag since in which format it comes, and resources.AsOf leaves it out before.
 func TestEverySettingOfAMachineHasItsFormat(t *testing.T) {
@@ -353,7 +353,7 @@ func canFormat(node uint64, format uint32) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: node, Facts: &pb.NodeFacts{Version: "v", Format: format}}}}
 }
 
-// TestFormatMovesWhenAllNodesCan: the database goes on once every node can, and who
+// TestFormatMovesWhenAllNodesCan: the database continues once every node can, and who
 // cannot gets in no more.
 func TestFormatMovesWhenAllNodesCan(t *testing.T) {
 	d := newDB(t)

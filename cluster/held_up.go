@@ -10,12 +10,12 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// A node that is alive and renews its lease may still not answer the coordinator of a volume: its
-// client hangs, or only the path between the two is cut. All nodes that need its leases and locks
-// then wait for it. The coordinator measures how long, while the LUN and the coordinator itself are
-// well, and reports nodes beyond the limit. The leader declares such a node dead, which fences it:
-// only that proves that it no longer acts on what it holds. A node whose key is removed from one
-// volume stops everything, so the whole node goes down, and not only its use of that volume.
+// A node that is alive and renews its lease may still not respond to a volume's coordinator, because its
+// client hangs or only the path between the two is cut. All nodes that need its leases and locks then wait.
+// The coordinator measures that wait while the LUN and the coordinator itself are healthy, and reports nodes
+// that exceed the limit. The leader declares such a node dead and fences it, which is the only proof that it
+// no longer uses its leases and locks. A node whose key is removed from one volume stops everything, so the
+// whole node goes down.
 
 // nodesBlocking returns the nodes that have blocked a volume for too long, if this node coordinates
 // it.
@@ -23,7 +23,7 @@ func nodesBlocking(s *pb.State, v *pb.Volume, l Local, have LocalVolume) []*pb.H
 	if !have.Coordinating || v.Coordinator != l.Node {
 		return nil
 	}
-	limit := longest(s).HeldUp()
+	limit := longestProfile(s).HeldUp()
 	var out []*pb.HeldUp
 	for _, id := range slices.Sorted(maps.Keys(have.Owing)) {
 		if n := s.Nodes[id]; n.GetState() == pb.NodeState_NODE_STATE_UP && have.Owing[id] >= limit && owesAtEpoch(v, n, have.Holders[id]) {
@@ -33,10 +33,10 @@ func nodesBlocking(s *pb.State, v *pb.Volume, l Local, have LocalVolume) []*pb.H
 	return out
 }
 
-// owesAtEpoch reports whether a node owes its answer at its present epoch. A node that was fenced and
-// is up again owes nothing for what it held before; the coordinator drops that (evictions). connected
-// is the epoch at which the node connected to the coordinator, or 0 if the coordinator still waits
-// for it after a takeover: then the node must have opened the volume at its present epoch.
+// owesAtEpoch reports whether a node's overdue response belongs to its current epoch. A node that was fenced
+// and is up again is not blamed for earlier leases, which the coordinator drops (see evictions). connected is
+// the epoch at which the node connected to the coordinator, or 0 if the coordinator still waits for it after
+// a takeover: then the node must have opened the volume at its current epoch.
 func owesAtEpoch(v *pb.Volume, n *pb.Node, connected uint64) bool {
 	if connected == 0 {
 		connected = v.Status[n.Id].GetNodeEpoch()
@@ -44,8 +44,8 @@ func owesAtEpoch(v *pb.Volume, n *pb.Node, connected uint64) bool {
 	return connected == n.Epoch
 }
 
-// longest returns the longest timings that any node may still use.
-func longest(s *pb.State) Profile {
+// longestProfile returns the longest timings that any node may still use.
+func longestProfile(s *pb.State) Profile {
 	p, err := ProfileOf(s)
 	if err != nil {
 		p = profiles[0]

@@ -30,7 +30,7 @@ type entry struct {
 
 // holding has the groups of one node, and their sums.
 type holding struct {
-	// groups are the machines that it owns or that are moving off it, sorted by name.
+	// groups are the VMs that the node owns or that are migrating off it, sorted by name.
 	groups []*pb.Group
 	// memory, in MiB, cpus and wanted are sums over its groups that should run, the cluster group
 	// included. volumes counts them by volume.
@@ -46,7 +46,7 @@ func HoldingsOf(s *pb.State) *Holdings {
 		e := entryOf(g)
 		h.counted[name] = e
 		h.count(name, e, 1)
-		for _, id := range e.keepers() {
+		for _, id := range e.listingNodes() {
 			n := h.node(id)
 			n.groups = append(n.groups, g)
 		}
@@ -66,8 +66,8 @@ func entryOf(g *pb.Group) entry {
 	}
 }
 
-// keepers returns the nodes that list a machine: its owner, and the source of its migration.
-func (e entry) keepers() []uint64 {
+// listingNodes returns the nodes under which a VM is indexed: its owner, and the source of its migration.
+func (e entry) listingNodes() []uint64 {
 	switch {
 	case e.g.Type == TypeCluster:
 		return nil
@@ -134,7 +134,7 @@ func (h *Holdings) follow(s *pb.State, name string) {
 }
 
 func (h *Holdings) list(e entry) {
-	for _, id := range e.keepers() {
+	for _, id := range e.listingNodes() {
 		n := h.node(id)
 		at, _ := slices.BinarySearchFunc(n.groups, e.g, byName)
 		n.groups = slices.Insert(n.groups, at, e.g)
@@ -142,7 +142,7 @@ func (h *Holdings) list(e entry) {
 }
 
 func (h *Holdings) unlist(e entry) {
-	for _, id := range e.keepers() {
+	for _, id := range e.listingNodes() {
 		n := h.node(id)
 		if at, is := slices.BinarySearchFunc(n.groups, e.g, byName); is {
 			n.groups = slices.Delete(n.groups, at, at+1)
@@ -173,7 +173,7 @@ func (h *Holdings) failingBack(s *pb.State) []*pb.Group {
 	for name := range h.away {
 		out = append(out, s.Groups[name])
 	}
-	slices.SortFunc(out, inTurn)
+	slices.SortFunc(out, comparePriority)
 	return out
 }
 
@@ -202,7 +202,7 @@ func (h *Holdings) needingOwner(s *pb.State) []*pb.Group {
 		}
 		return 1
 	}
-	slices.SortFunc(out, func(a, b *pb.Group) int { return cmp.Or(cmp.Compare(off(a), off(b)), inTurn(a, b)) })
+	slices.SortFunc(out, func(a, b *pb.Group) int { return cmp.Or(cmp.Compare(off(a), off(b)), comparePriority(a, b)) })
 	return out
 }
 
@@ -221,12 +221,12 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return nil, false
 	case *pb.Command_SiteAlive, *pb.Command_ReplicaDue, *pb.Command_ReplicaLate, *pb.Command_ReplicaReceive:
 		return nil, false
-	case *pb.Command_NodeUp: // which turns off groups with the priority no-auto-start
+	case *pb.Command_NodeUp: // this turns off groups with the priority no-auto-start
 		for _, g := range h.of(k.NodeUp.Node).groups {
 			names = append(names, g.Name)
 		}
 		return names, false
-	case *pb.Command_NodeDown, *pb.Command_PowerCut: // which end migrations
+	case *pb.Command_NodeDown, *pb.Command_PowerCut: // these end migrations
 		return slices.Sorted(maps.Keys(h.moving)), false
 	case *pb.Command_FenceProof, *pb.Command_NodeReport, *pb.Command_NodeDisk, *pb.Command_PathsReport, *pb.Command_ProfileReport,
 		*pb.Command_VolumeAssign, *pb.Command_VolumeReport, *pb.Command_WitnessHosted, *pb.Command_Note,
@@ -290,19 +290,19 @@ func onlyGroup(c *pb.Command) (name string, is bool) {
 		return k.StorageMoveFail.Group, true
 	case *pb.Command_StorageMoveEnd:
 		return k.StorageMoveEnd.Group, true
-	case *pb.Command_CheckpointCreate: // which interrupts a backup, as the next two do
+	case *pb.Command_CheckpointCreate: // this and the next two interrupt a backup
 		return k.CheckpointCreate.Group, true
 	case *pb.Command_CheckpointDelete:
 		return k.CheckpointDelete.Group, true
 	case *pb.Command_CheckpointsAdopt:
 		return k.CheckpointsAdopt.Group, true
-	case *pb.Command_CheckpointRevert: // which stops the machine
+	case *pb.Command_CheckpointRevert: // this stops the VM
 		return k.CheckpointRevert.Group, true
-	case *pb.Command_CheckpointsStep: // which may start it
+	case *pb.Command_CheckpointsStep: // this may start the VM
 		return k.CheckpointsStep.Group, true
 	case *pb.Command_DrainHold:
 		return k.DrainHold.Group, true
-	case *pb.Command_TaskBegin: // which may interrupt a backup
+	case *pb.Command_TaskBegin: // this may interrupt a backup
 		return k.TaskBegin.Machine, true
 	}
 	return "", false

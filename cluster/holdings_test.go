@@ -12,7 +12,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestHoldingsFollowMigrations: a machine that moves is its source's business until it
+// TestHoldingsFollowMigrations: a VM that moves is its source's business until it
 // has passed, and one that is stopped or removed needs nothing.
 func TestHoldingsFollowMigrations(t *testing.T) {
 	d := newDB(t)

@@ -9,9 +9,9 @@ import (
 	"quorate/internal/shell"
 )
 
-// A machine's settings are a file that anybody with the volume can copy or edit, and its saved memory has
-// settings of its own. So the owner claims the UUID and the MAC addresses in the database before it starts
-// a process with them. At most one group holds each, and a group that runs never loses them to another.
+// A VM's settings are a file that anyone with access to the volume can copy or edit, and its saved memory has
+// settings of its own. So the owner claims the UUID and the MAC addresses in the database before it starts a
+// process with them. At most one group holds each, and a running group never loses them to another.
 
 func (d *Database) applyIdentity(c *pb.Command) *pb.Result {
 	switch k := c.Kind.(type) {
@@ -36,13 +36,13 @@ func sharedIdentity(a, b *pb.MachineIdentity) string {
 	return ""
 }
 
-// mayHaveProcess reports whether a machine has a process, or its owner is making one.
+// mayHaveProcess reports whether a VM has a process, or its owner is making one.
 func mayHaveProcess(g *pb.Group) bool {
 	state := g.Status.GetState()
 	return g.Migration != nil || state != pb.GroupState_GROUP_STATE_OFFLINE && state != pb.GroupState_GROUP_STATE_FAILED
 }
 
-// IdentityUser returns a machine other than name that runs with a part of an identity, and that part.
+// IdentityUser returns a VM other than name that runs with a part of an identity, and that part.
 func IdentityUser(s *pb.State, name string, id *pb.MachineIdentity) (other, shared string) {
 	for _, g := range s.Groups {
 		if part := sharedIdentity(id, g.Identity); part != "" && g.Name != name && mayHaveProcess(g) && (other == "" || g.Name < other) {
@@ -52,7 +52,7 @@ func IdentityUser(s *pb.State, name string, id *pb.MachineIdentity) (other, shar
 	return other, shared
 }
 
-// ownedMachine returns the machine that a report of its owner names.
+// ownedMachine returns the VM that a report of its owner names.
 func (d *Database) ownedMachine(name string, epoch uint64) (*pb.Group, *pb.Result) {
 	switch g := d.s.Groups[name]; {
 	case g == nil || g.Type != TypeVM:
@@ -82,7 +82,7 @@ func (d *Database) groupIdentify(k *pb.GroupIdentify) *pb.Result {
 	return ok()
 }
 
-// LostFiles returns the files that were deleted under a machine that still runs with them.
+// LostFiles returns the files that were deleted under a VM that still runs with them.
 func LostFiles(g *pb.Group) []string {
 	if !mayHaveProcess(g) {
 		return nil
@@ -131,7 +131,7 @@ func (d *Database) forgetName(name string) {
 	}
 }
 
-// renameInLists renames a machine in the lists that formats before TrashFormat left as they were.
+// renameInLists renames a VM in the lists that formats before TrashFormat left as they were.
 func (d *Database) renameInLists(old, name string) {
 	if FormatOf(d.s) < TrashFormat {
 		return

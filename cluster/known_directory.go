@@ -6,7 +6,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// maxKnownDirectories is enough for two directories of each node, and for as many of nodes that were evicted.
+// maxKnownDirectories allows two directories for each node, and as many again for evicted nodes.
 const maxKnownDirectories = 256
 
 func (d *Database) applyKnownDirectory(c *pb.Command) *pb.Result {
@@ -23,8 +23,9 @@ func (d *Database) applyKnownDirectory(c *pb.Command) *pb.Result {
 	return ok()
 }
 
-// ExpectedDirectories returns what a node should find at a path of its configuration: what a node of its name has found there, and
-// the shares that other nodes have there. A directory on another node's own disk says nothing about this node.
+// ExpectedDirectories returns the directories that a node should find at a configured path: those that a node
+// of the same name found there earlier, and the shares that other nodes have there. Other nodes' local
+// directories are irrelevant.
 func ExpectedDirectories(s *pb.State, node, path string) (out []*pb.KnownDirectory) {
 	members, nodesWithID := map[string]bool{}, map[string]int{}
 	for _, n := range s.Nodes {

@@ -12,9 +12,10 @@ import (
 type Leadership struct {
 	Leads                 bool
 	Term, Applied, Commit uint64
-	// Since is when it became leader. LastQuorum is when a majority last followed it. Quiet is for
-	// how long before Since no voter would vote, by its timings. Silence is for how long those
-	// that voted had heard no leader, as they measured it. Untimed: one of them did not say.
+	// Since is when the voter became leader. LastQuorum is when a majority last acknowledged it. Quiet is how
+	// long before Since no voter would have voted, according to its timings. Silence is how long those that
+	// voted had heard from no leader, as they measured it. Untimed is true if one of them did not report that
+	// time.
 	Since, LastQuorum time.Time
 	Quiet, Silence    time.Duration
 	Untimed           bool
@@ -39,7 +40,7 @@ func (l Leadership) MayDecide(now time.Time, p Profile) bool {
 	return l.Leads && l.Applied >= l.Commit && now.Sub(l.LastQuorum) < p.Election/2
 }
 
-// caughtUpWithin is the number of entries by which a member may lag and still count as up to date.
+// caughtUpWithin is the number of entries by which a member may lag and still are considered up to date.
 const caughtUpWithin = 64
 
 // CaughtUp reports whether a member other than the leader is up to date. active: it was heard
@@ -73,9 +74,9 @@ func DecisionLane(c *pb.Command) string {
 // Follows reports whether the leader was heard recently enough to rely on it.
 func (p Profile) Follows(now, heard time.Time) bool { return now.Sub(heard) < p.Election/2 }
 
-// HoldsRenewal reports whether a node lets a request for a lease that it cannot grant wait, for one
-// LeaseBeat at most: it may be the leader in a moment, and the lease would be running out until
-// the next request. heard is when its leader was last heard.
+// HoldsRenewal reports whether a node should hold a lease request that it cannot grant, for at most one
+// LeaseBeat. The node may become leader shortly, and the lease would keep running down until the next
+// request. heard is when its leader was last heard from.
 func (p Profile) HoldsRenewal(now time.Time, lead Leadership, heard time.Time) bool {
 	if lead.Leads {
 		return lead.LastQuorum.IsZero() || lead.Applied < lead.Commit
@@ -94,7 +95,7 @@ type Leases struct {
 	diskFaults map[uint64]string
 }
 
-// NewLeases returns one without any requests.
+// NewLeases returns an empty lease table.
 func NewLeases(p Profile) *Leases {
 	return &Leases{profile: p, renewed: map[uint64]time.Time{}, granted: map[uint64]time.Time{}, diskFaults: map[uint64]string{}}
 }
@@ -138,7 +139,7 @@ func (l *Leases) Renew(now time.Time, lead Leadership, s *pb.State, node, epoch 
 	return LeaseAnswer{Age: age, Lease: lease}
 }
 
-// begin drops what is from an earlier term as leader.
+// begin discards the state of an earlier leader term.
 func (l *Leases) begin(term uint64) {
 	if l.term != term {
 		l.term = term

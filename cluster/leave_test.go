@@ -71,7 +71,7 @@ func TestDeadNodeIsRemovedOnlyWhenFenced(t *testing.T) {
 	d.must(leave(2, false))
 	d.refused(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 2}}}, "has ")
 	now := t0.Add(time.Minute)
-	for range 4 { // lease over, then machine and volume go, then the node
+	for range 4 { // lease over, then VM and volume go, then the node
 		for _, cmd := range c.Step(input(d, now, Heard{})).Commands {
 			d.must(cmd)
 		}
@@ -92,7 +92,7 @@ func TestDeadNodeIsRemovedOnlyWhenFenced(t *testing.T) {
 	}
 }
 
-// TestLeavingIsGivenUp: a node that could not be removed goes on.
+// TestLeavingIsGivenUp: a node that could not be removed continues.
 func TestLeavingIsGivenUp(t *testing.T) {
 	d := newDB(t)
 	d.must(down(2, 1))

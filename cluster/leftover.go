@@ -7,7 +7,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// A storage move ends with the removal of the copy that the VM does not use. If that volume does not answer, the move ends anyway,
+// A storage move ends with the removal of the copy that the VM does not use. If that volume does not respond, the move ends anyway,
 // so that it holds up nothing else, and the directory is recorded as a leftover.
 
 // RemoveLeftover removes the directory that a storage move has left on a volume, and reports that.
@@ -19,8 +19,8 @@ type RemoveLeftover struct {
 // Lane implements Action.
 func (a RemoveLeftover) Lane() string { return fmt.Sprintf("leftover/%d", a.Move) }
 
-// leftovers returns the leftovers that a node removes: those on volumes that no node with a lower ID can use.
-func leftovers(s *pb.State, l Local) (out []Action) {
+// leftoverActions returns the leftovers that a node removes: those on volumes that no node with a lower ID can use.
+func leftoverActions(s *pb.State, l Local) (out []Action) {
 	for _, left := range s.Leftovers {
 		if l.Lease && Usable(l, left.Volume) && firstUserOf(s, s.Volumes[left.Volume]) == l.Node {
 			out = append(out, RemoveLeftover{Volume: left.Volume, Folder: left.Folder, Move: left.Move})

@@ -8,16 +8,15 @@ import (
 	"quorate/internal/mutant"
 )
 
-// A LUN may be unavailable while an array is repaired, or for good. No node can remove the key of a
-// lost node there, and no node can write there. So the fence on that LUN stays incomplete, and only
-// what needs the LUN waits for it: groups on other volumes start again, the node can come back or
-// be evicted, and the volume can be removed.
+// A LUN may be unavailable while an array is repaired, or permanently. No node can remove a lost node's key
+// from it, and no node can write to it. So fencing on that LUN stays incomplete, and only what needs the LUN
+// waits: groups on other volumes restart, the node can return or be evicted, and the volume can be removed.
 //
-// The volume then has a LeftKey for each key that must still be removed. When the LUN is back, a
-// node that reaches it removes the key. Or the owner of the key opens the volume again, and first
-// ends its own writes that are still in flight.
+// The volume then has a LeftKey for each key that must still be removed. When the LUN is back, a node that
+// reaches it removes the key. Alternatively the key's owner reopens the volume, and first aborts its own
+// writes that are still in flight.
 
-// lostFormat is the first format of the database with these rules.
+// lostFormat is the first database format with the rules for lost LUNs.
 const lostFormat = 9
 
 // Abandoned is the state, in the database, of a volume on a node that has closed it for removal
@@ -118,9 +117,9 @@ func (d *Database) keyRemoved(c *pb.Command, k *pb.FenceProof) bool {
 	return true
 }
 
-// opened records that a node uses a volume at its present epoch. Before it opened the LUN, it ended
+// recordOpened records that a node uses a volume at its current epoch. Before it opened the LUN, it ended
 // its own writes that were still in flight.
-func opened(v *pb.Volume, n *pb.Node) {
+func recordOpened(v *pb.Volume, n *pb.Node) {
 	if st := v.Status[n.Id].GetState(); len(v.LeftKeys) > 0 && (st == "direct" || st == "paused") {
 		v.LeftKeys = slices.DeleteFunc(v.LeftKeys, func(k *pb.LeftKey) bool { return k.Node == n.Id })
 	}
@@ -180,14 +179,14 @@ func (d *Database) lunLost(node uint64, volume string) bool {
 	return d.s.Nodes[node].GetState() == pb.NodeState_NODE_STATE_DOWN && LostToAll(d.s, d.s.Volumes[volume])
 }
 
-// lostForGood reports whether a machine ended with its node and no other node can take it over and
+// lostForGood reports whether a VM ended with its node and no other node can take it over and
 // report it off, because no node reaches its LUN.
 func lostForGood(s *pb.State, g *pb.Group) bool {
 	n := s.Nodes[g.Owner]
 	return n.GetState() != pb.NodeState_NODE_STATE_UP && (n == nil || DoesNotAnswer(n.Fence)) && LostToAll(s, s.Volumes[g.Volume])
 }
 
-// reportUnreached reports that a volume is not open on this node because its LUN does not answer.
+// reportUnreached reports that a volume is not open on this node because its LUN does not respond.
 func reportUnreached(me *pb.Node, l Local, v *pb.Volume) []Action {
 	why, lost := l.Unreached[v.Name]
 	if st := v.Status[l.Node]; !lost || st.GetState() == PathLost && st.Reason == why && st.NodeEpoch == me.Epoch && st.Unopened {
@@ -198,12 +197,12 @@ func reportUnreached(me *pb.Node, l Local, v *pb.Volume) []Action {
 	}}}}}
 }
 
-// StopsPartly returns an error if the format of the database does not allow a node to report that
+// StopsPartly returns an error if the database format does not allow a node to report that
 // it stopped except on some disks.
 func StopsPartly(s *pb.State) error { return Has(s, lostFormat) }
 
-// SaidStopped reports whether the database already has it that a node stopped, except for writes to
-// these disks that may still be in flight.
+// SaidStopped reports whether the database already records that a node stopped, except for writes to the
+// given disks that may still be in flight.
 func SaidStopped(s *pb.State, node uint64, unsettled []string) bool {
 	n := s.Nodes[node]
 	return n.GetState() == pb.NodeState_NODE_STATE_DOWN && DoesNotAnswer(n.Fence) && !slices.ContainsFunc(n.Fence.Disks, func(disk string) bool {

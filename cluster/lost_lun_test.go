@@ -77,7 +77,7 @@ func TestNodeIsFencedWhereALUNIsReached(t *testing.T) {
 }
 
 // TestNodeThatStoppedButForALUNSaysSo: its word counts for the disks to which nothing of it is
-// under way.
+// in progress.
 func TestNodeThatStoppedButForALUNSaysSo(t *testing.T) {
 	d := dbWithTwoDisks(t)
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true, Unsettled: []string{"w"}}}})
@@ -89,7 +89,7 @@ func TestNodeThatStoppedButForALUNSaysSo(t *testing.T) {
 }
 
 // TestMachineOnALostLUNCanBeGivenUp: its node is dead, and no other can take it. An administrator
-// can stop and remove it all the same, and then its volume.
+// can stop and remove it anyway, and then its volume.
 func TestMachineOnALostLUNCanBeGivenUp(t *testing.T) {
 	remove := &pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: "sql"}}}
 	for _, evicted := range []bool{false, true} {

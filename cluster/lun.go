@@ -38,7 +38,7 @@ func unreachedLUN(s *pb.State, g *pb.Group, node uint64) string {
 }
 
 // OnlyElsewhere reports whether the owner of a group has no path to its LUN, and another possible
-// owner has one. Then failed resources need not be restarted on the present owner.
+// owner has one. Then failed resources need not be restarted on the current owner.
 func OnlyElsewhere(s *pb.State, g *pb.Group) bool {
 	return disarmed(s) == nil && unreachedLUN(s, g, g.Owner) != "" && slices.ContainsFunc(PossibleOwners(s, g), func(n *pb.Node) bool {
 		return n.Id != g.Owner && accepting(n) && roleLacks(s, g, n.Id) == ""

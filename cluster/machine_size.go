@@ -6,12 +6,12 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// SizeFormat is the first format of the database in which placement counts the memory and
-// processors that a machine was started with, and a stop command can give the guest more time than
+// SizeFormat is the first database format in which placement counts the memory and
+// CPUs that a VM was started with, and a stop command can give the guest more time than
 // its settings.
 const SizeFormat = 11
 
-// resize sets what the machine of a group needs of a node.
+// resize sets the memory and vCPUs that a group's VM needs.
 func resize(g *pb.Group, size *pb.MachineSize) {
 	if size == nil {
 		return
@@ -22,9 +22,9 @@ func resize(g *pb.Group, size *pb.MachineSize) {
 	}
 }
 
-// updateSize takes over the size that the owner of a group has reported. Somebody may have edited
-// the settings of the machine: while it runs, it keeps the size that it was started with, and gets
-// the new one at its next start. A saved machine also keeps its size.
+// updateSize adopts the size that a group's owner has reported. If the VM's settings were edited, a running
+// VM keeps the size that it was started with and gets the new one at its next start. A saved VM also keeps
+// its size.
 func (d *Database) updateSize(g *pb.Group) {
 	switch st := g.Status; {
 	case FormatOf(d.s) < SizeFormat || g.Saved != nil:
@@ -36,7 +36,7 @@ func (d *Database) updateSize(g *pb.Group) {
 	}
 }
 
-// applyNextSize gives a machine that starts again the size of its settings, unless it is saved.
+// applyNextSize gives a VM that starts again the size of its settings, unless it is saved.
 func (d *Database) applyNextSize(g *pb.Group) {
 	if g.Saved != nil {
 		return
@@ -52,7 +52,7 @@ func (d *Database) updateAllSizes() {
 	}
 }
 
-// setStartSize sets the size of a machine that is off from the command that starts it.
+// setStartSize sets the size of a VM that is off from the command that starts it.
 func (d *Database) setStartSize(g *pb.Group, k *pb.GroupDesire) {
 	if k.Desire == pb.Desire_DESIRE_STARTED && g.Desire != pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE && g.Saved == nil && k.Size != nil {
 		resize(g, k.Size)
@@ -60,8 +60,8 @@ func (d *Database) setStartSize(g *pb.Group, k *pb.GroupDesire) {
 	}
 }
 
-// localSize returns what a node reports about the size of a machine: that of its process, and that
-// of its next start if it differs. For a machine that is off it is the size of its settings. If the
+// localSize returns what a node reports about the size of a VM: that of its process, and that
+// of its next start if it differs. For a VM that is off it is the size of its settings. If the
 // node has not read them yet, the last report stays valid.
 func localSize(l Local, g *pb.Group) (size, next *pb.MachineSize) {
 	m, here := l.Machines[g.Name]

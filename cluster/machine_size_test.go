@@ -54,8 +54,8 @@ func TestMachineCountsWithWhatItHas(t *testing.T) {
 	has("it is to start, and was changed just now", 2048, 4, "a")
 }
 
-// TestSavedMachineCountsWithWhatItHad: it goes on with that, whatever its settings say by now. By those it
-// may have no room on any node.
+// TestSavedMachineCountsWithWhatItHad: it continues with that, whatever its settings say by now. By those it
+// may have no capacity on any node.
 func TestSavedMachineCountsWithWhatItHad(t *testing.T) {
 	d := newDB(t)
 	g := d.State().Groups["sql"]
@@ -110,7 +110,7 @@ func reportsOf(d *db, l Local) (out []*pb.GroupStatus) {
 	return out
 }
 
-// TestChangedSettingsAreReportedOnce, of a machine that runs and of one that is off; how it came to be off
+// TestChangedSettingsAreReportedOnce, of a VM that runs and of one that is off; how it came to be off
 // stays known.
 func TestChangedSettingsAreReportedOnce(t *testing.T) {
 	d := newDB(t)

@@ -99,7 +99,7 @@ func TestAssignmentIsNotProposedTwice(t *testing.T) {
 	}
 }
 
-// BenchmarkController64 is one step where all is well.
+// BenchmarkController64 is one step where all is healthy.
 func BenchmarkController64(b *testing.B) {
 	in, c := many(), NewController(normal)
 	for b.Loop() {

@@ -7,9 +7,9 @@ import (
 	"quorate/migration"
 )
 
-// TestMemoryOfBeforeRunsNoMore: a target that has a machine's whole memory may let it run
+// TestMemoryOfBeforeRunsNoMore: a target that has a VM's whole memory may let it run
 // after the switch of that migration and in no other case: not when the move was called
-// off, and not when the machine failed over to that very node since.
+// off, and not when the VM failed over to that very node since.
 func TestMemoryOfBeforeRunsNoMore(t *testing.T) {
 	const node, epoch = 1, 1
 	start := func(d *db) uint64 {
@@ -34,7 +34,7 @@ func TestMemoryOfBeforeRunsNoMore(t *testing.T) {
 	second := start(d)
 	look(d, id, migration.OwnerElse, migration.OwnerPeer)
 	look(d, second, migration.OwnerPeer, migration.OwnerPeer)
-	// The source dies, and the machine fails over to the target.
+	// The source dies, and the VM fails over to the target.
 	d.must(down(2, 1))
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_SAID_STOPPED, ""))
 	d.must(assign(1, node))

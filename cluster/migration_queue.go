@@ -9,17 +9,17 @@ import (
 	"quorate/migration"
 )
 
-// The number of machines that may leave or enter a node at once: defaultMoves if nothing is set,
+// The number of VMs that may leave or enter a node at once: defaultMoves if nothing is set,
 // and at most MaxMovesAtOnce.
 const (
 	defaultMoves   = 2
 	MaxMovesAtOnce = 16
 )
 
-// MovesOut returns how many machines may leave a node at once.
+// MovesOut returns how many VMs may leave a node at once.
 func MovesOut(s *pb.State) int { return atOnce(s.GetCluster().GetMigration().GetOut()) }
 
-// MovesIn returns how many machines may enter a node at once.
+// MovesIn returns how many VMs may enter a node at once.
 func MovesIn(s *pb.State) int { return atOnce(s.GetCluster().GetMigration().GetIn()) }
 
 func atOnce(n uint32) int {
@@ -29,7 +29,7 @@ func atOnce(n uint32) int {
 	return int(n)
 }
 
-// migrationOptions returns what is wrong with the options of a migration.
+// migrationOptions validates the options of a migration.
 func migrationOptions(o *pb.MigrationOptions) error {
 	if o.GetStreams() > migration.MaxStreams {
 		return fmt.Errorf("%d streams are too many: the limit is %d", o.GetStreams(), migration.MaxStreams)
@@ -49,7 +49,7 @@ func migrationOptions(o *pb.MigrationOptions) error {
 	return nil
 }
 
-// maxRate is the highest bandwidth, in bytes a second.
+// maxRate is the highest bandwidth, in bytes per second.
 const maxRate = 1 << 40
 
 // Queued is a migration in the queue.
@@ -70,7 +70,7 @@ func migrationQueue(s *pb.State, h *Holdings) []Queued {
 	for _, g := range h.migrating(s) {
 		out = append(out, Queued{Group: g.Name, Migration: g.Migration})
 	}
-	urgent := func(q Queued) int { return urgency(s.Groups[q.Group]) }
+	urgent := func(q Queued) int { return priorityRank(s.Groups[q.Group]) }
 	slices.SortFunc(out, func(a, b Queued) int {
 		if x, y := a.Migration.Begun, b.Migration.Begun; x != y {
 			if x {
@@ -120,15 +120,15 @@ func (q *queue) take(m *pb.Migration) {
 func (q *queue) blocked(m *pb.Migration) string {
 	name := func(id uint64) string { return cmp.Or(q.s.Nodes[id].GetName(), fmt.Sprintf("node %d", id)) }
 	if n := MovesOut(q.s); q.out[m.From] >= n {
-		return fmt.Sprintf("%s is already sending %d, which is the limit", name(m.From), n)
+		return fmt.Sprintf("%s already has %d outgoing migrations, which is the limit", name(m.From), n)
 	}
 	if n := MovesIn(q.s); q.in[m.To] >= n {
-		return fmt.Sprintf("%s is already receiving %d, which is the limit", name(m.To), n)
+		return fmt.Sprintf("%s already has %d incoming migrations, which is the limit", name(m.To), n)
 	}
 	return ""
 }
 
-// turns returns the waiting migrations from a node that may begin, by machine, and the next one of
+// turns returns the waiting migrations from a node that may begin, by VM, and the next one of
 // the others, whose target may be prepared while it waits. There is no next one if a prepared
 // migration already waits.
 func turns(s *pb.State, h *Holdings, l Local) (begin map[string]*pb.Migration, next string) {
@@ -146,7 +146,7 @@ func turns(s *pb.State, h *Holdings, l Local) (begin map[string]*pb.Migration, n
 			next = w.Group
 		}
 	}
-	if prepared || len(begin) > 0 { // those that begin are prepared first
+	if prepared || len(begin) > 0 { // migrations that may begin are prepared first
 		next = ""
 	}
 	return begin, next

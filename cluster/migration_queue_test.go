@@ -10,7 +10,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// movers is a cluster with three nodes and machines m0 to m7 that run on
+// movers is a cluster with three nodes and VMs m0 to m7 that run on
 // node 2, all of which are to move, the first four to node 1 and the others to node 3.
 func movers(t *testing.T, set *pb.MigrationSettings) *db {
 	d := newDB(t)
@@ -38,7 +38,7 @@ func movers(t *testing.T, set *pb.MigrationSettings) *db {
 }
 
 // moves is what node 2 does about migrations: begins (with a question mark), drives, and
-// prepares (in brackets). Some machines are in its hands.
+// prepares (in brackets). Some VMs are in its hands.
 func moves(d *db, inHand ...string) string {
 	l := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Machines: map[string]LocalMachine{}, Volumes: map[string]LocalVolume{"Volume1": {State: "direct"}}, Moving: map[string]bool{}}
 	for name := range d.s.Groups {
@@ -79,7 +79,7 @@ func TestMigrationsWaitForOneAnother(t *testing.T) {
 	d.must(begin(d, "m7"))
 	d.must(begin(d, "m0"))
 	d.must(begin(d, "m0")) // again is the same
-	d.refused(begin(d, "m1"), "s2 is already sending 2, which is the limit")
+	d.refused(begin(d, "m1"), "s2 already has 2 outgoing migrations, which is the limit")
 	if got := moves(d); got != "m0 (m1) m7" {
 		t.Fatalf("two are under way: %s", got)
 	}
@@ -106,7 +106,7 @@ func TestMigrationsDoNotBlockOthers(t *testing.T) {
 	}
 	d.must(begin(d, "m0"))
 	d.must(begin(d, "m7"))
-	d.refused(begin(d, "m1"), "s1 is already receiving 1, which is the limit")
+	d.refused(begin(d, "m1"), "s1 already has 1 incoming migrations, which is the limit")
 	if got := moves(d); got != "m0 (m1) m7" {
 		t.Fatal(got)
 	}
@@ -165,7 +165,7 @@ func TestNetworksForMigrationHaveAnOrder(t *testing.T) {
 		return &pb.Command{Kind: &pb.Command_NetworkSet{NetworkSet: &pb.NetworkSet{Network: name, MigrationOrder: &pb.MigrationOrder{Order: order}}}}
 	}
 	d.must(set("A", 1))
-	d.refused(set("B", 1), "A already has number 1")
+	d.refused(set("B", 1), "A already has migration order 1")
 	d.must(set("B", 2))
 	d.must(set("A", 0))
 	d.must(set("B", 1))

@@ -14,7 +14,7 @@ import (
 const (
 	// migrationYieldsAfter is how long a migration copies before its rate is judged.
 	migrationYieldsAfter = 10 * time.Second
-	// slowMigration is the remaining time from which on a migration is worth repeating for a backup.
+	// slowMigration is the remaining time from which a migration is worth repeating for a backup.
 	slowMigration = 30 * time.Second
 )
 
@@ -26,10 +26,10 @@ func passesQueuedMove(op pb.Operation) bool {
 	return op == opBackup || op == opReplication || op == opSettingsChange || op == opDiskChange
 }
 
-// keepsInQueue returns the operation for which a migration or a storage move must not leave its queue. A change that still waits is
-// one too: the move would keep it waiting until it is refused.
+// keepsInQueue returns the operation that keeps a migration or storage move in its queue. That includes a
+// change that is still waiting, because the move would delay it until it is refused.
 func keepsInQueue(s *pb.State, g *pb.Group, op pb.Operation) (activity, bool) {
-	if claim, held := claimHolding(s, g.Name, op); held {
+	if claim, held := blockingClaim(s, g.Name, op); held {
 		return claim, true
 	}
 	if FormatOf(s) < TaskFormat {
@@ -58,20 +58,20 @@ func staysQueued(s *pb.State, g *pb.Group, op pb.Operation) bool {
 	return kept || FormatOf(s) < TaskFormat && CaptureOpen(g)
 }
 
-// mayPrepare reports whether the target of a queued migration may be started ahead of its turn. That takes the VM's lane, and fixes
-// its settings.
+// mayPrepare reports whether the target of a queued migration may be started ahead of its turn. Preparing
+// occupies the VM's lane and freezes its settings.
 func mayPrepare(s *pb.State, g *pb.Group) bool {
 	return FormatOf(s) < TaskFormat || !CaptureOpen(g) && len(g.Backups.GetJobs()) == 0 && !staysQueued(s, g, opMigration)
 }
 
-// migrationYields returns the action that ends the present attempt of a migration from this node, if another operation needs the VM.
+// migrationYields returns the action that ends the current attempt of a migration from this node, if another operation needs the VM.
 func migrationYields(s *pb.State, h *Holdings, l Local, g *pb.Group) []Action {
 	switch {
 	case FormatOf(s) < TaskFormat:
 	case CaptureOpen(g), !g.Migration.Begun && !mayPrepare(s, g):
 		return []Action{CancelMove{Group: g.Name, Yield: true}} // only its target is prepared
 	case g.Migration.Begun && isSlowMigration(s, g, l.WallMS):
-		// Schedules interrupt it only once, so that they cannot keep it from ever ending.
+		// Scheduled backups interrupt a migration only once, so that they cannot starve it.
 		j := readyBackup(s, l, g, h.of(l.Node).groups, func(j *pb.BackupJob) bool { return j.Schedule == "" || g.Migration.YieldedTo == 0 })
 		if j != nil {
 			return []Action{CancelMove{Group: g.Name, Yield: true, Backup: j.Id}}
@@ -80,8 +80,8 @@ func migrationYields(s *pb.State, h *Holdings, l Local, g *pb.Group) []Action {
 	return nil
 }
 
-// isSlowMigration reports whether a migration is less than half done, and needs long for the rest. That of a node that is drained
-// does not count: the node's maintenance must not wait for a backup.
+// isSlowMigration reports whether a migration is less than half done and needs long for the rest. Migrations
+// for a drain are excluded, because node maintenance must not wait for a backup.
 func isSlowMigration(s *pb.State, g *pb.Group, nowMS int64) bool {
 	ran := time.Duration(nowMS-g.Migration.BegunMs) * time.Millisecond
 	if g.Migration.BegunMs == 0 || ran < migrationYieldsAfter || draining(s.Nodes[g.Owner]) {

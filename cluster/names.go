@@ -9,11 +9,11 @@ import (
 	"quorate/resources"
 )
 
-// formatNames is the first format of the database in which names may be in any script and have
+// formatNames is the first database format in which names may be in any script and have
 // spaces, and two things of a kind cannot have names that differ only in case.
 const formatNames = 11
 
-// CheckName refuses what cannot be the name of a cluster, a node or a processor model. Programs
+// CheckName refuses what cannot be the name of a cluster, a node or a CPU model. Programs
 // read these names: DNS, certificates, command lines.
 func CheckName(what, name string) error {
 	if name == "" || len(name) > maxName {
@@ -22,14 +22,13 @@ func CheckName(what, name string) error {
 	for i, r := range name {
 		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
 		if !letter && (i == 0 || r != '-' && r != '_' && r != '.') {
-			return fmt.Errorf("the name of a %s begins with a letter or digit and goes on with letters, digits, '-', '_' and '.': %q does not", what, name)
+			return fmt.Errorf("the name of a %s must begin with a letter or digit and contain only letters, digits, '-', '_' and '.': %q does not", what, name)
 		}
 	}
 	return nil
 }
 
-// CheckLabel refuses what cannot be the name of anything else: a machine, a group, a volume, a rule
-// and so on.
+// CheckLabel validates the name of a VM, group, volume, rule or similar object.
 func CheckLabel(s *pb.State, what, name string) error {
 	asBefore, err := CheckName(what, name), resources.CheckLabel(name)
 	switch {

@@ -104,11 +104,11 @@ func (d *Database) networkSet(c *pb.Command, k *pb.NetworkSet) *pb.Result {
 		role = k.Role
 	}
 	if place := max(k.MigrationOrder.GetOrder(), n.MigrationOrder); place > 0 && role == pb.NetworkRole_NETWORK_ROLE_NONE && (k.MigrationOrder == nil || k.MigrationOrder.Order > 0) {
-		return refuse(pb.Code_CODE_REFUSED, "the cluster does not use %s (its role is none), so no machine can move over it: set another role, or 0 as its number for migration", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, "the cluster does not use %s (its role is none), so it cannot carry migrations: set another role, or set its migration order to 0", n.Name)
 	}
 	for _, other := range d.s.Networks {
 		if o := k.MigrationOrder.GetOrder(); o != 0 && other != n && other.MigrationOrder == o {
-			return refuse(pb.Code_CODE_REFUSED, "%s already has number %d for migration: give it another number first, or 0 for none", other.Name, o)
+			return refuse(pb.Code_CODE_REFUSED, "%s already has migration order %d: give it another number first, or 0 for none", other.Name, o)
 		}
 	}
 	if k.Role != pb.NetworkRole_NETWORK_ROLE_UNSPECIFIED && k.Role != n.Role {
@@ -127,7 +127,7 @@ func (d *Database) networkSet(c *pb.Command, k *pb.NetworkSet) *pb.Result {
 		n.Metric = k.Metric
 	}
 	if o := k.MigrationOrder; o != nil && o.Order != n.MigrationOrder {
-		d.event(c, Info, "network-set", n.Name, "the number of %s for migration is now %d, it was %d", n.Name, o.Order, n.MigrationOrder)
+		d.event(c, Info, "network-set", n.Name, "the migration order of %s is now %d, it was %d", n.Name, o.Order, n.MigrationOrder)
 		n.MigrationOrder = o.Order
 	}
 	n.Kept = n.Kept || k.Role != pb.NetworkRole_NETWORK_ROLE_UNSPECIFIED || k.Metric != 0
@@ -138,7 +138,7 @@ func (d *Database) networkSet(c *pb.Command, k *pb.NetworkSet) *pb.Result {
 // the cluster without clients.
 func (d *Database) mayHaveRole(n *pb.Network, role pb.NetworkRole) *pb.Result {
 	if OnNetwork(n.Subnet, d.s.Cluster.Address) && role != pb.NetworkRole_NETWORK_ROLE_CLUSTER_AND_CLIENT {
-		return refuse(pb.Code_CODE_REFUSED, "the cluster's address %s lies on %s, so its role is cluster-and-client: move the address first with `clusterctl cluster set --ip`", d.s.Cluster.Address, n.Name)
+		return refuse(pb.Code_CODE_REFUSED, "the cluster's address %s is on %s, so its role must be cluster-and-client: move the address first with `clusterctl cluster set --ip`", d.s.Cluster.Address, n.Name)
 	}
 	if role != pb.NetworkRole_NETWORK_ROLE_NONE {
 		return nil
@@ -146,7 +146,7 @@ func (d *Database) mayHaveRole(n *pb.Network, role pb.NetworkRole) *pb.Result {
 	ids := slices.Sorted(maps.Keys(d.s.Nodes))
 	for i, a := range ids {
 		for _, b := range ids[i+1:] {
-			if !d.joined(a, b, n.Subnet) {
+			if !d.shareOtherNetwork(a, b, n.Subnet) {
 				return refuse(pb.Code_CODE_REFUSED, "%s and %s have no other network for the cluster than %s", d.nodeName(a), d.nodeName(b), n.Name)
 			}
 		}
@@ -154,8 +154,8 @@ func (d *Database) mayHaveRole(n *pb.Network, role pb.NetworkRole) *pb.Result {
 	return nil
 }
 
-// joined reports whether two nodes share another network of the cluster than but.
-func (d *Database) joined(a, b uint64, but string) bool {
+// shareOtherNetwork reports whether two nodes share a cluster network other than but.
+func (d *Database) shareOtherNetwork(a, b uint64, but string) bool {
 	for subnet, n := range d.s.Networks {
 		if subnet != but && n.Role != pb.NetworkRole_NETWORK_ROLE_NONE && hasAddress(d.s.Nodes[a], subnet) && hasAddress(d.s.Nodes[b], subnet) {
 			return true
@@ -298,7 +298,7 @@ func carriesSAN(s *pb.State, subnet string) bool {
 	return false
 }
 
-// OnNetwork reports whether an address lies on a subnet.
+// OnNetwork reports whether an address is in a subnet.
 func OnNetwork(subnet, ip string) bool {
 	prefix, err := netip.ParsePrefix(subnet)
 	addr, err2 := netip.ParseAddr(ip)

@@ -129,7 +129,7 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	d.refused(report(2), "epoch")
 }
 
-// TestNodedIsToldWhomToAsk: noded is configured anew when nodes or addresses
+// TestNodedIsToldWhomToAsk: noded is configured again when nodes or addresses
 // change, not only with a new epoch.
 func TestNodedIsToldWhomToAsk(t *testing.T) {
 	d := networked(t)

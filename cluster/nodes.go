@@ -6,7 +6,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// DiskURL is where a node reaches a disk.
+// DiskURL returns the URL at which a node reaches a disk.
 func DiskURL(d *pb.Disk, node uint64) string {
 	if u := d.GetNodeUrls()[node]; u != "" {
 		return u
@@ -14,7 +14,7 @@ func DiskURL(d *pb.Disk, node uint64) string {
 	return d.GetUrl()
 }
 
-// SortedNodes are all nodes in the order of their numbers.
+// SortedNodes returns all nodes, sorted by ID.
 func SortedNodes(s *pb.State) []*pb.Node {
 	var out []*pb.Node
 	for _, n := range s.Nodes {
@@ -24,5 +24,5 @@ func SortedNodes(s *pb.State) []*pb.Node {
 	return out
 }
 
-// NodeName is the name of a node, or nothing where there is none of this number.
+// NodeName returns the name of a node, or "" if there is no node with this ID.
 func NodeName(s *pb.State, id uint64) string { return s.Nodes[id].GetName() }

@@ -34,15 +34,16 @@ const (
 // Overlap is what happens to a new operation on a VM while another one is in progress.
 type Overlap byte
 
-// The answers of the table, by their letters in it.
+// The entries of the overlap table, each with its letter.
 const (
-	// Beside: both run at the same time.
+	// Beside: both operations run concurrently.
 	Beside Overlap = 'b'
-	// Waits: the new one begins when the other has ended.
+	// Waits: the new operation begins when the running one has ended.
 	Waits Overlap = 'w'
-	// Interrupts: the other one is ended first. A backup, a replication and a merge are repeated later.
+	// Interrupts: the running operation is aborted first. A backup, a replication or a merge is repeated
+	// later.
 	Interrupts Overlap = 'i'
-	// Refused: the new one changes nothing, and its caller is told what is in the way.
+	// Refused: the new operation is rejected with an error that names the running one.
 	Refused Overlap = 'R'
 )
 
@@ -50,7 +51,8 @@ const (
 type operation struct {
 	// name is for scripts. noun and participle are for sentences: "the NOUN of web", "web cannot be PARTICIPLE".
 	name, noun, participle string
-	// overlaps is its row of the table: one letter for each operation that is asked for while this one is in progress.
+	// overlaps is the operation's row of the overlap table: one letter for each operation that may be
+	// requested while this one is in progress.
 	overlaps string
 	kind     operationKind
 }
@@ -61,7 +63,7 @@ type operationKind int
 const (
 	// byOwner: a command sets fields of the VM's group, and its owner's agent acts on them.
 	byOwner operationKind = iota
-	// byHandler: the node that was asked runs it, under a claim (TaskBegin).
+	// byHandler: the node that received the request runs the operation, under a claim (TaskBegin).
 	byHandler
 	// byHandlerWhileOff is byHandler for a VM that must be off, if it exists.
 	byHandlerWhileOff

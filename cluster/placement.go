@@ -14,8 +14,8 @@ import (
 // longer than the commits.
 const maxAssigned = 64
 
-// groups gives another owner to groups whose owner is lost or cannot start them.
-func (c *Controller) groups(in Input) []*pb.Command {
+// reassignGroups gives another owner to groups whose owner is lost or cannot start them.
+func (c *Controller) reassignGroups(in Input) []*pb.Command {
 	var out []*pb.Command
 	var candidates []resources.Candidate
 	given := placing{s: in.State, now: map[string]uint64{}, wallMS: in.WallMS}
@@ -46,7 +46,7 @@ func (c *Controller) groups(in Input) []*pb.Command {
 			continue
 		}
 		given.now[g.Name] = p.Node
-		for i := range candidates { // the placed group needs room on its new node, and frees it on the old one
+		for i := range candidates { // the placed group needs capacity on its new node, and frees it on the old one
 			if candidates[i].ID == p.Node {
 				candidates[i].Take(need)
 			}
@@ -75,32 +75,33 @@ func endedWithOwner(s *pb.State, g *pb.Group) []*pb.Command {
 }
 
 // placed chooses a node for a group, if possible one with all its networks and hardware. Otherwise the group
-// moves to a node on which its start fails with the reason, and is tried again. placed changes set.
+// moves to a node on which its start fails with the reason, and is retried. placed changes set.
 func (p placing) placed(g *pb.Group, need resources.Need, set []resources.Candidate) resources.Placement {
 	p.applyPolicy(g, set)
 	if needsDevices(g) {
-		if best := resources.Place(need, p.plugged(g, set)); best.Node != 0 {
+		if best := resources.Place(need, p.withDevices(g, set)); best.Node != 0 {
 			return best
 		}
 	}
 	return resources.Place(need, set)
 }
 
-// best is like placed, without reasons: it returns the index in set, or -1. room: only room is
+// best is like placed, without reasons: it returns the index in set, or -1. capacity: only capacity is
 // missing.
 func (p placing) best(g *pb.Group, set []resources.Candidate) (i int, room bool) {
 	p.applyPolicy(g, set)
 	need := needOf(g)
 	if needsDevices(g) {
-		if i, _ := resources.Best(need, p.plugged(g, set)); i >= 0 {
+		if i, _ := resources.Best(need, p.withDevices(g, set)); i >= 0 {
 			return i, false
 		}
 	}
 	return resources.Best(need, set)
 }
 
-// plugged returns the candidates, with those marked unfit that lack a network of the group, or hardware that it needs.
-func (p placing) plugged(g *pb.Group, set []resources.Candidate) []resources.Candidate {
+// withDevices returns the candidates, marking as unfit those that lack a network or hardware that the group
+// needs.
+func (p placing) withDevices(g *pb.Group, set []resources.Candidate) []resources.Candidate {
 	out := slices.Clone(set)
 	for i := range out {
 		if out[i].Unfit == "" {
@@ -161,8 +162,8 @@ func candidatesOf(s *pb.State, h *Holdings) []resources.Candidate {
 		n, has := s.Nodes[id], h.of(id)
 		cand := resources.Candidate{
 			ID: id, Name: n.Name, Up: n.State == pb.NodeState_NODE_STATE_UP && !n.Leaving,
-			MemoryMiB: share(n.Facts.GetMemoryMib(), MemoryShare(s)), CommittedMiB: has.memory,
-			CPUs: share(n.Facts.GetCpus(), s.Cluster.GetPlacement().GetCpuPercent()), CommittedCPUs: has.cpus, Groups: has.wanted,
+			MemoryMiB: percentOf(n.Facts.GetMemoryMib(), MemoryShare(s)), CommittedMiB: has.memory,
+			CPUs: percentOf(n.Facts.GetCpus(), s.Cluster.GetPlacement().GetCpuPercent()), CommittedCPUs: has.cpus, Groups: has.wanted,
 		}
 		if cand.Unfit = diskUnfit(n); draining(n) {
 			cand.Unfit = beingDrained
@@ -171,7 +172,7 @@ func candidatesOf(s *pb.State, h *Holdings) []resources.Candidate {
 			cand.Last = inQuarantine
 		}
 		for name, v := range s.Volumes {
-			// A paused volume waits for its coordinator, and will be usable.
+			// A paused volume is only waiting for its coordinator, so it is considered usable.
 			if st := v.Status[id].GetState(); st == "direct" || st == "redirected" || st == "paused" {
 				cand.Volumes = append(cand.Volumes, name)
 			}
@@ -189,7 +190,7 @@ func needOf(g *pb.Group) resources.Need {
 }
 
 // needNow returns what a group will need at its next start. A group that stays off needs no memory
-// and no processors.
+// and no CPUs.
 func needNow(g *pb.Group) resources.Need {
 	n := needOf(g)
 	if next := g.Next; next != nil && g.Saved == nil { // its settings were changed while it ran
@@ -201,8 +202,8 @@ func needNow(g *pb.Group) resources.Need {
 	return n
 }
 
-// share returns a percentage of what a node has, at least 1 unless it has nothing.
-func share(has uint64, percent uint32) uint64 {
+// percentOf returns a percentage of what a node has, at least 1 unless it has nothing.
+func percentOf(has uint64, percent uint32) uint64 {
 	if has == 0 || percent == 0 {
 		return 0
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // TestPlacementHasATwin compares the planner, on clusters made at random, with a twin that
-// is slow and obvious: it looks at everything anew for each group, and remembers nothing.
+// is slow and obvious: it looks at everything again for each group, and remembers nothing.
 func TestPlacementHasATwin(t *testing.T) {
 	placed, stuck, short := 0, 0, 0
 	for seed := range uint64(400) {
@@ -22,7 +22,7 @@ func TestPlacementHasATwin(t *testing.T) {
 		now := time.UnixMilli(1_800_000_000_000)
 		in := Input{Now: now, WallMS: now.UnixMilli(), State: s, Holdings: HoldingsOf(s), Self: 1, Term: 1}
 		got := map[string]uint64{}
-		for _, c := range NewController(normal).groups(in) {
+		for _, c := range NewController(normal).reassignGroups(in) {
 			got[c.GetGroupAssign().Name] = c.GetGroupAssign().To
 		}
 		tw := &twin{s: s, wallMS: in.WallMS, moved: map[string]uint64{}, lost: map[uint64]bool{}}
@@ -125,7 +125,7 @@ func randomNode(r *rand.Rand, i int) *pb.Node {
 	return n
 }
 
-// randomGroup is a machine, or now and then a role with a disk of its own.
+// randomGroup is a VM, or periodically a role with a disk of its own.
 func randomGroup(r *rand.Rand, i int, node func() uint64) *pb.Group {
 	g := &pb.Group{Name: fmt.Sprintf("g%02d", i), Type: "vm", Volume: []string{"V1", "V2"}[r.IntN(2)], Owner: node(), Epoch: 2, MemoryMib: uint64(256 * (1 + r.IntN(8))), Cpus: uint32(r.IntN(4)), Desire: pb.Desire_DESIRE_STARTED}
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Node: g.Owner, Epoch: 2}
@@ -281,7 +281,7 @@ func (w *twin) scores(g *pb.Group, id uint64) (scores []int64, fits, room bool) 
 	return append(wishes, int64(limit)-int64(memory), -int64(groups), -int64(id)), true, true
 }
 
-// wishes are the scores that say where a group is wanted, whatever room there is. barred: a
+// wishes are the scores that say where a group is wanted, whatever capacity there is. barred: a
 // strict rule keeps it off.
 func (w *twin) wishes(g *pb.Group, id uint64) (scores []int64, barred bool) {
 	var apart, beside, failed int64
@@ -325,7 +325,7 @@ func (w *twin) is(g *pb.Group) uint64 {
 	return g.Owner
 }
 
-// well tells whether a group that is to run can stay where it is.
+// well reports whether a group that is to run can stay where it is.
 func (w *twin) well(g *pb.Group) bool {
 	n := w.s.Nodes[g.Owner]
 	return w.moved[g.Name] != 0 || !w.dead(g.Owner) && !n.Leaving && n.Drain == nil && g.Restarts < maxRestarts
@@ -355,7 +355,7 @@ func (w *twin) keptAt(a *pb.Affinity, g *pb.Group) uint64 {
 	return 0
 }
 
-// canCome tells whether a group could come to a node after another, whatever room that has.
+// canCome reports whether a group could come to a node after another, whatever capacity that has.
 func (w *twin) canCome(g *pb.Group, id uint64) bool {
 	if p := g.Policy.GetPossible(); len(p) > 0 && !slices.Contains(p, id) {
 		return false
@@ -364,7 +364,7 @@ func (w *twin) canCome(g *pb.Group, id uint64) bool {
 	return !barred && w.reaches(g, id)
 }
 
-// reaches tells whether a node has a way to the disks of a group: to its volume, or its LUN.
+// reaches reports whether a node has a way to the disks of a group: to its volume, or its LUN.
 func (w *twin) reaches(g *pb.Group, id uint64) bool {
 	if g.Volume != "" {
 		return slices.Contains([]string{"direct", "redirected", "paused"}, w.s.Volumes[g.Volume].Status[id].State)

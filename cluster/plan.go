@@ -15,10 +15,10 @@ import (
 
 // Loss is what happens to one group or volume of a lost node.
 type Loss struct {
-	Group, Volume string // one of them
+	Group, Volume string // exactly one is set
 	From, To      uint64 // nodes; To is 0 if no other node takes it
 	Why           string // why To was chosen, or why there is none
-	// Starts: it will run there. A group that is off only gets another owner.
+	// Starts is true if the group will run on the new node. A stopped group only gets another owner.
 	Starts bool
 }
 
@@ -32,9 +32,9 @@ func Try(s *pb.State, c *pb.Command) *pb.Result { return trial(s).apply(c) }
 // trial returns a copy on which commands can be tried.
 func trial(s *pb.State) *Database { return newDatabase(proto.Clone(withoutPast(s)).(*pb.State)) }
 
-// sharing is like trial, but shares the groups with the state: each is copied when it changes
-// (planned.do), because a plan changes few of the thousands of groups.
-func sharing(s *pb.State) *Database {
+// shallowTrial is like trial, but shares the groups with the state and copies each on write (planned.do),
+// because a plan changes few of the thousands of groups.
+func shallowTrial(s *pb.State) *Database {
 	rest := withoutPast(s)
 	rest.Groups = nil
 	own := proto.Clone(rest).(*pb.State)
@@ -46,7 +46,7 @@ func sharing(s *pb.State) *Database {
 // were lost now and fenced. It runs the controller and the database on a copy: nothing is changed.
 // The error names a node that does not exist or is not up.
 func PlanLoss(s *pb.State, lost []uint64, now time.Time) ([]Loss, error) {
-	d := sharing(s)
+	d := shallowTrial(s)
 	var alive uint64
 	for _, id := range slices.Sorted(maps.Keys(d.s.Nodes)) {
 		if d.s.Nodes[id].State == pb.NodeState_NODE_STATE_UP && !slices.Contains(lost, id) {
@@ -111,7 +111,7 @@ func (p *planned) do(c *pb.Command) *pb.Result {
 	}
 	p.next++
 	c.Id, c.AtMs, c.Term = p.next, p.in.WallMS, 0
-	res := p.d.carryOut(c)
+	res := p.d.execute(c)
 	p.in.Holdings = p.d.holdings
 	return res
 }
@@ -125,7 +125,7 @@ func (p *planned) must(c *pb.Command) {
 
 func (p *planned) volumes() []Loss {
 	var out []Loss
-	for _, cmd := range p.c.volumes(p.in) {
+	for _, cmd := range p.c.reassignVolumes(p.in) {
 		k := cmd.GetVolumeAssign()
 		out = append(out, Loss{Volume: k.Name, From: p.d.s.Volumes[k.Name].Coordinator, To: k.To, Why: k.Reason})
 		p.must(cmd)
@@ -136,7 +136,7 @@ func (p *planned) volumes() []Loss {
 func (p *planned) groups() []Loss {
 	var out []Loss
 	for range maxPlanned {
-		cmds := p.c.groups(p.in)
+		cmds := p.c.reassignGroups(p.in)
 		if len(cmds) == 0 {
 			break
 		}
@@ -175,7 +175,7 @@ func (p *planned) left(lost []uint64) []Loss {
 func ExplainGroup(s *pb.State, g *pb.Group, now time.Time) resources.Placement {
 	set := Candidates(s)
 	for i := range set {
-		if set[i].ID == g.Owner && g.Desire == pb.Desire_DESIRE_STARTED { // its present room is available to it
+		if set[i].ID == g.Owner && g.Desire == pb.Desire_DESIRE_STARTED { // the capacity that the group uses now is available to it
 			set[i].Give(needOf(g))
 		}
 		if set[i].Unfit == "" && g.Type == TypeCluster {

@@ -7,7 +7,7 @@ import (
 // Planned actions are reported as info events, so that routine maintenance sends no notifications. This affects only what is
 // reported. A node that stops as planned needs the same proofs as any other before its groups and volumes get another owner.
 
-// plannedFormat is the format from which on planned actions are info events, and faults of system disks are recorded.
+// plannedFormat is the format from which planned actions are info events, and faults of system disks are recorded.
 const plannedFormat = 16
 
 // ReasonDrainedStop is the reason why a node is down that stopped while it was drained.
@@ -47,11 +47,11 @@ func (d *Database) reportDown(c *pb.Command, n *pb.Node, k *pb.NodeDown) {
 // reportUnmonitored adds the event that the clusterd of a node has become silent.
 func (d *Database) reportUnmonitored(c *pb.Command, n *pb.Node) {
 	if FormatOf(d.s) >= plannedFormat && n.Facts.GetStopping() {
-		d.event(c, Info, "node-unmonitored", n.Name, "clusterd on %s was stopped; its machines keep running", n.Name)
+		d.event(c, Info, "node-unmonitored", n.Name, "clusterd on %s was stopped; its VMs keep running", n.Name)
 		return
 	}
 	d.event(c, Warning, "node-unmonitored", n.Name,
-		"clusterd on %s does not answer; its machines keep running, for noded renews the lease", n.Name)
+		"clusterd on %s does not answer; its VMs keep running, because noded renews the lease", n.Name)
 }
 
 // The reasons of package csv for which a volume is paused whenever it is attached or gets another coordinator.

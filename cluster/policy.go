@@ -23,12 +23,12 @@ const (
 	maxFailovers = 100
 )
 
-// placing is a state together with placements that were decided and are not in it yet.
+// placing is a state plus the placements that were decided but are not yet committed.
 type placing struct {
 	s *pb.State
 	// now has the nodes of groups that were just placed.
 	now map[string]uint64
-	// gone are nodes that count as lost: their groups are nowhere, unless they are in now.
+	// gone are the nodes that are treated as lost. Their groups have no node, unless they are in now.
 	gone []uint64
 	// rules has the rules of all groups; if nil, they are looked up for each group.
 	rules map[string][]relation
@@ -36,8 +36,8 @@ type placing struct {
 	wallMS int64
 }
 
-// at reports whether a group runs on a node, should run there, or is moving there. A group that is
-// off is nowhere.
+// at reports whether a group runs on a node, should run there, or is migrating there. It is false for a
+// stopped group.
 func (p placing) at(g *pb.Group, node uint64) bool {
 	if to := p.now[g.GetName()]; to != 0 {
 		return to == node
@@ -84,7 +84,7 @@ func relationsOf(s *pb.State, name string) []relation {
 	return out
 }
 
-// bars returns why a group must not run on a node, regardless of room, or an empty string.
+// bars returns why a group must not run on a node, regardless of capacity, or an empty string.
 func (p placing) bars(g *pb.Group, node uint64) string {
 	return p.barsBy(p.relations(g.Name), g, node)
 }
@@ -128,7 +128,7 @@ func (p placing) barsStart(g *pb.Group) string {
 		return ""
 	}
 	if why := cmp.Or(notPossible(g, g.Owner), p.barsApart(g)); why != "" || !startPending(g) {
-		return why // a group that ended while it ran starts there again, and follows the others afterwards
+		return why // a crashed group restarts on the same node, and follows the others afterwards
 	}
 	for _, r := range p.relations(g.Name) {
 		if !together(r.rule) {
@@ -158,11 +158,11 @@ func (p placing) barsApart(g *pb.Group) string {
 }
 
 // before reports whether a group is handled before another.
-func before(a, b *pb.Group) bool { return inTurn(a, b) < 0 }
+func before(a, b *pb.Group) bool { return comparePriority(a, b) < 0 }
 
-// inTurn orders groups by priority, then by name.
-func inTurn(a, b *pb.Group) int {
-	return cmp.Or(cmp.Compare(urgency(a), urgency(b)), cmp.Compare(a.Name, b.Name))
+// comparePriority orders groups by priority, then by name.
+func comparePriority(a, b *pb.Group) int {
+	return cmp.Or(cmp.Compare(priorityRank(a), priorityRank(b)), cmp.Compare(a.Name, b.Name))
 }
 
 // PossibleOwners returns the nodes that may have a group by its policy.
@@ -176,13 +176,12 @@ func PossibleOwners(s *pb.State, g *pb.Group) []*pb.Node {
 	return out
 }
 
-// UnitsOf returns the units of systemd that groups may have on a node: those of groups of which it
-// is the owner or a possible owner.
+// UnitsOf returns the systemd units of the groups that a node owns or may own.
 func UnitsOf(s *pb.State, node uint64) []string {
 	var out []string
 	for _, g := range s.Groups {
 		for _, r := range g.Resources {
-			if unit := used(r, resources.UseUnit); unit != "" && (g.Owner == node || notPossible(g, node) == "") {
+			if unit := settingFor(r, resources.UseUnit); unit != "" && (g.Owner == node || notPossible(g, node) == "") {
 				out = append(out, unit)
 			}
 		}
@@ -247,14 +246,13 @@ func (p placing) failedAt(g *pb.Group, node uint64) bool {
 	return slices.ContainsFunc(within(g.Failovers, p.wallMS-period.Milliseconds()), func(f *pb.Failover) bool { return f.From == node })
 }
 
-// Wish adds to the candidates for a group what its policy says about them: which are excluded, and
-// which are preferred.
+// Wish marks the candidates that a group's policy excludes or prefers.
 func Wish(s *pb.State, g *pb.Group, set []resources.Candidate, now time.Time) {
 	placing{s: s, wallMS: now.UnixMilli()}.applyPolicy(g, set)
 }
 
-// urgency returns the rank of a group by its priority: the lowest is handled first.
-func urgency(g *pb.Group) int {
+// priorityRank returns the rank of a group by its priority: the lowest is handled first.
+func priorityRank(g *pb.Group) int {
 	if g.Type == TypeCluster {
 		return -1
 	}

@@ -62,7 +62,7 @@ func TestFailbackIsOpenWithinItsHours(t *testing.T) {
 	}
 }
 
-// TestNotesSayWhatHolds walks a machine through what is told of it.
+// TestNotesSayWhatHolds walks a VM through what is told of it.
 func TestNotesSayWhatHolds(t *testing.T) {
 	p := newPlay(t)
 	for _, line := range strings.Split(`cluster s1=8192 s2=8192 s3=8192 at 21:00
@@ -87,7 +87,7 @@ wait 60s`, "\n") {
 		}
 	}
 	says("a", p.now, "once within 1h0m0s, and the limit is 2", "will go back to s2 between 22 and 6 o'clock UTC", "rule ab: a, b should run on different nodes")
-	says("a", p.now.Add(time.Hour), "will go back to s2 when one has been up for a minute")
+	says("a", p.now.Add(time.Hour), "will go back to s2 when that node has been up for a minute")
 	if got := Broken(s, s.Affinities["pair"]); got != "b on s1, a on s3" {
 		t.Error(got)
 	}

@@ -26,7 +26,7 @@ func ParsePriority(word string) (pb.Priority, error) {
 	return p, nil
 }
 
-// PriorityOf is the word for a priority.
+// PriorityOf returns the name of a priority.
 func PriorityOf(p pb.Priority) string {
 	for word, is := range priorities {
 		if is == p {
@@ -56,7 +56,7 @@ func ParseFailback(word string, p *pb.GroupPolicy) error {
 	return nil
 }
 
-// FailbackOf is what ParseFailback reads.
+// FailbackOf formats a failback setting in the syntax of ParseFailback.
 func FailbackOf(p *pb.GroupPolicy) string {
 	switch p.GetFailback() {
 	case pb.Failback_FAILBACK_AT_ONCE:
@@ -80,7 +80,7 @@ func RulesOf(s *pb.State, group string) []string {
 }
 
 // Broken returns how a rule is violated now, or an empty string. A rule that is not strict may be
-// violated at any time, if there is no other room.
+// violated at any time, if there is no other capacity.
 func Broken(s *pb.State, a *pb.Affinity) string {
 	at := map[uint64][]string{}
 	for _, name := range a.Groups {
@@ -107,7 +107,7 @@ func Broken(s *pb.State, a *pb.Affinity) string {
 	return ""
 }
 
-// Notes returns what else determines where a group runs, beside its placement.
+// Notes describes the constraints, other than placement, that affect where a group runs.
 func Notes(s *pb.State, g *pb.Group, now time.Time) []string {
 	var out []string
 	note := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
@@ -125,7 +125,7 @@ func Notes(s *pb.State, g *pb.Group, now time.Time) []string {
 		note("it has failed over %s within %v, and the limit is %d", resources.Often(used), period, times)
 	}
 	if failsBack(g) {
-		when := "when one has been up for a minute and has room"
+		when := "when that node has been up for a minute and has capacity"
 		if !FailbackOpen(g.Policy, now) {
 			when = fmt.Sprintf("between %d and %d o'clock UTC", g.Policy.FailbackFrom, g.Policy.FailbackUntil)
 		}
@@ -137,8 +137,8 @@ func Notes(s *pb.State, g *pb.Group, now time.Time) []string {
 			note("it has failed over, and will go back to %s %s", strings.Join(names, " or "), when)
 		}
 	}
-	if rule, seat := (placing{s: s}).apartFromRule(g); rule != "" && runsWell(s, g) {
-		note("it will follow other machines to %s, by rule %s", nodeNamed(s, seat), rule)
+	if rule, seat := (placing{s: s}).apartFromRule(g); rule != "" && runsIdle(s, g) {
+		note("it will follow other VMs to %s, by rule %s", nodeNamed(s, seat), rule)
 	}
 	for _, r := range relationsOf(s, g.Name) {
 		note("rule %s: %s", r.rule.Name, DescribeAffinity(r.rule))

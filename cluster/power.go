@@ -25,8 +25,8 @@ var (
 	optionName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 )
 
-// CheckPowerSwitch returns what is wrong with the fence agent of a node and its options. Whether
-// the agent accepts them, only the agent knows.
+// CheckPowerSwitch validates the syntax of a node's fence agent and its options. It cannot check whether the
+// agent accepts them.
 func CheckPowerSwitch(p *pb.PowerSwitch) error {
 	if !agentName.MatchString(p.GetAgent()) {
 		return fmt.Errorf("%q is not the name of a fence agent: the agents are in /usr/sbin, for example fence_ipmilan", p.GetAgent())
@@ -100,7 +100,7 @@ func (d *Database) powerCut(c *pb.Command, k *pb.PowerCut) *pb.Result {
 		}
 	}
 	if n.Power == nil {
-		return ok() // removal of its keys and the end of its lease fence it
+		return ok() // the node is fenced by key removal and lease expiry
 	}
 	d.requestPowerOff(c, n, k.Reason)
 	return ok()
@@ -159,8 +159,8 @@ func poweringOff(s *pb.State, n *pb.Node) bool {
 	return powerOffPending(n) && n.Fence.CutFailed == "" && otherUp(s, n.Id) != 0
 }
 
-// StaysOff reports whether a node that was down at an epoch must still be off. The node that
-// switched it off checks this, because another one may have switched it off before, and on again.
+// StaysOff reports whether a node that went down at an epoch must still be off. The node that powered it off
+// checks this, because another node may have powered it off and on again earlier.
 func StaysOff(s *pb.State, node, epoch uint64) bool {
 	n := s.Nodes[node]
 	return n.GetState() == pb.NodeState_NODE_STATE_DOWN && n.Fence.Epoch == epoch && n.Fence.RestoredMs == 0
@@ -176,9 +176,9 @@ func otherUp(s *pb.State, beside uint64) uint64 {
 	return 0
 }
 
-// unfenced has a node switched off that is not fenced long after its lease has expired, for example
-// because the SAN does not answer.
-func (c *Controller) unfenced(in Input, n *pb.Node) []*pb.Command {
+// powerOffUnfenced requests a power-off of a node that is still not fenced long after its lease expired, for
+// example because the SAN does not respond.
+func (c *Controller) powerOffUnfenced(in Input, n *pb.Node) []*pb.Command {
 	if n.Power == nil || n.Fence.CutMs != 0 || !in.Now.After(c.LeaseEnd(in, n.Id).Add(c.profile.PathLost)) {
 		return nil
 	}
@@ -187,8 +187,8 @@ func (c *Controller) unfenced(in Input, n *pb.Node) []*pb.Command {
 	}}}}
 }
 
-// switches returns the nodes that this node must switch off, or on again.
-func switches(s *pb.State, l Local) []Action {
+// powerActions returns the actions that power other nodes off or on again.
+func powerActions(s *pb.State, l Local) []Action {
 	var out []Action
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		n := s.Nodes[id]

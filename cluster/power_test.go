@@ -7,7 +7,7 @@ import (
 )
 
 // TestNodeWaitsForAnAttemptToSwitchItOff: it comes up when that has failed, and not while one is
-// wanted anew, be it by hand or by another agent.
+// wanted again, be it by hand or by another agent.
 func TestNodeWaitsForAnAttemptToSwitchItOff(t *testing.T) {
 	d := newDB(t)
 	agent := func(name string) *pb.Command {

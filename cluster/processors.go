@@ -11,10 +11,10 @@ import (
 	"quorate/migration"
 )
 
-// CPUFromCluster is the CpuFrom of a machine that has the processor model of the cluster.
+// CPUFromCluster is the CpuFrom of a VM that has the CPU model of the cluster.
 const CPUFromCluster = "cluster"
 
-// autoFormat is the first format of the database in which the processor model of the cluster may be
+// autoFormat is the first database format in which the CPU model of the cluster may be
 // migration.AutoModel: nodes of earlier versions would take that for the name of a model.
 const autoFormat = 11
 
@@ -26,14 +26,14 @@ func FirstCPUModel(format uint32) string {
 	return migration.AutoModel
 }
 
-// IsAutoCPU reports whether machines with the processor model of the cluster get the features that
+// IsAutoCPU reports whether VMs with the CPU model of the cluster get the features that
 // all nodes have at their start.
 func IsAutoCPU(s *pb.State) bool { return s.GetCluster().GetCpuModel() == migration.AutoModel }
 
 // MayBeAutoCPU reports whether the database allows that setting.
 func MayBeAutoCPU(s *pb.State) bool { return FormatOf(s) >= autoFormat }
 
-// CPUModelOf returns the processor model of the cluster for machines that start now.
+// CPUModelOf returns the CPU model of the cluster for VMs that start now.
 func CPUModelOf(s *pb.State) string {
 	if IsAutoCPU(s) {
 		return migration.Auto(Processors(s))
@@ -41,12 +41,12 @@ func CPUModelOf(s *pb.State) string {
 	return CPUSetting(s)
 }
 
-// CPUSetting returns the setting of the processor model, which may be migration.AutoModel.
+// CPUSetting returns the setting of the CPU model, which may be migration.AutoModel.
 func CPUSetting(s *pb.State) string {
 	return cmp.Or(s.GetCluster().GetCpuModel(), migration.DefaultModel)
 }
 
-// ProcessorOf returns the processor features that a node reported for machines.
+// ProcessorOf returns the CPU features that a node reported for VMs.
 func ProcessorOf(n *pb.Node) migration.Processor {
 	f := n.GetFacts()
 	p := migration.Processor{Node: n.GetName(), Vendor: f.GetCpuVendor(), KVM: f.GetAccelerator() == "kvm", Models: map[string][]string{}, Guards: f.GetCpuGuards()}
@@ -59,7 +59,8 @@ func ProcessorOf(n *pb.Node) migration.Processor {
 	return p
 }
 
-// Processors returns those of all nodes that stay in the cluster, except those without KVM if another one has it.
+// Processors returns the CPU features of all nodes that are not leaving. Nodes without KVM are omitted if
+// another node has it.
 func Processors(s *pb.State) []migration.Processor {
 	var out []migration.Processor
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
@@ -74,8 +75,8 @@ func Processors(s *pb.State) []migration.Processor {
 	return out
 }
 
-// CannotRun returns what a node lacks of the processor model of a running machine, as far as it is
-// known: moving the machine there would fail. It is empty if nothing is missing.
+// CannotRun returns what a node lacks of the CPU model of a running VM, as far as it is
+// known: moving the VM there would fail. It is empty if nothing is missing.
 func CannotRun(g *pb.Group, n *pb.Node) string { return cannotRun(g, n, FormatOfNode(n)) }
 
 // laterModels are the models that nodes report since autoFormat.
@@ -83,7 +84,7 @@ var laterModels = []string{
 	"Nehalem-IBRS", "Westmere-IBRS", "SandyBridge-IBRS", "IvyBridge-IBRS", "Haswell-noTSX-IBRS", "Broadwell-noTSX-IBRS", "EPYC-IBPB",
 }
 
-// cannotRun is CannotRun by the rules of a format. Apply uses it with the format of the database.
+// cannotRun is CannotRun by the rules of a format. Apply uses it with the database format.
 func cannotRun(g *pb.Group, n *pb.Node, format uint32) string {
 	model, p := g.GetStatus().GetCpuModel(), ProcessorOf(n)
 	base := migration.BaseOf(model)
@@ -96,25 +97,25 @@ func cannotRun(g *pb.Group, n *pb.Node, format uint32) string {
 	return strings.Join(migration.Lacking(model, []migration.Processor{p}), "; ")
 }
 
-// processorNotes returns the nodes to which a running machine cannot move because of its processor
+// processorNotes returns the nodes to which a running VM cannot move because of its CPU
 // model.
 func processorNotes(s *pb.State, g *pb.Group) (out []string) {
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		if lacks := CannotRun(g, s.Nodes[id]); id != g.Owner && lacks != "" {
-			out = append(out, fmt.Sprintf("it runs with the processor model %s, and %s: it cannot move there until it is stopped and started", g.Status.CpuModel, lacks))
+			out = append(out, fmt.Sprintf("it runs with the CPU model %s, and %s: it cannot move there until it is stopped and started", g.Status.CpuModel, lacks))
 		}
 	}
 	return out
 }
 
-// setCPU changes the processor model of the cluster. It does not check whether the model exists:
+// setCPU changes the CPU model of the cluster. It does not check whether the model exists:
 // versions know different models, and replicas must not differ.
 func (d *Database) setCPU(c *pb.Command, model string) *pb.Result {
-	if err := CheckName("processor model", model); err != nil {
+	if err := CheckName("CPU model", model); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
 	}
 	was := CPUSetting(d.s)
 	d.s.Cluster.CpuModel = model
-	d.event(c, Info, "cluster-set", d.s.Cluster.Name, "machines get the processor model %s when they start, it was %s", model, was)
+	d.event(c, Info, "cluster-set", d.s.Cluster.Name, "VMs get the CPU model %s when they start, it was %s", model, was)
 	return ok()
 }

@@ -23,14 +23,14 @@ func TestClusterHasAProcessorModel(t *testing.T) {
 		t.Fatalf("machines get %s", got)
 	}
 	d.refused(set(""), "1 to 63 characters")
-	d.refused(set("EPYC,+avx2"), "goes on with letters")
+	d.refused(set("EPYC,+avx2"), "contain only letters")
 	events := d.State().Events
 	if last := events[len(events)-1]; !strings.Contains(last.Text, "EPYC-Rome when they start, it was x86-64-v2") {
 		t.Errorf("the event says %q", last.Text)
 	}
 }
 
-// TestAutoFollowsTheNodes: a machine that starts gets what all nodes have then, and one that runs keeps
+// TestAutoFollowsTheNodes: a VM that starts gets what all nodes have then, and one that runs keeps
 // what it has, and cannot go where something of that is lacking.
 func TestAutoFollowsTheNodes(t *testing.T) {
 	node := func(id uint64, name string, models []string, guards ...string) *pb.Node {
@@ -73,7 +73,7 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 }
 
 // TestMachineRunsNotWhereItsProcessorIsLacking: what counts is what it was started
-// with, not what a machine would get now.
+// with, not what a VM would get now.
 func TestMachineRunsNotWhereItsProcessorIsLacking(t *testing.T) {
 	n := &pb.Node{Name: "s2", Facts: &pb.NodeFacts{CpuModels: []*pb.CpuModel{{Name: "x86-64-v2"}, {Name: "EPYC", Missing: []string{"sha-ni", "avx2"}}}}}
 	for model, want := range map[string]string{

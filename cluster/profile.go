@@ -15,8 +15,8 @@ type Profile struct {
 	// Election is for how long a leader must be silent before another may be
 	// elected: ten ticks.
 	Election time.Duration
-	// WitnessBeat is the interval of the witness's heartbeat, Challenge for
-	// how long it must stand still before another node takes the witness.
+	// WitnessBeat is the interval of the witness's heartbeat. Challenge is how long the heartbeat must have
+	// stopped before another node takes over the witness.
 	WitnessBeat, Challenge time.Duration
 	// LeaseBeat is the interval at which a node renews its lease, Lease for
 	// how long it lasts.
@@ -36,8 +36,8 @@ var profiles = [...]Profile{
 	{"wan", 500 * ms, 5000 * ms, 500 * ms, 4000 * ms, 1000 * ms, 10000 * ms, 5000 * ms, 20000 * ms},
 }
 
-// At returns the profile as a database of a format has it. A leader of an earlier version grants the
-// longer lease of normal, so the shorter timings are used only when no node can be of such a version.
+// At returns the profile's timings for a database format. A leader of an earlier version grants the longer
+// lease of the normal profile, so the shorter timings are used only when no node can run such a version.
 func (p Profile) At(format uint32) Profile {
 	if p.Name == defaultSensitivity && format >= LeaseFormat {
 		p.Tick, p.Election, p.WitnessBeat, p.LeaseBeat, p.Lease = 140*ms, 1400*ms, 100*ms, 125*ms, 2300*ms
@@ -66,13 +66,13 @@ func (p Profile) Validate() error {
 		bad("election %v must be ten ticks of %v", p.Election, p.Tick)
 	}
 	if p.Challenge >= p.Election {
-		bad("challenge window %v must be shorter than the election timeout %v: else a leader that lives falls while the witness changes hosts", p.Challenge, p.Election)
+		bad("challenge window %v must be shorter than the election timeout %v: otherwise a healthy leader steps down while the witness changes hosts", p.Challenge, p.Election)
 	}
 	if p.Challenge < 4*p.WitnessBeat {
 		bad("challenge window %v must be four witness heartbeats of %v at least", p.Challenge, p.WitnessBeat)
 	}
 	if p.Lease < p.Election+2*p.LeaseBeat {
-		bad("lease %v must outlast an election of %v and two renewals of %v: else every election stops machines", p.Lease, p.Election, p.LeaseBeat)
+		bad("lease %v must outlast an election of %v and two renewals of %v: else every election stops VMs", p.Lease, p.Election, p.LeaseBeat)
 	}
 	if p.Dead < p.Election {
 		bad("a node must be silent for an election timeout %v at least, not %v, before it is dead", p.Election, p.Dead)
@@ -93,9 +93,9 @@ func (p Profile) LeaseMargin() time.Duration { return p.Lease/200 + 20*time.Mill
 
 // Budget is what each part of a failover may take.
 type Budget struct {
-	// Arbitrate: to elect another leader, if the lost node led. Detect: to declare the node dead.
-	// Fence: to prove that. Place: to give its groups other owners. Start: to start the process of
-	// a machine.
+	// The phases are: Arbitrate, electing a new leader if the lost node was the leader; Detect, declaring the
+	// node dead; Fence, fencing it; Place, assigning its groups to other nodes; Start, starting a VM's
+	// process.
 	Arbitrate, Detect, Fence, Place, Start time.Duration
 }
 

@@ -11,7 +11,7 @@ import (
 	"quorate/internal/shell"
 )
 
-// A node that is declared dead repeatedly is quarantined. Otherwise machines would move to it each
+// A node that is declared dead repeatedly is quarantined. Otherwise VMs would move to it each
 // time it comes back, and fail with it the next time. It keeps its vote and its mounts, and is the
 // last choice for placement: it gets only what no other node can run, because running there is
 // better than not running. So the last remaining node is never excluded.
@@ -25,7 +25,7 @@ const (
 	quarantineLosses = 3
 	// QuarantineFor is how long a quarantine lasts, from when the node was last declared dead.
 	QuarantineFor = time.Hour
-	// quarantineShare: one of this many nodes may be quarantined at a time, and at least one.
+	// quarantineShare limits quarantine to one in this many nodes, but allows at least one.
 	quarantineShare = 4
 )
 
@@ -39,9 +39,9 @@ func withinQuarantineTime(atMs, nowMs int64) bool {
 	return max(nowMs-atMs, atMs-nowMs) < QuarantineFor.Milliseconds()
 }
 
-// foundDead counts a loss of a node, and quarantines it after too many. The loss of a node that is
+// recordNodeFailure counts a loss of a node, and quarantines it after too many. The loss of a node that is
 // drained or leaving does not count.
-func (d *Database) foundDead(c *pb.Command, n *pb.Node) {
+func (d *Database) recordNodeFailure(c *pb.Command, n *pb.Node) {
 	if draining(n) || n.Leaving {
 		return
 	}
@@ -55,7 +55,7 @@ func (d *Database) foundDead(c *pb.Command, n *pb.Node) {
 	}
 	switch {
 	case quarantined(n):
-		n.QuarantinedMs = max(c.AtMs, 1) // its hour starts again
+		n.QuarantinedMs = max(c.AtMs, 1) // the quarantine period restarts
 	case len(n.LostMs) < quarantineLosses || len(d.s.Nodes) == 1:
 	case len(others) >= max(len(d.s.Nodes)/quarantineShare, 1):
 		d.event(c, Warning, "node-not-quarantined", n.Name, "%s was declared dead %d times within an hour, but is not quarantined: %s already is, and a cluster of %d nodes quarantines no more at a time", n.Name, quarantineLosses, strings.Join(others, ", "), len(d.s.Nodes))
@@ -97,8 +97,8 @@ func quarantinesOver(in Input) []*pb.Command {
 	return out
 }
 
-// refuseQuarantined refuses a quarantined node as a target that an administrator names, if there is
-// a third node beside it and from.
+// refuseQuarantined refuses a quarantined node as an explicitly named target, if a node other than to and
+// from is available.
 func (d *Database) refuseQuarantined(to, from uint64) *pb.Result {
 	n := d.s.Nodes[to]
 	if !quarantined(n) {

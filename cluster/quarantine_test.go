@@ -5,7 +5,7 @@ import (
 )
 
 // TestQuarantinedNodeLeavesItsGroupsToOthers: it does not come up while one of them is
-// about to take a machine of its own, for it would start it itself.
+// about to take a VM of its own, for it would start it itself.
 func TestQuarantinedNodeLeavesItsGroupsToOthers(t *testing.T) {
 	p := newPlay(t)
 	for _, line := range []string{"cluster s1=1024 s2=8192 s3=1024", "vm web 512 s2", "kill s2", "wait 4s"} {

@@ -9,8 +9,9 @@ import (
 	"quorate/internal/shell"
 )
 
-// Schedules and standby replicas keep the name of a VM that leaves the cluster, since it may return: by `vm add`, from the trash
-// or from a backup. They record its UUID, to tell it from a namesake.
+// Schedules and standby replicas keep the name of a VM that leaves the cluster, since it may return: by `vm
+// add`, from the trash or from a backup. They record its UUID to distinguish it from another VM with the same
+// name.
 
 // namesVM reports whether a schedule names a VM, to back it up or to leave it out.
 func namesVM(b *pb.BackupSchedule, name string) bool {
@@ -35,14 +36,15 @@ func (d *Database) rememberRemoved(name, uuid string) {
 	}
 }
 
-// endException is called when a VM gets a name that a schedule may have for another VM. The name stays in Machines: a backup too
-// many loses nothing, and an empty list would mean all VMs.
+// endException is called when a VM gets a name that a schedule may exclude for another VM. The name stays in
+// Machines, because an extra backup is harmless and an empty list would mean all VMs.
 func endException(b *pb.BackupSchedule, name string) {
 	b.Except = slices.DeleteFunc(b.Except, func(excepted string) bool { return excepted == name })
 	delete(b.Removed, name)
 }
 
-// addToSchedules gives a VM that is added the entries that it had in schedules, and ends the exceptions of its namesakes.
+// addToSchedules restores the schedule entries of a VM that is added again, and removes exclusions that were
+// made for other VMs of the same name.
 func (d *Database) addToSchedules(c *pb.Command, g *pb.Group, uuid string) {
 	if FormatOf(d.s) < IdentityFormat || g.Type != TypeVM {
 		return
@@ -56,7 +58,7 @@ func (d *Database) addToSchedules(c *pb.Command, g *pb.Group, uuid string) {
 			doubtful = b
 		default:
 			endException(b, g.Name)
-			d.event(c, Info, "backup-schedule-set", b.Name, "the schedule %s no longer leaves out %s: that was another machine", b.Name, g.Name)
+			d.event(c, Info, "backup-schedule-set", b.Name, "the schedule %s no longer leaves out %s: that was another VM", b.Name, g.Name)
 		}
 		for _, former := range slices.Sorted(maps.Keys(b.Removed)) {
 			if strings.EqualFold(b.Removed[former], uuid) {

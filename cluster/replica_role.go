@@ -10,29 +10,29 @@ import (
 	"quorate/internal/shell"
 )
 
-// A machine that is replicated has a record in both clusters. It may run only where that is primary, and
-// only a person makes a standby primary. That raises the generation, by which the former primary knows
-// that it is one no more.
+// A replicated VM has a record in both clusters. It may run only in the primary cluster, and only an operator
+// promotes a standby. Promotion increments the generation, which tells the former primary that it was
+// replaced.
 //
-// The two clusters share no quorum, and a cut line must not keep machines from failing over between the
-// nodes of their site. So a cluster asks its peer before a start only if it was down itself: its leader
-// records every few seconds that it is alive, and a gap in these records is an outage.
+// The two clusters share no quorum, and a broken link must not keep VMs from failing over within their site.
+// So a cluster asks its peer before a start only if it was down itself: its leader records every few seconds
+// that it is alive, and a gap in these records is an outage.
 
 const (
-	// aliveEvery is how often the leader of a cluster with replicated machines records that it is alive.
+	// aliveEvery is how often the leader of a cluster with replicated VMs records that it is alive.
 	aliveEvery = 5 * time.Second
-	// OutageAfter is the gap between two such records from which the cluster counts as having been down.
-	// It is longer than the election of a leader takes with the slowest timings.
+	// OutageAfter is the gap between two liveness records from which the cluster is considered to have been
+	// down. It is longer than a leader election with the slowest timings.
 	OutageAfter = 30 * time.Second
-	// replicaRetry is how long the next point waits at most after one has failed.
+	// replicaRetry is the longest delay before a failed replication is retried.
 	replicaRetry = 15 * time.Second
-	// replicaOffEvery is how often a machine that stays off is compared with its replica at most.
+	// replicaOffEvery is the shortest interval at which a stopped VM is compared with its replica.
 	replicaOffEvery = time.Hour
 	// replicaSlack is added to the lag from which a replica is late.
 	replicaSlack = time.Minute
 )
 
-// The roles of a cluster for a replicated machine.
+// The roles of a cluster for a replicated VM.
 const (
 	primary = pb.ReplicaRole_REPLICA_ROLE_PRIMARY
 	leaving = pb.ReplicaRole_REPLICA_ROLE_LEAVING
@@ -46,10 +46,10 @@ const replicaPrefix = "replica/"
 // IsReplicaTarget reports whether the jobs with this target send points to a peer.
 func IsReplicaTarget(target string) bool { return strings.HasPrefix(target, replicaPrefix) }
 
-// Sends reports whether this cluster sends the points of a machine.
+// Sends reports whether this cluster sends the restore points of a VM.
 func Sends(r *pb.Replica) bool { return r.GetRole() == primary || r.GetRole() == leaving }
 
-// replicaHolds returns why a machine may not start in this cluster, or an empty string.
+// replicaHolds returns why a VM may not start in this cluster, or an empty string.
 func replicaHolds(s *pb.State, name string) string {
 	r := s.Replicas[name]
 	switch p := s.Peers[r.GetPeer()]; {
@@ -58,12 +58,12 @@ func replicaHolds(s *pb.State, name string) string {
 	case r.GetRole() == leaving:
 		return "it is being handed over to the cluster " + r.Peer
 	case r.GetRole() == primary && p.GetUnconfirmed() != 0 && p.Unconfirmed != r.Decided:
-		return "this cluster was down, and " + r.Peer + " has not yet said whether it runs the machine: if you know that it does not, run `clusterctl replica peer confirm " + shell.Quote(r.Peer) + "`"
+		return "this cluster was down, and " + r.Peer + " has not yet said whether it runs the VM: if you know that it does not, run `clusterctl replica peer confirm " + shell.Quote(r.Peer) + "`"
 	}
 	return ""
 }
 
-// Standings returns what a cluster tells a peer about the machines that they share, sorted by name.
+// Standings returns what a cluster tells a peer about the VMs that they share, sorted by name.
 func Standings(s *pb.State, peer string) (out []*pb.ReplicaStanding) {
 	for _, name := range slices.Sorted(maps.Keys(s.Replicas)) {
 		if r := s.Replicas[name]; r.Peer == peer {
@@ -73,7 +73,7 @@ func Standings(s *pb.State, peer string) (out []*pb.ReplicaStanding) {
 	return out
 }
 
-// StandingOf returns what a cluster tells its peer about one machine.
+// StandingOf returns what a cluster tells its peer about one VM.
 func StandingOf(s *pb.State, r *pb.Replica) *pb.ReplicaStanding {
 	g := s.Groups[r.Machine]
 	return &pb.ReplicaStanding{
@@ -82,8 +82,8 @@ func StandingOf(s *pb.State, r *pb.Replica) *pb.ReplicaStanding {
 	}
 }
 
-// ReplicaLag returns how old the newest point of a replicated machine is, and from which age on it is late.
-// Before the first point, the time counts from when it was enabled.
+// ReplicaLag returns how old the newest restore point of a replicated VM is, and from which age on it is late.
+// Before the first restore point, the time counts from when it was enabled.
 func ReplicaLag(r *pb.Replica, nowMS int64) (lag, limit time.Duration) {
 	every := time.Duration(r.EveryMs) * time.Millisecond
 	if r.Off {
@@ -92,7 +92,7 @@ func ReplicaLag(r *pb.Replica, nowMS int64) (lag, limit time.Duration) {
 	return time.Duration(max(0, nowMS-max(r.Point.GetAtMs(), r.SinceMs))) * time.Millisecond, 2*every + replicaSlack
 }
 
-// replicaDue reports whether the next point of a machine is to be sent.
+// replicaDue reports whether the next restore point of a VM is to be sent.
 func replicaDue(s *pb.State, r *pb.Replica, nowMS int64) bool {
 	g := s.Groups[r.Machine]
 	if g == nil || !Sends(r) || r.Final || firstFor(g, replicaPrefix+r.Peer) != nil {
@@ -111,8 +111,8 @@ func replicaDue(s *pb.State, r *pb.Replica, nowMS int64) bool {
 	return since >= every.Milliseconds() || since < -OutageAfter.Milliseconds() // a clock was changed
 }
 
-// replicas returns what the leader must commit for replicated machines.
-func replicas(in Input) (out []*pb.Command) {
+// replicaCommands returns what the leader must commit for replicated VMs.
+func replicaCommands(in Input) (out []*pb.Command) {
 	s, alive := in.State, false
 	for _, name := range slices.Sorted(maps.Keys(s.Replicas)) {
 		r := s.Replicas[name]
@@ -130,11 +130,12 @@ func replicas(in Input) (out []*pb.Command) {
 	return out
 }
 
-// ReplicaPointsKept is how many of the newest points of a replica stay, as far as they are within its time.
+// ReplicaPointsKept is how many of a replica's newest restore points are kept, if they are within its
+// retention time.
 const ReplicaPointsKept = 12
 
-// ExpiredPoints returns which points of a replica are to be removed, by their times in the order in which
-// they arrived. Within keep before the newest one, the newest ones stay, and the first one of each hour.
+// ExpiredPoints returns the indexes of a replica's restore points to remove, given their times in order of
+// arrival. Within keep before the newest one, it retains the most recent ones and the first of each hour.
 func ExpiredPoints(times []time.Time, keep time.Duration) (expired []int) {
 	for i, at := range times[:max(len(times)-1, 0)] {
 		firstOfHour := i == 0 || !at.Truncate(time.Hour).Equal(times[i-1].Truncate(time.Hour))

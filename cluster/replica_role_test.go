@@ -35,7 +35,7 @@ func (s *site) hear(other *site) {
 	}
 }
 
-// send makes a point, and tells whether the other site has taken it.
+// send makes a restore point, and reports whether the other site has taken it.
 func (s *site) send(other *site) bool {
 	g := s.State().Groups["sql"]
 	job := s.must(s.at(&pb.Command{Kind: &pb.Command_ReplicaDue{ReplicaDue: &pb.ReplicaDue{Machine: "sql"}}})).Number
@@ -68,7 +68,7 @@ func (s *site) stop() {
 	s.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE))
 }
 
-// mayStart tries to start the machine, and leaves it off.
+// mayStart tries to start the VM, and leaves it off.
 func (s *site) mayStart() bool {
 	if s.State().Groups["sql"] == nil {
 		return false
@@ -77,7 +77,7 @@ func (s *site) mayStart() bool {
 	return s.do(desire("sql", pb.Desire_DESIRE_STARTED)).Code == pb.Code_CODE_OK && s.do(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)).Code == pb.Code_CODE_OK
 }
 
-// twoSites are a, which replicates its machine, and b, which has one point of it.
+// twoSites are a, which replicates its VM, and b, which has one restore point of it.
 func twoSites(t *testing.T) (a, b *site) {
 	a, b = &site{newDB(t), "b", 1e6}, &site{newDB(t), "a", 1e6}
 	b.stop()
@@ -91,7 +91,7 @@ func twoSites(t *testing.T) (a, b *site) {
 }
 
 // TestSitesAgreeOnWhoRunsAMachine: whatever people do while the line is cut, and whichever site is down, a
-// machine may start at one site at most once they have heard each other, and not before that at one that was down.
+// VM may start at one site at most once they have heard each other, and not before that at one that was down.
 func TestSitesAgreeOnWhoRunsAMachine(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		a, b := twoSites(t)
@@ -162,7 +162,7 @@ func TestNewLeaderSaysFirstWhetherTheSiteWasDown(t *testing.T) {
 	if apply(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)) == pb.Code_CODE_OK {
 		t.Error("the machine starts before")
 	}
-	for _, c := range replicas(Input{State: a.State(), Term: term, WallMS: a.now}) {
+	for _, c := range replicaCommands(Input{State: a.State(), Term: term, WallMS: a.now}) {
 		apply(c)
 	}
 	if apply(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)) != pb.Code_CODE_OK {
@@ -188,7 +188,7 @@ func TestLateReplicaIsToldOfOnce(t *testing.T) {
 	kinds := func(after time.Duration) (out []string) {
 		seen := len(b.State().Events)
 		b.now += after.Milliseconds()
-		for _, c := range replicas(Input{State: b.State(), WallMS: b.now}) {
+		for _, c := range replicaCommands(Input{State: b.State(), WallMS: b.now}) {
 			b.must(b.at(c))
 		}
 		if a.now = b.now; after == 0 {
@@ -218,7 +218,7 @@ func TestInvitationWorksOnce(t *testing.T) {
 	d.refused(add("c", "s", 1), "already used, or has expired")
 }
 
-// TestPointsOfAReplicaAreThinned: after a day of points every five minutes, there are those of the last
+// TestPointsOfAReplicaAreThinned: after a day of restore points every five minutes, there are those of the last
 // hour and one of each hour before.
 func TestPointsOfAReplicaAreThinned(t *testing.T) {
 	var times []time.Time

@@ -10,8 +10,8 @@ import (
 // VM may take days.
 const replicaYieldsAfter = 10 * time.Second
 
-// replicaYields returns the actions that interrupt the transfers of a node for which a backup waits that could otherwise begin.
-// The last transfer of a planned failover is not interrupted: the VM is off until it has arrived.
+// replicaYields returns the actions that interrupt a node's replication transfers that block a backup. The
+// last transfer of a planned failover is not interrupted, because the VM is off until it completes.
 func replicaYields(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 	for _, g := range groups {
 		a := g.GetBackups().GetAttempt()
@@ -35,6 +35,6 @@ func (d *Database) replicaYield(k *pb.ReplicaYield) *pb.Result {
 	if a := g.GetBackups().GetAttempt(); a == nil || a.Id != k.Attempt || !IsReplicaTarget(a.Target) {
 		return refuse(pb.Code_CODE_STALE, "attempt %d to replicate %s has ended", k.Attempt, k.Machine)
 	}
-	interrupt(g, "a backup comes first")
+	interruptBackup(g, "a backup comes first")
 	return ok()
 }

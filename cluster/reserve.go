@@ -14,16 +14,16 @@ import (
 	"quorate/resources"
 )
 
-// A reserve is room for the loss of nodes: with a reserve of one, the groups of any lost node can
-// start on others. The leader checks each possible loss with the same code that places groups after
-// a real one, and reports losses for which there is no room. If that is set, Apply refuses starts
-// that would use the reserve.
+// A reserve is spare capacity for node failures: with a reserve of one, the groups of any failed node can
+// start on the others. The leader checks each possible failure with the same code that places groups after a
+// real one, and reports those for which there is not enough capacity. If the reserve is enforced, Apply
+// refuses starts that would use it.
 //
-// A group that could not start on other nodes for another reason than room, for example its
-// possible owners or a rule, is not counted.
+// A group that could not start elsewhere for a reason other than capacity, such as its possible owners or a
+// rule, is not counted.
 
 const (
-	// maxReserve is the highest number of nodes that a reserve can be for.
+	// maxReserve is the highest number of node failures that a reserve can cover.
 	maxReserve = 4
 	// maxLosses is the highest number of possible losses that are checked. If there are more, only
 	// the nodes with the most memory in use are considered.
@@ -43,7 +43,7 @@ var PlacementFields = []string{"memory", "processors", "reserve", "refuse"}
 func (d *Database) placementSet(c *pb.Command, k *pb.PlacementSet) *pb.Result {
 	want, next := k.Settings, &pb.PlacementSettings{}
 	if want == nil || len(k.Fields) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "the command sets nothing of the placement")
+		return refuse(pb.Code_CODE_INVALID, "no placement setting was given")
 	}
 	proto.Merge(next, d.s.Cluster.Placement)
 	for _, f := range k.Fields {
@@ -57,26 +57,27 @@ func (d *Database) placementSet(c *pb.Command, k *pb.PlacementSet) *pb.Result {
 		case "refuse":
 			next.Refuse = want.Refuse
 		default:
-			return refuse(pb.Code_CODE_INVALID, "the placement has no field %q: it has %s", f, strings.Join(PlacementFields, ", "))
+			return refuse(pb.Code_CODE_INVALID, "there is no placement setting %q: the settings are %s", f, strings.Join(PlacementFields, ", "))
 		}
 	}
 	switch {
 	case next.MemoryPercent > maxShare || next.CpuPercent > maxShare:
-		return refuse(pb.Code_CODE_INVALID, "machines can get at most %d %% of a node", maxShare)
+		return refuse(pb.Code_CODE_INVALID, "VMs can get at most %d %% of a node", maxShare)
 	case next.Reserve > maxReserve:
 		return refuse(pb.Code_CODE_INVALID, "the reserve can be for the loss of at most %d nodes, not %d", maxReserve, next.Reserve)
 	case next.Refuse && next.Reserve == 0:
 		return refuse(pb.Code_CODE_INVALID, "starts can be refused only with a reserve: set one first with --reserve")
 	}
 	d.s.Cluster.Placement = next
-	d.event(c, Info, "placement-set", d.s.Cluster.Name, "the settings of the placement were changed: %s", strings.Join(k.Fields, ", "))
+	d.event(c, Info, "placement-set", d.s.Cluster.Name, "the placement settings were changed: %s", strings.Join(k.Fields, ", "))
 	return ok()
 }
 
-// roomReport records the losses for which there is no room, with an event for each new one.
+// roomReport records the node failures for which there is not enough capacity, with an event for each new
+// one.
 func (d *Database) roomReport(c *pb.Command, k *pb.RoomReport) *pb.Result {
 	if len(k.Shortages) > maxShortages {
-		return refuse(pb.Code_CODE_INVALID, "%d shortages are too many to note", len(k.Shortages))
+		return refuse(pb.Code_CODE_INVALID, "%d shortages are too many to record", len(k.Shortages))
 	}
 	had := map[string]bool{}
 	for _, x := range d.s.Cluster.Shortages {
@@ -110,7 +111,7 @@ func nodeNames(s *pb.State, ids []uint64) string {
 	return strings.Join(out, " and ")
 }
 
-// DescribeShortage returns in words what a loss would lead to.
+// DescribeShortage describes which groups could not start after the node failure of a shortage.
 func DescribeShortage(s *pb.State, x *pb.Shortage) string {
 	names := strings.Join(x.Groups, ", ")
 	if more := int(x.Count) - len(x.Groups); more > 0 {
@@ -134,10 +135,10 @@ func (d *Database) refuseRoom(g *pb.Group) *pb.Result {
 	return nil
 }
 
-// Shortages returns the losses for which the settings demand room and there is none. start is a
-// group that is counted as if it ran, or nil. wallMS, in ms since 1970, decides which failures of
-// groups are recent; Apply has no clock, and passes 0. Groups of nodes that are already down need
-// room too: if there is none for them, only that shortage is returned.
+// Shortages returns the node failures that the reserve should cover but does not. start is a group to count
+// as running, or nil. wallMS, in ms since 1970, decides which group failures are recent; Apply has no clock
+// and passes 0. Groups of nodes that are already down need capacity too: if there is none for them, only that
+// shortage is returned.
 func Shortages(s *pb.State, h *Holdings, start *pb.Group, wallMS int64) []*pb.Shortage {
 	n := int(s.Cluster.GetPlacement().GetReserve())
 	if n == 0 {
@@ -158,7 +159,7 @@ func Shortages(s *pb.State, h *Holdings, start *pb.Group, wallMS int64) []*pb.Sh
 		if x := l.shortage(h, start); x != nil {
 			out = append(out, x)
 		}
-		if len(out) == maxShortages || len(lost) == 0 && out != nil { // there is no room for what is already lost
+		if len(out) == maxShortages || len(lost) == 0 && out != nil { // there is not even capacity for the nodes that are already down
 			break
 		}
 	}
@@ -174,7 +175,7 @@ func losses(all []resources.Candidate, n int) [][]uint64 {
 		}
 	}
 	if len(up) <= n {
-		return nil // no node would be left, which is not a question of room
+		return nil // no node would be left, so capacity is irrelevant
 	}
 	if choose(len(up), n) > maxLosses {
 		slices.SortStableFunc(up, func(a, b resources.Candidate) int { return int(int64(b.CommittedMiB) - int64(a.CommittedMiB)) })
@@ -197,7 +198,7 @@ func losses(all []resources.Candidate, n int) [][]uint64 {
 	return out
 }
 
-// choose returns the number of sets of k among n.
+// choose returns the binomial coefficient of n and k.
 func choose(n, k int) int {
 	out := 1
 	for i := range k {
@@ -213,7 +214,7 @@ type loss struct {
 }
 
 // shortage places the groups of the lost nodes, and of those that are already down. It returns nil
-// if there is room for all.
+// if there is capacity for all.
 func (l *loss) shortage(h *Holdings, start *pb.Group) *pb.Shortage {
 	var groups []*pb.Group
 	for i := range l.nodes {
@@ -231,7 +232,7 @@ func (l *loss) shortage(h *Holdings, start *pb.Group) *pb.Shortage {
 			groups = append(groups, start)
 		}
 	}
-	slices.SortFunc(groups, inTurn)
+	slices.SortFunc(groups, comparePriority)
 	x := &pb.Shortage{Lost: l.with.gone}
 	set := make([]resources.Candidate, len(l.nodes))
 	for _, g := range groups {
@@ -255,8 +256,8 @@ func (l *loss) shortage(h *Holdings, start *pb.Group) *pb.Shortage {
 	return x
 }
 
-// room checks now and then whether the reserve is sufficient, and reports changes.
-func (c *Controller) room(in Input) []*pb.Command {
+// checkReserve periodically checks whether the reserve is sufficient, and reports changes.
+func (c *Controller) checkReserve(in Input) []*pb.Command {
 	had := in.State.Cluster.Shortages
 	if in.State.Cluster.GetPlacement().GetReserve() == 0 && len(had) == 0 {
 		return nil
@@ -291,7 +292,7 @@ func rulesOf(s *pb.State) map[string][]relation {
 	return out
 }
 
-// ShortagesNow returns the present shortages, for operators.
+// ShortagesNow returns the current shortages, for operators.
 func ShortagesNow(s *pb.State, now time.Time) []*pb.Shortage {
 	return Shortages(s, HoldingsOf(s), nil, now.UnixMilli())
 }

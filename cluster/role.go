@@ -12,15 +12,15 @@ import (
 	"quorate/resources"
 )
 
-// A role is a group of resources: addresses, services and what they need. The cluster starts,
-// stops, places and fences it by the same commands as a machine. Two things differ. A migration
-// stops it on its owner and starts it on the target. And its owner restarts failed resources by
-// their policies, before the group counts as failed.
+// A role is a group of resources: addresses, services and their dependencies. The cluster starts, stops,
+// places and fences it with the same commands as a VM, with two differences. A migration stops it on its
+// owner and starts it on the target. And its owner restarts failed resources according to their policies
+// before the group is considered failed.
 
-// TypeRole is the type of such a group.
+// TypeRole is the type of a group of resources.
 const TypeRole = "role"
 
-// RoleFormat is a format of the database that has such groups.
+// RoleFormat is a database format that has such groups.
 //
 // Deprecated: every supported format has them.
 const RoleFormat = 7
@@ -35,18 +35,18 @@ const (
 	maxRestartsHere = 1
 )
 
-// LocalRole is a role as observed by a node on which some of its resources run.
+// LocalRole is a group of resources as observed by a node on which some of them run.
 type LocalRole struct {
-	// Settled: it runs as far as it can.
+	// Settled is true if all resources that can run are running.
 	Settled bool
-	// Led: this clusterd told it to run or to stop. A role that was only found running is watched,
-	// and none of its resources is started.
+	// Led is true if this clusterd has set the group's desired state. A group that was only found running is
+	// monitored, but none of its resources is started.
 	Led bool
-	// Ended is why it failed on this node, when none of its resources runs any longer.
+	// Ended is why the group failed on this node. It is set once all its resources have stopped.
 	Ended string
-	// Off: none of its resources runs, and how it ended must be reported.
+	// Off is true if all resources have stopped and that must still be reported.
 	Off bool
-	// Detail is what an operator should know.
+	// Detail is a status message for operators.
 	Detail    string
 	Resources []*pb.ResourceStatus
 }
@@ -81,8 +81,8 @@ func TimeoutOf(r *pb.Resource) time.Duration {
 	return ResourceTimeout
 }
 
-// role returns the actions of a node for a role that it owns.
-func role(s *pb.State, l Local, g *pb.Group, moves *moving) []Action {
+// roleActions returns the actions of a node for a role that it owns.
+func roleActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []Action {
 	m, here := l.Machines[g.Name]
 	r := m.Role
 	if r == nil {
@@ -107,7 +107,7 @@ func role(s *pb.State, l Local, g *pb.Group, moves *moving) []Action {
 	case !here:
 		return actionsWhenOff(s, l, g)
 	case g.Desire != pb.Desire_DESIRE_STARTED && r.Ended != "":
-		return []Action{stop} // it has stopped, and the stop acknowledges that
+		return []Action{stop} // the group has already stopped, and this action acknowledges that
 	case g.Desire != pb.Desire_DESIRE_STARTED:
 		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, r.Detail), stop)
 	case r.Ended != "":
@@ -142,7 +142,7 @@ func roleAddresses(h *Holdings, node uint64) map[string]bool {
 			continue
 		}
 		for _, r := range g.Resources {
-			if ip := used(r, resources.UseAddress); ip != "" {
+			if ip := settingFor(r, resources.UseAddress); ip != "" {
 				out[ip] = true
 			}
 		}
@@ -160,7 +160,7 @@ func AddressLost(s *pb.State, address string, node uint64) string {
 // or a path to its LUN.
 func roleLacks(s *pb.State, g *pb.Group, node uint64) string {
 	for _, r := range g.Resources {
-		if ip := used(r, resources.UseAddress); ip != "" {
+		if ip := settingFor(r, resources.UseAddress); ip != "" {
 			if why := AddressLost(s, ip, node); why != "" {
 				return why
 			}
@@ -210,7 +210,7 @@ func (d *Database) resourcesSeen(c *pb.Command, g *pb.Group, old *pb.GroupStatus
 			d.event(c, Info, "resource-restarted", g.Name, "%s of %s runs again on %s", r.Name, g.Name, d.nodeName(g.Owner))
 		}
 		if r.Unstopped != "" && r.Unstopped != before.GetUnstopped() {
-			d.event(c, Error, "resource-forced", g.Name, "%s of %s did not stop on %s (%s): it is stopped by force, and no other resource is", r.Name, g.Name, d.nodeName(g.Owner), r.Unstopped)
+			d.event(c, Error, "resource-forced", g.Name, "%s of %s did not stop on %s (%s): only this resource is stopped by force", r.Name, g.Name, d.nodeName(g.Owner), r.Unstopped)
 		}
 	}
 }

@@ -4,14 +4,14 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// saving returns the actions for the process of a machine that is saved, or is to be. handled is
-// false if the process is treated like any other.
+// saveActions returns the actions for the process of a VM that is saved or being saved. handled is false if
+// the process needs no special treatment.
 //
-// A process beside a saved state is the one that was saved, or an abandoned attempt to load the
-// state. RecoverMachine ends it, after a look at the newest state of the database, because this
-// replica may be behind. A paused process while a save is requested may already be saved, with the
-// commit in flight: that save must be cancelled before the process continues.
-func saving(s *pb.State, l Local, g *pb.Group, m LocalMachine) (out []Action, handled bool) {
+// A process that exists alongside a saved state is either the one that was saved or an abandoned restore
+// attempt. RecoverMachine kills it after reading the latest database state, because this replica may be
+// stale. A paused process with a pending save may already be saved, with the commit in flight: that save must
+// be cancelled before the process resumes.
+func saveActions(s *pb.State, l Local, g *pb.Group, m LocalMachine) (out []Action, handled bool) {
 	switch {
 	case g.Saved != nil:
 		return []Action{RecoverMachine{Group: g.Name, Incoming: m.Incoming}}, true
@@ -20,7 +20,7 @@ func saving(s *pb.State, l Local, g *pb.Group, m LocalMachine) (out []Action, ha
 	case !m.Running:
 		return []Action{RecoverMachine{Group: g.Name, Incoming: m.Incoming}}, true
 	case !l.Lease || !Usable(l, g.Volume) || heldUp(s, g, opSave):
-		return nil, true // it runs, and waits for its volume or for another operation
+		return nil, true // the VM is running, and the save waits for its volume or another operation
 	}
 	return []Action{SaveMachine{Group: g.Name, Volume: g.Volume, Folder: g.Folder, Save: g.Saving.Id, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch}}, true
 }
@@ -30,7 +30,7 @@ func endSave(g *pb.Group, reason string) Action {
 	return Report{What: "save/" + g.Name, Command: EndSave(g.Name, g.Saving.GetId(), reason)}
 }
 
-// EndSave returns the command that cancels a save. Only after its commit may the machine continue.
+// EndSave returns the command that cancels a save. Only after its commit may the VM continue.
 func EndSave(name string, id uint64, reason string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_GroupSaveEnd{GroupSaveEnd: &pb.GroupSaveEnd{Name: name, Id: id, Reason: reason}}}
 }
@@ -39,7 +39,7 @@ func EndSave(name string, id uint64, reason string) *pb.Command {
 // restore it. Decisions compare it: it must not change.
 const restoreVoid = "an attempt to restore it was given up"
 
-// voidRestore returns the command that cancels an attempt to restore a machine. It is refused if
+// voidRestore returns the command that cancels an attempt to restore a VM. It is refused if
 // the state was already used.
 func voidRestore(g *pb.Group) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: g.Name, Saved: g.Saved.Id, Status: &pb.GroupStatus{
@@ -47,7 +47,7 @@ func voidRestore(g *pb.Group) *pb.Command {
 	}}}}
 }
 
-// Settle returns what a node must commit before it decides about a leftover process of a machine
+// Settle returns what a node must commit before it decides about a leftover process of a VM
 // that it owns, or nil. An earlier clusterd may have proposed a command that would otherwise be
 // committed later.
 func Settle(g *pb.Group, node uint64) *pb.Command {

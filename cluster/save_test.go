@@ -33,7 +33,7 @@ func moveOff(to uint64) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: "sql", To: to}}}
 }
 
-// starting says that a machine starts from its saved state, or fails to.
+// starting says that a VM starts from its saved state, or fails to.
 func starting(node, epoch, saved uint64, st pb.GroupState, why string) *pb.Command {
 	c := status(node, epoch, st)
 	c.GetGroupReport().Saved, c.GetGroupReport().Status.Detail = saved, why
@@ -68,7 +68,7 @@ func TestSavedStateIsUsedOnce(t *testing.T) {
 	id := g.Saved.Id
 	d.refused(saveOf(0), "already saved")
 	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "saved")
-	d.refused(resumeOf(id, 1, 1, g.Saved.Attempt), "not to run")
+	d.refused(resumeOf(id, 1, 1, g.Saved.Attempt), "meant to stay off")
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	d.refused(starting(2, 1, 0, pb.GroupState_GROUP_STATE_STARTING, ""), "has the saved state")
 	first := d.must(starting(2, 1, id, pb.GroupState_GROUP_STATE_STARTING, "")).Number
@@ -135,7 +135,7 @@ func TestSaveThatIsCalledOff(t *testing.T) {
 }
 
 // TestSavedMachineStaysSaved: through a failover, and a move; its end in the cluster takes
-// a word; a state that is of no use is kept and not tried again unasked.
+// a word; a state that is of no use is kept and not retried unasked.
 func TestSavedMachineStaysSaved(t *testing.T) {
 	d, g := savedDB(t, 0)
 	id := g.Saved.Id
@@ -224,7 +224,7 @@ func TestQuickMoveIsCancelled(t *testing.T) {
 	d.refused(cancel(), "can no longer be cancelled")
 }
 
-// TestMaintenanceSavesMachinesFirst: the machines on a volume are saved, then it closes;
+// TestMaintenanceSavesMachinesFirst: the VMs on a volume are saved, then it closes;
 // after it they go on. One that cannot be saved is named.
 func TestMaintenanceSavesMachinesFirst(t *testing.T) {
 	save := func(stop bool) *pb.Command {
@@ -300,13 +300,13 @@ func plays(faults int, story func(pick func(n int) int)) (runs int) {
 	}
 }
 
-// stage is two nodes that do with one machine what Act says, as package node does it.
+// stage is two nodes that do with one VM what Act says, as package node does it.
 type stage struct {
 	*db
 	pick   func(int) int
 	procs  map[uint64]*proc // by node
 	files  map[uint64]int   // by save: how old the memory in it is
-	disk   int              // how often a process of the machine has begun to run
+	disk   int              // how often a process of the VM has begun to run
 	flight []late           // proposed, and not yet committed
 	down   map[uint64]bool
 	lost   bool // a node was lost
@@ -314,7 +314,7 @@ type stage struct {
 	ended  int // processes that were ended though they ran or had used the state up
 }
 
-// proc is a process of the machine.
+// proc is a process of the VM.
 type proc struct {
 	incoming, running, used bool
 	memory                  int
@@ -326,7 +326,7 @@ func (x *stage) fail(f string, a ...any) {
 	x.t.Fatalf("%s\n%s", fmt.Sprintf(f, a...), strings.Join(x.story, "\n"))
 }
 
-// run lets a process's processors run.
+// run lets a process's CPUs run.
 func (x *stage) run(node uint64) {
 	p := x.procs[node]
 	for other, o := range x.procs {
@@ -345,7 +345,7 @@ func (x *stage) run(node uint64) {
 // crash unwinds an action whose clusterd is gone.
 type crash struct{}
 
-// point is a moment at which the clusterd of a node may be killed, or the node.
+// restore point is a moment at which the clusterd of a node may be killed, or the node.
 func (x *stage) point(node uint64) {
 	switch x.pick(3) {
 	case 1:
@@ -367,7 +367,7 @@ type late struct {
 	looks int
 }
 
-// arrive commits what was under way for long enough.
+// arrive commits what was in progress for long enough.
 func (x *stage) arrive() {
 	for i := range x.flight {
 		if x.flight[i].looks--; x.flight[i].looks == 0 {
@@ -406,7 +406,7 @@ func (x *stage) local(node uint64) Local {
 	return l
 }
 
-// look has a node do all that Act says, and tells whether that was anything.
+// look has a node do all that Act says, and reports whether that was anything.
 func (x *stage) look(node uint64) (did bool) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -584,7 +584,7 @@ func newStage(t *testing.T, pick func(int) int) *stage {
 	return x
 }
 
-// TestSaveAndStartWhateverCrashes: a machine is saved, perhaps to go on elsewhere, and
+// TestSaveAndStartWhateverCrashes: a VM is saved, perhaps to go on elsewhere, and
 // started again, while a clusterd is killed, a node is lost, a volume is full, an answer
 // does not come or a commit comes late, at each step, three such things in a run. It never
 // runs twice at once nor with memory that is older than its disk, nor loses its memory but

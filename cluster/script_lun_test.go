@@ -53,7 +53,7 @@ func (u *playedLUNs) look(p *play, l *Local, n *pb.Node) {
 	}
 }
 
-// unsettled are the disks to which a node may have writes under way.
+// unsettled are the disks to which a node may have writes in progress.
 func (u *playedLUNs) unsettled(s *pb.State, node, epoch uint64) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(u.gone)) {
 		if v := s.Volumes[name]; v != nil && u.gone[name][node] == epoch {

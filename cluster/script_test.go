@@ -63,19 +63,19 @@ type play struct {
 	now     time.Time
 	log     strings.Builder
 	event   uint64
-	running map[string]uint64    // on which node a machine's process is
-	fails   map[string]bool      // "machine@node": it does not start there
+	running map[string]uint64    // on which node a VM's process is
+	fails   map[string]bool      // "VM@node": it does not start there
 	off     map[uint64]time.Time // nodes without power, and since when
-	busy    map[string]int64     // how much of its processors a machine uses, in percent
+	busy    map[string]int64     // how much of its CPUs a VM uses, in percent
 	stalled map[uint64]int64     // how much of the time work waits on a node, in percent
 	set     bool                 // what the script begins with is done
 	boots   int
 	let     map[uint64]uint64 // the epoch by which a node no longer coordinates Volume1
 	luns    *playedLUNs
 	roles   map[string]*playedRole
-	guests  map[string]*LocalGuest // by machine: what is seen of its inside
-	dying   map[string]bool        // machines whose killed process waits for its disk
-	shut    map[string]bool        // machines whose guest has shut down; true: they stay off then
+	guests  map[string]*LocalGuest // by VM: what is seen of its inside
+	dying   map[string]bool        // VMs whose killed process waits for its disk
+	shut    map[string]bool        // VMs whose guest has shut down; true: they stay off then
 }
 
 func newPlay(t *testing.T) *play {
@@ -132,7 +132,7 @@ func (p *play) line(line string) {
 	p.events()
 }
 
-// happens changes what lies outside the database: the power of nodes, the processes of machines,
+// happens changes what lies outside the database: the power of nodes, the processes of VMs,
 // the load, the guests and the disks. It returns false for a line that says nothing of these.
 func (p *play) happens(word []string) bool {
 	p.t.Helper()
@@ -407,7 +407,7 @@ func (p *play) number(text string) uint64 {
 	return n
 }
 
-// load is what nodes measure: what their machines do.
+// load is what nodes measure: what their VMs do.
 func (p *play) load() map[uint64]NodeLoad {
 	out := map[uint64]NodeLoad{}
 	for id := range p.State().Nodes {
@@ -424,7 +424,7 @@ func (p *play) load() map[uint64]NodeLoad {
 	return out
 }
 
-// placement is of a line like "placement memory=90 processors=400 reserve=1 refuse=1".
+// placement is of a line like "placement memory=90 CPUs=400 reserve=1 refuse=1".
 func (p *play) placement(word []string) *pb.Command {
 	set := &pb.PlacementSet{Settings: &pb.PlacementSettings{}}
 	for _, w := range word[1:] {
@@ -532,7 +532,7 @@ func (p *play) watch(text string) *pb.Watch {
 	return w
 }
 
-// guest says what is seen of a machine's inside from now on, second by second: "answers",
+// guest says what is seen of a VM's inside from now on, second by second: "answers",
 // "silent", "boots" (its agent is not there), "service-down", "disk-silent", "hangs" (QEMU does).
 func (p *play) guest(name string, now []string) {
 	g := &LocalGuest{Agent: !slices.Contains(now, "boots")}
@@ -588,7 +588,7 @@ func (p *play) raise(word []string) {
 	p.work()
 }
 
-// size reads a size in MiB, with processors as in 1024/4 or without.
+// size reads a size in MiB, with CPUs as in 1024/4 or without.
 func (p *play) size(text string) (memory, cpus uint64) {
 	p.t.Helper()
 	mib, processors, with := strings.Cut(text, "/")
@@ -605,7 +605,7 @@ func (p *play) size(text string) (memory, cpus uint64) {
 	return memory, cpus
 }
 
-// vm makes a machine, of a line like "vm web 1024 s1", which runs but for "off" behind it.
+// vm makes a VM, of a line like "vm web 1024 s1", which runs but for "off" behind it.
 func (p *play) vm(word []string) {
 	memory, cpus := p.size(word[2])
 	volume := "Volume1"
@@ -762,7 +762,7 @@ func (p *play) act(id uint64, a Action) {
 	}
 }
 
-// report is what a node says of a machine or a role that it has.
+// report is what a node says of a VM or a role that it has.
 func (p *play) report(id uint64, name string, state pb.GroupState, detail string) *pb.Result {
 	g := p.State().Groups[name]
 	return p.do(&pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: name, Status: &pb.GroupStatus{State: state, Node: id, Epoch: g.Epoch, Detail: detail}}}})
@@ -808,7 +808,7 @@ func (p *play) moveMachine(a MoveMachine) {
 	}
 	if p.do(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: a.Group, Id: a.Migration, Epoch: a.Epoch}}}).Code == pb.Code_CODE_OK {
 		p.running[a.Group] = a.To
-		if g := p.guests[a.Group]; g != nil { // the next node looks anew
+		if g := p.guests[a.Group]; g != nil { // the next node looks again
 			g.Silent, g.ServiceDown, g.DiskSilent = min(g.Silent, time.Second), min(g.ServiceDown, time.Second), 0
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // defaultSensitivity is the profile if the database names none.
 const defaultSensitivity = "normal"
 
-// formerNormal stands among the profiles of a node for normal as it was before LeaseFormat.
+// formerNormal is the entry in a node's profiles for the normal profile as it was before LeaseFormat.
 const formerNormal = "normal with the former lease"
 
 // ProfileOf returns the profile of the cluster, or an error if the database names none.
@@ -36,7 +36,7 @@ type Timings struct {
 	Short, Long Profile
 }
 
-// TimingsOf returns the present timings. otherwise is the profile if the database names none.
+// TimingsOf returns the current timings. otherwise is the profile if the database names none.
 func TimingsOf(s *pb.State, otherwise Profile) Timings {
 	now, err := ProfileOf(s)
 	if err != nil {
@@ -53,7 +53,7 @@ func TimingsOf(s *pb.State, otherwise Profile) Timings {
 			if p.Lease < t.Short.Lease {
 				t.Short = p
 			}
-			if p.Lease > t.Long.Lease && !over { // its lease is
+			if p.Lease > t.Long.Lease && !over { // over means that the node's lease has expired
 				t.Long = p
 			}
 		}
@@ -79,11 +79,11 @@ func (d *Database) setSensitivity(c *pb.Command, name string) *pb.Result {
 	if old == "" {
 		old = defaultSensitivity
 		if FormatOf(d.s) >= LeaseFormat {
-			old = formerNormal // a database that names none has kept it
+			old = formerNormal // a database that names no profile still uses the former timings
 		}
 	}
 	for _, n := range d.s.Nodes {
-		// It may use any of these until it reports which one.
+		// The node may use any of these profiles until it reports the new one.
 		n.Profiles = slices.Compact(slices.Sorted(slices.Values(append(n.Profiles, old, name))))
 	}
 	cl.Sensitivity = name
@@ -92,8 +92,8 @@ func (d *Database) setSensitivity(c *pb.Command, name string) *pb.Result {
 	return ok()
 }
 
-// shortenLeases begins the change to the lease that normal has from LeaseFormat on. As in any change
-// of timings, the longer lease counts until each node has reported that it holds none.
+// shortenLeases begins the change to the shorter lease that the normal profile has since LeaseFormat. As in
+// any change of timings, the longer lease applies until each node has reported that it no longer holds one.
 func (d *Database) shortenLeases() {
 	cl := d.s.Cluster
 	if mutant.On("lease shortened at once") {
@@ -104,10 +104,10 @@ func (d *Database) shortenLeases() {
 			n.Profiles = slices.Sorted(slices.Values(append(n.Profiles, formerNormal)))
 		}
 	}
-	cl.SensitivityEpoch++ // a report that is on its way may be about the longer lease
+	cl.SensitivityEpoch++ // a report in flight may refer to the longer lease
 }
 
-// profileReport records that a node uses only the present profile.
+// profileReport records that a node uses only the current profile.
 func (d *Database) profileReport(c *pb.Command, k *pb.ProfileReport) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
@@ -140,7 +140,7 @@ func Unsettled(s *pb.State) []string {
 const settledAfter = 2
 
 // reportProfile reports that the node uses the sensitivity of the cluster: noded has the new
-// settings, its present lease is no longer than they allow, and the voters have used them for long
+// settings, its current lease is no longer than they allow, and the voters have used them for long
 // enough.
 func reportProfile(s *pb.State, me *pb.Node, l Local) []Action {
 	p, err := ProfileOf(s)

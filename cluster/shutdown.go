@@ -4,8 +4,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// GuestShutDown returns the report that the guest of a machine has shut down without having been asked
-// to. The machine stays off, or the cluster starts it again.
+// GuestShutDown returns the report that the guest of a VM has shut down without having been asked
+// to. The VM stays off, or the cluster starts it again.
 func GuestShutDown(group string, node, epoch uint64, staysOff bool) *pb.Command {
 	detail := "its guest has shut down, and it starts again"
 	if staysOff {
@@ -17,8 +17,8 @@ func GuestShutDown(group string, node, epoch uint64, staysOff bool) *pb.Command 
 	}}}
 }
 
-// shutDown decides about a machine whose guest has shut down. If it starts again, it waits as long as
-// after a failure: some guests shut down whenever they start.
+// shutDown handles a VM whose guest has shut down. A restart is delayed as after a failure, because some
+// guests shut down on every boot.
 func (d *Database) shutDown(c *pb.Command, g *pb.Group, staysOff bool) {
 	switch {
 	case g.Desire != pb.Desire_DESIRE_STARTED:

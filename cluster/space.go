@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// RoomToResume is how much must be free, in bytes, before a machine continues that was paused
-	// by its full volume: less would be used up before the next check.
+	// RoomToResume is the free space, in bytes, required before a VM that was paused by a full volume
+	// resumes. Less would be used up before the next check.
 	RoomToResume = 16 << 20
-	// spaceHysteresis is by how many percent a volume must fall below a threshold to count as below
+	// spaceHysteresis is by how many percent a volume must fall below a threshold to are considered below
 	// it.
 	spaceHysteresis = 2
 	// alarming is the threshold, in percent, above which an event is an error.
@@ -31,7 +31,7 @@ func WarnAt(v *pb.Volume) []uint32 {
 	return warnAt[:]
 }
 
-// checkWarnAt returns what is wrong with a list of thresholds.
+// checkWarnAt validates a list of thresholds.
 func checkWarnAt(at []uint32) error {
 	if len(at) > maxWarnAt {
 		return fmt.Errorf("%d thresholds are too many: the limit is %d", len(at), maxWarnAt)
@@ -52,8 +52,7 @@ func fullness(size, free int64) uint32 {
 	return uint32((size - min(max(free, 0), size)) * 100 / size)
 }
 
-// warnLevel returns the highest threshold that a volume has reached, or 0. before is the one that
-// it had reached until now.
+// warnLevel returns the highest threshold that a volume has reached, or 0. before is the previous result.
 func warnLevel(at []uint32, percent, before uint32) uint32 {
 	level := uint32(0)
 	for _, t := range at {
@@ -69,16 +68,16 @@ func spaceNews(v *pb.Volume, size, free int64) bool {
 	return size > 0 && (v.Free == 0 && free > 0 || warnLevel(WarnAt(v), fullness(size, free), v.Warned) != v.Warned || free < RoomToResume != v.Full)
 }
 
-// space records the free space of a volume.
-func (d *Database) space(c *pb.Command, v *pb.Volume, free int64) {
+// recordFreeSpace records the free space of a volume.
+func (d *Database) recordFreeSpace(c *pb.Command, v *pb.Volume, free int64) {
 	v.Free = free
 	d.warn(c, v)
 	switch full := free < RoomToResume; {
 	case full && !v.Full:
-		d.event(c, Error, "volume-full", v.Name, "%s is full: machines that need more space are paused, and continue by themselves when %d MiB are free. %s", v.Name, RoomToResume>>20, helpWithSpace(v))
+		d.event(c, Error, "volume-full", v.Name, "%s is full: VMs that need more space are paused, and continue by themselves when %d MiB are free. %s", v.Name, RoomToResume>>20, helpWithSpace(v))
 		v.Full = true
 	case !full && v.Full:
-		d.event(c, Info, "volume-full", v.Name, "%s has %d MiB free again: the machines that were paused continue", v.Name, free>>20)
+		d.event(c, Info, "volume-full", v.Name, "%s has %d MiB free again: the VMs that were paused continue", v.Name, free>>20)
 		v.Full = false
 	}
 }
@@ -115,7 +114,7 @@ func (d *Database) volumeSet(c *pb.Command, k *pb.VolumeSet) *pb.Result {
 	}
 	if !slices.Equal(v.WarnAt, k.WarnAt) {
 		v.WarnAt = k.WarnAt
-		d.event(c, Info, "volume-set", v.Name, "warnings for the space of %s now come at %s %%", v.Name, strings.Trim(strings.Join(strings.Fields(fmt.Sprint(WarnAt(v))), ", "), "[]"))
+		d.event(c, Info, "volume-set", v.Name, "the space warning thresholds of %s are now %s %%", v.Name, strings.Trim(strings.Join(strings.Fields(fmt.Sprint(WarnAt(v))), ", "), "[]"))
 		d.warn(c, v)
 	}
 	return ok()

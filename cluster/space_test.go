@@ -14,7 +14,7 @@ func hasFree(size, free int64) *pb.Command {
 }
 
 // TestSpaceIsWarnedOfOnce: at each threshold there is one event, which says what to do,
-// and another only after the volume was well below it.
+// and another only after the volume was healthy below it.
 func TestSpaceIsWarnedOfOnce(t *testing.T) {
 	d := newDB(t)
 	const size = 100 << 30

@@ -8,34 +8,34 @@ import (
 )
 
 const (
-	// maxStarts is the number of machines that start on a node at once.
+	// maxStarts is the number of VMs that start on a node at once.
 	maxStarts = 8
-	// startPatience is how long other machines wait for one that is starting, by the clock of the
+	// startPatience is how long other VMs wait for one that is starting, by the clock of the
 	// node.
 	startPatience = 30 * time.Second
 )
 
-// starts lets the machines of a node start in the order of their priorities, maxStarts at once. It
-// must see them in that order.
-type starts struct {
-	under  int // way
-	urgent int // is the one of these that is least so
+// startLimiter starts a node's VMs in priority order, at most maxStarts at once. It must be given the VMs in
+// that order.
+type startLimiter struct {
+	under  int // number of starts in progress
+	urgent int // priority rank of the least urgent start in progress
 }
 
 // admit returns the actions for a group, without a start that has to wait.
-func (w *starts) admit(l Local, g *pb.Group, do []Action) []Action {
+func (w *startLimiter) admit(l Local, g *pb.Group, do []Action) []Action {
 	i := slices.IndexFunc(do, func(a Action) bool { _, is := a.(StartMachine); return is })
 	switch {
-	case i >= 0 && w.under > 0 && (w.under >= maxStarts || w.urgent < urgency(g)):
+	case i >= 0 && w.under > 0 && (w.under >= maxStarts || w.urgent < priorityRank(g)):
 		return slices.Delete(do, i, i+1)
 	case i >= 0, startsNow(l, g):
 		w.under++
-		w.urgent = urgency(g)
+		w.urgent = priorityRank(g)
 	}
 	return do
 }
 
-// startsNow reports whether a machine of this node is starting, for less than startPatience.
+// startsNow reports whether a VM of this node is starting, for less than startPatience.
 func startsNow(l Local, g *pb.Group) bool {
 	st := g.Status
 	since := l.WallMS - st.GetAtMs()

@@ -5,17 +5,17 @@ import (
 )
 
 type (
-	// MoveStorage copies the folder of a machine to another volume, and switches the machine to it.
+	// MoveStorage copies the directory of a VM to another volume, and switches the VM to it.
 	// It first commits that it begins. A move that has already begun was interrupted.
 	MoveStorage struct {
 		Group, Folder, From, To string
 		Move, Epoch             uint64
-		// Bandwidth is the limit of the copy, in bytes a second; 0: no limit.
+		// Bandwidth is the limit of the copy, in bytes per second; 0: no limit.
 		Bandwidth uint64
 	}
-	// CleanStorage tells the running machine how its move to another volume ended, removes the
-	// leftover folder, and reports that. If the volume with that folder is not Reached, the folder
-	// becomes a leftover, or in a database without TaskFormat the move waits for the volume.
+	// CleanStorage tells the running VM how its storage move ended, removes the unused directory, and reports
+	// that. If that directory's volume is not Reached, the directory is recorded as a leftover; before
+	// TaskFormat the move waits for the volume instead.
 	CleanStorage struct {
 		Group, Volume, Folder string
 		Move                  uint64
@@ -34,9 +34,9 @@ func storageLane(group string) string { return Report{What: storageReport(group)
 
 func storageReport(group string) string { return "storage/" + group }
 
-// storage returns the actions of the owner of a group for its move to another volume. m is its
-// process, if here.
-func storage(s *pb.State, l Local, g *pb.Group, m LocalMachine, here bool) []Action {
+// storageActions returns the owner's actions for a group's storage move. m is the VM's process if here is
+// true.
+func storageActions(s *pb.State, l Local, g *pb.Group, m LocalMachine, here bool) []Action {
 	mv := activeStorageMove(g)
 	if mv == nil || m.Hung {
 		return nil
@@ -45,7 +45,7 @@ func storage(s *pb.State, l Local, g *pb.Group, m LocalMachine, here bool) []Act
 		return copyStorage(s, l, g, mv, here && (m.Running || m.Paused == "io-error" && isFullFor(s, g)), !here && isStopped(g))
 	}
 	if CaptureOpen(g) && FormatOf(s) >= TaskFormat {
-		return nil // it is being interrupted
+		return nil // the backup is being interrupted
 	}
 	left := leftoverVolume(mv)
 	if v := s.Volumes[left]; v == nil || v.Removing {
@@ -72,7 +72,7 @@ func copyStorage(s *pb.State, l Local, g *pb.Group, mv *pb.StorageMove, running,
 	case mv.Begun:
 		return []Action{Report{What: storageReport(g.Name), Command: StorageFailed(g.Name, mv.Id, "clusterd on its node was stopped or killed during the copy")}}
 	case !running && !off, !l.Lease, !Usable(l, mv.From), !Usable(l, mv.To), staysQueued(s, g, opStorageMove):
-		return nil // this may change
+		return nil // the condition may be temporary
 	}
 	return []Action{move}
 }

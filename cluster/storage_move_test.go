@@ -7,7 +7,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// twoVolumes is a cluster with a machine that runs on node 2, on the one of two volumes.
+// twoVolumes is a cluster with a VM that runs on node 2, on the one of two volumes.
 func twoVolumes(t *testing.T) *db {
 	d := newDB(t)
 	d.must(&pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: "v2", Size: 1 << 30}}}})
@@ -30,7 +30,7 @@ func storageSwitch(id, epoch uint64) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_StorageMoveSwitch{StorageMoveSwitch: &pb.StorageMoveSwitch{Group: "sql", Id: id, Epoch: epoch}}}
 }
 
-// storageActs is what the machine's owner does about its storage.
+// storageActs is what the VM's owner does about its storage.
 func (d *db) storageActs(node uint64, m *LocalMachine, change ...func(*Local)) (out []Action) {
 	l := Local{
 		Node: node, Keeper: true, KeeperState: "active", KeeperEpoch: d.s.Nodes[node].Epoch, Lease: true, Machines: map[string]LocalMachine{},
@@ -124,7 +124,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	d.must(storageStart("Volume1")) // and back
 }
 
-// TestSwitchCountsOnlyForTheCopyThatWasMade: whatever happens to the machine between the
+// TestSwitchCountsOnlyForTheCopyThatWasMade: whatever happens to the VM between the
 // copy and the switch, a switch that was proposed before comes through no more.
 func TestSwitchCountsOnlyForTheCopyThatWasMade(t *testing.T) {
 	for what, happens := range map[string]func(*db, uint64){

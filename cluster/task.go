@@ -9,7 +9,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TaskFormat is the format from which on the database has tasks and claims.
+// TaskFormat is the format from which the database has tasks and claims.
 const TaskFormat = 16
 
 // maxEndedTasks is the number of tasks that are kept after their end.
@@ -21,8 +21,8 @@ const (
 	taskCancelled = pb.TaskOutcome_TASK_OUTCOME_CANCELLED
 )
 
-// followTasks is called after each command, with the groups that it may have changed. It gives a task to each operation that has
-// appeared in their fields, and ends the tasks of those that have gone.
+// followTasks is called after each command with the groups that it may have changed. It creates a task for
+// each new operation in their fields, and ends the tasks of operations that have finished.
 func (d *Database) followTasks(c *pb.Command, changed []string, all bool) {
 	if FormatOf(d.s) < TaskFormat {
 		return
@@ -71,11 +71,11 @@ func (d *Database) followTasksOf(c *pb.Command, name string) {
 		if a.task == nil {
 			d.s.NextTask++
 			a.task = &pb.Task{Id: d.s.NextTask, Operation: a.op, Machine: name, Detail: a.detail, Ref: a.ref, BegunMs: c.AtMs}
-			if c.GetClusterUpgrade() == nil { // it finds operations that others have begun
+			if c.GetClusterUpgrade() == nil { // an upgrade only finds operations that other users began
 				a.task.By = c.AskedBy
 			}
 			for _, t := range d.s.Tasks[name].GetList() {
-				if a.op == opStorageCleanup && t.Operation == opStorageMove { // it is the last part of that
+				if a.op == opStorageCleanup && t.Operation == opStorageMove { // the cleanup is the last part of the storage move's task
 					a.task.By = t.By
 				}
 			}
@@ -129,7 +129,7 @@ func (d *Database) outcomeOf(c *pb.Command, g *pb.Group, t *pb.Task) pb.TaskOutc
 	case t.Operation == opReplication:
 		return d.replicationOutcome(t)
 	case g == nil:
-		t.Reason = "the machine was removed or renamed"
+		t.Reason = "the VM was removed or renamed"
 		return taskCancelled
 	case t.Operation == opStart && !started && g.Saved.GetFault() != "":
 		t.Reason = g.Saved.Fault
@@ -215,7 +215,7 @@ func TaskTitle(t *pb.Task) string {
 
 // TaskWaits returns why no node works on an open task yet, or an empty string if one does.
 func TaskWaits(s *pb.State, t *pb.Task) string {
-	if claim, held := claimHolding(s, t.Machine, t.Operation); held && (t.Operation == opStop || t.Operation == opSave) && !claim.queued {
+	if claim, held := blockingClaim(s, t.Machine, t.Operation); held && (t.Operation == opStop || t.Operation == opSave) && !claim.queued {
 		return claim.describe()
 	}
 	all := activities(s, t.Machine)

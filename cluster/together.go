@@ -12,13 +12,12 @@ import (
 	"quorate/resources"
 )
 
-// Groups with a strict rule to run together run on the same node, or wait. That node is the node of
-// the rule: the one to which a group of the rule was last assigned or moved. The order of commands
-// makes it unique, so groups never follow each other in a circle. A group on that node may move to
-// another node on which all of them can run, and the node of the rule changes with it. The
-// controller of the leader moves the others after it has arrived.
+// Groups with a strict affinity rule run on the same node, or wait. That node is the rule's node: the one to
+// which a group of the rule was last assigned or moved. The order of commands makes it unique, so groups
+// never chase each other. A group on that node may move to another node on which all of them can run, and the
+// rule's node changes with it. The leader's controller moves the others after it has arrived.
 
-// followPause is the delay after a failed move to the others before the next attempt.
+// followPause is the delay before a failed migration to a rule's node is retried.
 const followPause = 30 * time.Second
 
 // together reports whether a rule requires its groups to run on the same node.
@@ -37,7 +36,7 @@ func (p placing) currentNode(g *pb.Group) uint64 {
 	return cmp.Or(g.Saving.GetTo(), g.Saved.GetTo(), g.Owner)
 }
 
-// stays reports whether a group can stay on that node.
+// stays reports whether a group can stay on its current node.
 func (p placing) stays(g *pb.Group) bool {
 	if p.now[g.Name] != 0 {
 		return true
@@ -123,7 +122,7 @@ func (p placing) othersOn(r relation, node uint64) (out []string) {
 	return out
 }
 
-// cannotFollow returns why a group cannot follow another to a node, regardless of room, or an empty
+// cannotFollow returns why a group cannot follow another to a node, regardless of capacity, or an empty
 // string.
 func (p placing) cannotFollow(g *pb.Group, node uint64) string {
 	if why := notPossible(g, node); why != "" {
@@ -140,13 +139,13 @@ func (p placing) cannotFollow(g *pb.Group, node uint64) string {
 	if why := unreachedLUN(p.s, g, node); why != "" {
 		return why
 	}
-	if !runsWell(p.s, g) {
+	if !runsIdle(p.s, g) {
 		return ""
 	}
 	return cmp.Or(cannotRun(g, p.s.Nodes[node], FormatOf(p.s)), DevicesLacking(p.s, g, p.s.Nodes[node]))
 }
 
-// addFollowers reserves room on a node for the groups that would follow a group there.
+// addFollowers reserves capacity on a node for the groups that would follow a group there.
 func (p placing) addFollowers(rules []relation, g *pb.Group, c *resources.Candidate) {
 	for _, r := range rules {
 		if !together(r.rule) || p.requiredNode(r, g) != 0 {
@@ -196,9 +195,9 @@ func (p placing) waitsForMove(g *pb.Group, node uint64) (first string) {
 // sortedRules returns the names of all rules, sorted.
 func sortedRules(s *pb.State) []string { return slices.Sorted(maps.Keys(s.Affinities)) }
 
-// follow moves running machines to the node of their rule. Machines that are off are placed there
-// when they start, and machines on a node that is being drained move by the drain.
-func (c *Controller) follow(in Input) []*pb.Command {
+// followRules moves running VMs to the node of their rule. Machines that are off are placed there
+// when they start, and VMs on a node that is being drained move by the drain.
+func (c *Controller) followRules(in Input) []*pb.Command {
 	var out []*pb.Command
 	var p *planner
 	for _, name := range sortedRules(in.State) {
@@ -210,7 +209,7 @@ func (c *Controller) follow(in Input) []*pb.Command {
 		seat := with.ruleNode(a)
 		for _, member := range a.Groups {
 			g := in.State.Groups[member]
-			if seat == 0 || g == nil || with.currentNode(g) == seat || !runsWell(in.State, g) || draining(in.State.Nodes[g.Owner]) || len(out) == maxAssigned {
+			if seat == 0 || g == nil || with.currentNode(g) == seat || !runsIdle(in.State, g) || draining(in.State.Nodes[g.Owner]) || len(out) == maxAssigned {
 				continue
 			}
 			if last := c.follows[member]; last.from == g.Owner && in.Now.Sub(last.at) < followPause {
@@ -219,7 +218,7 @@ func (c *Controller) follow(in Input) []*pb.Command {
 			if p == nil {
 				p = newPlanner(in.State, in.Holdings, in.WallMS)
 			}
-			if p.with.waitsForMove(g, seat) != "" || !p.has(g, seat) {
+			if p.with.waitsForMove(g, seat) != "" || !p.tryReserve(g, seat) {
 				continue
 			}
 			c.follows[member] = sentBack{in.Now, g.Owner}

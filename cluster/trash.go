@@ -12,8 +12,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TrashFormat is the first format of the database in which all nodes look after the trash of volumes,
-// claim the identities of machines, and report deleted files.
+// TrashFormat is the first database format in which all nodes maintain the trash of volumes, claim VM
+// identities, and report deleted files.
 const TrashFormat = 16
 
 const (
@@ -34,7 +34,7 @@ func (d *Database) applyTrash(c *pb.Command) *pb.Result {
 	}
 	d.s.Cluster.TrashKeepMs = new(k.KeepMs)
 	if k.KeepMs == 0 {
-		d.event(c, Info, "trash-set", d.s.Cluster.Name, "the trash is off: what commands discard is deleted at once")
+		d.event(c, Info, "trash-set", d.s.Cluster.Name, "the trash is off: discarded data is deleted at once")
 	} else {
 		d.event(c, Info, "trash-set", d.s.Cluster.Name, "the trash now keeps its entries for %s", TrashKeepText(TrashKeep(d.s)))
 	}
@@ -62,13 +62,15 @@ func TrashKeepText(keep time.Duration) string {
 	return keep.String()
 }
 
-// TendsTrash reports whether a node looks after the trash of a volume: the node that reports its free space does.
+// TendsTrash reports whether a node maintains a volume's trash. That is the node that reports the volume's
+// free space.
 func TendsTrash(s *pb.State, v *pb.Volume, node uint64) bool {
 	return reportsSpace(s, v, Local{Node: node}, LocalVolume{Coordinating: true, State: v.Status[node].GetState()})
 }
 
-// TrashReserve returns how much of a volume the trash leaves free, in bytes. A write to a full LUN waits
-// for the trash. One to a directory fails, so its reserve must last until the next poll.
+// TrashReserve returns how many bytes of a volume the trash leaves free. A write to a full LUN waits until
+// the trash is emptied. A write to a full directory volume fails, so its reserve must last until the next
+// poll.
 func TrashReserve(v *pb.Volume, size int64) int64 {
 	if v.GetDirectory() != "" {
 		return min(max(size/20, 4*RoomToResume), 4<<30)
@@ -78,7 +80,8 @@ func TrashReserve(v *pb.Volume, size int64) int64 {
 
 // TrashEntry is what the policy needs to know of an entry of the trash.
 type TrashEntry struct {
-	// Age is for how long it has been in the trash, by monotonic clocks: a wrong wall clock must destroy nothing.
+	// Age is how long the entry has been in the trash. It is measured by monotonic clocks, so that a wrong
+	// wall clock deletes nothing.
 	Age   time.Duration
 	Bytes int64
 }
@@ -100,7 +103,7 @@ func TrashDue(entries []TrashEntry, keep time.Duration, missing int64) (expired,
 	return expired, evicted
 }
 
-// RevertNotKept returns why the trash cannot keep the present state of a machine's disks at a revert, or
+// RevertNotKept returns why the trash cannot keep the current state of a VM's disks at a revert, or
 // an empty string. It keeps the top layer, which is of no use once the layer below it has changed.
 func RevertNotKept(s *pb.State, cp *pb.Checkpoints) string {
 	switch base := CheckpointOf(cp, cp.GetCurrent()); {
@@ -114,8 +117,8 @@ func RevertNotKept(s *pb.State, cp *pb.Checkpoints) string {
 	return ""
 }
 
-// Rejoin returns the commands that give a machine from the trash its policy and its rules back, as far as
-// their nodes and groups still exist. had has these as they were, with the machine under its old name.
+// Rejoin returns the commands that restore the policy and rules of a VM from the trash, as far as their nodes
+// and groups still exist. had holds the former policy and rules, with the VM under its old name.
 func Rejoin(s, had *pb.State, old, name string) (out []*pb.Command) {
 	setPolicy := func(group string, p *pb.GroupPolicy, fields ...string) {
 		out = append(out, &pb.Command{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: group, Policy: p, Fields: fields}}})
@@ -130,7 +133,7 @@ func Rejoin(s, had *pb.State, old, name string) (out []*pb.Command) {
 			p.Preferred, p.Possible = slices.DeleteFunc(p.Preferred, lostNode), slices.DeleteFunc(p.Possible, lostNode)
 			p.After = slices.DeleteFunc(p.After, lostGroup)
 			setPolicy(name, p, PolicyFields...)
-		case !lostGroup(group): // it started after the machine
+		case !lostGroup(group): // this group was set to start after the VM
 			now := s.Groups[group].Policy
 			after := slices.Sorted(slices.Values(append(slices.Clone(now.GetAfter()), name)))
 			setPolicy(group, &pb.GroupPolicy{After: after, AfterDelayMs: cmp.Or(now.GetAfterDelayMs(), p.AfterDelayMs)}, "after")

@@ -8,13 +8,12 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// signerCount is the number of nodes with the key of the certificate authority: one of them may be
-// lost.
+// signerCount is the number of nodes that hold the CA key, so that losing one is harmless.
 const signerCount = 2
 
-// Signers returns the nodes that have the key of the certificate authority, and sign certificates
-// with it: those that were added first, the second at another site if there is one. An empty result
-// means that all nodes have it, as in a cluster from format 9 whose authority was never replaced.
+// Signers returns the nodes that hold the CA key and sign certificates: those that were added first, the
+// second at another site if possible. An empty result means that all nodes hold it, as in a cluster from
+// format 9 whose CA was never replaced.
 func Signers(s *pb.State) (out []uint64) {
 	if newestAuthority(s) == nil {
 		return nil
@@ -33,8 +32,8 @@ func Signers(s *pb.State) (out []uint64) {
 	return []uint64{ids[0], second}
 }
 
-// TakesTheKey reports whether the key of the authority would be lost with a node, because no other
-// node that stays has reported that it has the key.
+// TakesTheKey reports whether removing a node would lose the CA key, because no remaining node has reported
+// that it holds the key.
 func TakesTheKey(s *pb.State, node uint64) bool {
 	newest := newestAuthority(s)
 	if newest == nil || s.Nodes[node].GetFacts().GetTrust().GetSigns() != newest.Id {
@@ -48,7 +47,7 @@ func TakesTheKey(s *pb.State, node uint64) bool {
 	return true
 }
 
-// FirstTrust returns the trust of a new cluster with a database of this format.
+// FirstTrust returns the initial trust settings of a new cluster with a database of this format.
 func FirstTrust(format uint32, authority []byte) *pb.Trust {
 	if format < formatTrust {
 		return nil
@@ -63,7 +62,7 @@ func newestAuthority(s *pb.State) *pb.Authority {
 	return nil
 }
 
-// followsAuthority reports whether a node has completed the present step to a new authority, and
+// followsAuthority reports whether a node has completed the current step to a new CA, and
 // what it lacks.
 func followsAuthority(newest *pb.Authority, n *pb.Node) (done bool, lacks string) {
 	t := n.Facts.GetTrust()
@@ -75,7 +74,7 @@ func followsAuthority(newest *pb.Authority, n *pb.Node) (done bool, lacks string
 	}
 }
 
-// TrustWaits returns the nodes that delay the next step to a new authority, with what each lacks.
+// TrustWaits returns the nodes that delay the next step to a new CA, with what each lacks.
 func TrustWaits(s *pb.State) (waits []string) {
 	newest := newestAuthority(s)
 	if newest == nil {
@@ -98,7 +97,7 @@ func TrustWaits(s *pb.State) (waits []string) {
 	return waits
 }
 
-// TrustStep returns the command for the next step to a new authority, or nil if no replacement is
+// TrustStep returns the command for the next step to a new CA, or nil if no replacement is
 // in progress. It may be committed when TrustWaits returns no node.
 func TrustStep(s *pb.State) *pb.AuthorityAdvance {
 	newest := newestAuthority(s)
@@ -118,7 +117,7 @@ func Removed(s *pb.State, node uint64) bool {
 }
 
 // AdmitsAdministrator returns an error if the certificate of an administrator was revoked.
-// authority is the index of the authority that signed it, certificate its SHA-256.
+// CA is the index of the CA that signed it, certificate its SHA-256.
 func AdmitsAdministrator(s *pb.State, user string, authority int, certificate []byte) error {
 	t := s.GetCluster().GetTrust()
 	if a := certificateOf(t, certificate); a != nil {

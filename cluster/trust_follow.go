@@ -7,19 +7,18 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TrustStand has the certificates and keys of a node. Authorities are named by their numbers; 0 is
-// none that is valid.
+// TrustStand describes a node's certificates and keys. CAs are identified by number; 0 means no valid CA.
 type TrustStand struct {
-	Knows  []uint64 // the authorities that it trusts
-	Shows  uint64   // the authority that signed the certificate that it uses
-	Next   uint64   // the authority that signed the certificate that it will use next
-	Signs  uint64   // the authority whose key it has
-	Stale  bool     // it has the key of an authority that is no longer valid
-	Gossip []byte   // SHA-256 of its key for gossip
-	Leads  bool     // it is the leader
+	Knows  []uint64 // the CAs that the node trusts
+	Shows  uint64   // the CA of the node's current certificate
+	Next   uint64   // the CA of the node's next certificate
+	Signs  uint64   // the CA whose key the node holds
+	Stale  bool     // the node holds the key of a CA that is no longer valid
+	Gossip []byte   // SHA-256 of the node's gossip key
+	Leads  bool     // the node is the leader
 }
 
-// TrustAction is a step of a node to a new authority, or to a new gossip key.
+// TrustAction is a step of a node to a new CA, or to a new gossip key.
 type TrustAction string
 
 // The actions. Each of them may be repeated.
@@ -33,7 +32,7 @@ const (
 	GetGossipKey     TrustAction = "get gossip's key"
 )
 
-// FollowTrust returns the next steps of a node: one to the newest authority, and one to the newest
+// FollowTrust returns the next steps of a node: one to the newest CA, and one to the newest
 // gossip key.
 func FollowTrust(s *pb.State, node uint64, at TrustStand) (out []TrustAction) {
 	if s.GetNodes()[node] == nil {

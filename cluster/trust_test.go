@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// follows has a node say how far it is with the authority.
+// follows has a node say how far it is with the CA.
 func follows(d *db, node uint64, t *pb.NodeTrust) {
 	facts := &pb.NodeFacts{Format: Format, Trust: t}
 	d.must(&pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: node, Facts: facts}}})
@@ -44,7 +44,7 @@ func TestAuthorityIsReplacedStepByStep(t *testing.T) {
 	}
 	step := TrustStep(d.State())
 	d.refused(advance(step), "has no certificate of the new authority")
-	d.refused(advance(&pb.AuthorityAdvance{Id: id, Retire: true}), "do not show")
+	d.refused(advance(&pb.AuthorityAdvance{Id: id, Retire: true}), "do not present")
 	d.refused(advance(&pb.AuthorityAdvance{Id: lost}), "not the newest")
 	follows(d, 1, &pb.NodeTrust{Has: id, Shows: 1, Signs: id})
 	d.refused(authority("another", ""), "already being replaced")
@@ -146,7 +146,7 @@ func TestWithWhichNodeTheKeyWouldBeLost(t *testing.T) {
 }
 
 // TestWhichAdministratorsAreAdmitted: those whose certificates are listed, and all of the
-// authority before, whose certificates nobody has listed.
+// CA before, whose certificates nobody has listed.
 func TestWhichAdministratorsAreAdmitted(t *testing.T) {
 	d := newDB(t)
 	s := d.State()
@@ -180,7 +180,7 @@ func TestWhichAdministratorsAreAdmitted(t *testing.T) {
 }
 
 // TestGossipsKeyChangesWhenANodeHasLeft: the first who has made a key names it; one that was
-// lost with its maker is given up.
+// lost with its maker is abandoned.
 func TestGossipsKeyChangesWhenANodeHasLeft(t *testing.T) {
 	d := newDB(t)
 	key := func(generation uint64, hash string) *pb.Command {
@@ -213,7 +213,7 @@ func TestGossipsKeyChangesWhenANodeHasLeft(t *testing.T) {
 type trustingNodes struct {
 	d      *db
 	at     map[uint64]*TrustStand
-	newest uint64 // the authority that all are to follow
+	newest uint64 // the CA that all are to follow
 	gossip []byte // the key that a node made
 }
 
@@ -254,7 +254,7 @@ func (c *trustingNodes) do(id uint64, act TrustAction) {
 }
 
 // TestNodesFollowTheAuthority has three nodes do what they are to do, in any order: from the
-// key on every node to a new authority, whose key two of them have in the end.
+// key on every node to a new CA, whose key two of them have in the end.
 func TestNodesFollowTheAuthority(t *testing.T) {
 	d := newDB(t)
 	d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s3", Facts: &pb.NodeFacts{Format: Format}}}}})

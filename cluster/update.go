@@ -10,14 +10,14 @@ import (
 	"quorate/internal/shell"
 )
 
-// An update runs a command of an administrator on one node after another. The leader advances it
-// (Controller.update): it drains the node, has its agent run the command, waits until the node is
-// well, also through a restart, and moves everything back. The update stops at the first node with
-// a problem, and leaves that node drained. All of it is in the database, so it continues under a
-// new leader, and without the node that received the request.
+// An update runs an administrator's command on one node after another. The leader drives it
+// (Controller.update): it drains the node, has its agent run the command, waits until the node is healthy,
+// even across a reboot, and moves everything back. The update stops at the first node with a problem, and
+// leaves that node drained. Its state is in the database, so it continues under a new leader and without the
+// node that received the request.
 //
-// The command runs once: the node commits that it starts it, and reports the result. If the result
-// is unknown, the update stops.
+// The command runs at most once: the node commits that it starts the command, and reports the result. If the
+// result is unknown, the update stops.
 
 // Limits of an update.
 const (
@@ -32,7 +32,7 @@ const (
 	MaxUpdateOutput = 2 << 10
 )
 
-// updateAt returns the present node of an update, or nil if it has finished all.
+// updateAt returns the current node of an update, or nil if it has finished all.
 func updateAt(u *pb.Update) *pb.UpdateNode {
 	for _, n := range u.GetNodes() {
 		if n.Step != pb.UpdateStep_UPDATE_STEP_DONE && n.Step != pb.UpdateStep_UPDATE_STEP_SKIPPED {
@@ -42,7 +42,7 @@ func updateAt(u *pb.Update) *pb.UpdateNode {
 	return nil
 }
 
-// updatedNow returns the progress of a node if a running update is at it, or nil.
+// updatedNow returns a node's update progress if a running update is currently at that node, or nil.
 func updatedNow(s *pb.State, node uint64) *pb.UpdateNode {
 	u := s.Cluster.GetUpdate()
 	if at := updateAt(u); u.GetState() == pb.UpdateState_UPDATE_STATE_GOES_ON && at.GetNode() == node {
@@ -51,8 +51,8 @@ func updatedNow(s *pb.State, node uint64) *pb.UpdateNode {
 	return nil
 }
 
-// drainedForUpdate reports whether a node is drained for an update, which may have stopped there.
-// The update resumes the node, not its restart.
+// drainedForUpdate reports whether a node is drained for an update, which may have stopped there. Such a node
+// is resumed by the update, not by its reboot.
 func drainedForUpdate(s *pb.State, node uint64) bool {
 	u := s.Cluster.GetUpdate()
 	ended := u.GetState() == pb.UpdateState_UPDATE_STATE_CANCELLED || u.GetState() == pb.UpdateState_UPDATE_STATE_DONE
@@ -95,12 +95,12 @@ func (d *Database) updateStart(c *pb.Command, k *pb.UpdateStart) *pb.Result {
 	return &pb.Result{Number: u.Id}
 }
 
-// updateAdvance takes the present node of an update to the next step, and carries that out.
+// updateAdvance takes the current node of an update to the next step, and carries that out.
 func (d *Database) updateAdvance(c *pb.Command, k *pb.UpdateAdvance) *pb.Result {
 	u := d.s.Cluster.Update
 	at := updatedNow(d.s, k.Node)
 	if at == nil || u.Id != k.Id || at.Step != k.From {
-		return refuse(pb.Code_CODE_STALE, "the update has gone on meanwhile")
+		return refuse(pb.Code_CODE_STALE, "the update has already advanced")
 	}
 	n := d.s.Nodes[k.Node]
 	next := at.Step + 1
@@ -138,13 +138,13 @@ func (d *Database) updateTo(c *pb.Command, at *pb.UpdateNode, step pb.UpdateStep
 	}
 }
 
-// updateEnd stops an update at its present node, or cancels it.
+// updateEnd stops an update at its current node, or cancels it.
 func (d *Database) updateEnd(c *pb.Command, k *pb.UpdateEnd) *pb.Result {
 	u := d.s.Cluster.Update
 	at := updateAt(u)
 	if k.Id != 0 {
 		if updatedNow(d.s, k.Node) == nil || u.Id != k.Id || at.Step != k.Step {
-			return refuse(pb.Code_CODE_STALE, "the update has gone on meanwhile")
+			return refuse(pb.Code_CODE_STALE, "the update has already advanced")
 		}
 		d.updateStops(c, k.Why)
 		return ok()
@@ -181,7 +181,7 @@ func (d *Database) updateResume(c *pb.Command, k *pb.UpdateResume) *pb.Result {
 	switch n := d.s.Nodes[at.Node]; {
 	case k.Skip:
 		how = "without " + d.nodeName(at.Node)
-	case at.Step >= pb.UpdateStep_UPDATE_STEP_WELL, at.Begun && drained(n): // its command has finished, or its result is still expected
+	case at.Step >= pb.UpdateStep_UPDATE_STEP_WELL, at.Begun && drained(n): // the node's command has finished, or its result is still expected
 	case draining(n):
 		at.Step, at.Begun = pb.UpdateStep_UPDATE_STEP_DRAIN, false
 	default:

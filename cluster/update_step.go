@@ -10,15 +10,15 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// updateSettles is how long a node must be well without interruption after the command: a shutdown
-// by the command takes some time to begin.
+// updateSettles is how long a node must stay healthy after the command, because a shutdown that the command
+// started takes some time to begin.
 const updateSettles = 30 * time.Second
 
 // votesSettle is how long votes may need to return to the node that was updated before.
 const votesSettle = time.Minute
 
-// updateSeen is since when a leader has observed the present step of an update, and the node as
-// well.
+// updateSeen records since when the leader has seen the current step of an update, and since when the node
+// has been healthy.
 type updateSeen struct {
 	id, node uint64
 	step     pb.UpdateStep
@@ -46,7 +46,7 @@ func (c *Controller) update(in Input) []*pb.Command {
 		return []*pb.Command{updateStop(u, at, n.Name+" was resumed before the command ran there")}
 	}
 	lacks := UpdateWaits(in.State)
-	stands, never := standsWithout(in, at.Node)
+	stands, never := hasQuorumWithout(in, at.Node)
 	if at.Step <= pb.UpdateStep_UPDATE_STEP_DRAIN && n != nil && never && in.Now.Sub(c.updating.since) >= votesSettle {
 		return []*pb.Command{updateStop(u, at, "without "+n.Name+" the cluster would have no majority, and would stop: give it a witness (`clusterctl quorum set`)")}
 	}
@@ -61,7 +61,7 @@ func (c *Controller) update(in Input) []*pb.Command {
 			c.updating.well = in.Now
 		}
 		if in.Now.Sub(c.updating.well) < updateSettles {
-			lacks = n.Name + " was well only for a moment"
+			lacks = n.Name + " was healthy only briefly"
 		}
 	}
 	switch {
@@ -99,22 +99,22 @@ func UpdateWaits(s *pb.State) string {
 	case at.Step == pb.UpdateStep_UPDATE_STEP_COMMAND:
 		return "the command runs on " + n.Name
 	case at.Step == pb.UpdateStep_UPDATE_STEP_WELL:
-		why := unwell(s, n)
+		why := unhealthyReason(s, n)
 		if why == "" && u.Restarts && n.Facts.GetBootId() == at.BootId {
 			why = "it has not restarted"
 		}
 		if why != "" {
-			return n.Name + " is not well after the command: " + why
+			return n.Name + " is not healthy after the command: " + why
 		}
 	case at.Step == pb.UpdateStep_UPDATE_STEP_RETURN && n.Returning != nil:
-		return n.Name + " is still getting its machines and volumes back"
+		return n.Name + " is still getting its VMs and volumes back"
 	}
 	return ""
 }
 
-// standsWithout reports whether the cluster has a majority without a node. never: it would have
-// none even if all other voters were up.
-func standsWithout(in Input, node uint64) (stands, never bool) {
+// hasQuorumWithout reports whether the cluster has a majority without a node. never is true if it would have
+// none even with all other voters up.
+func hasQuorumWithout(in Input, node uint64) (stands, never bool) {
 	here, others := 0, 0
 	for _, id := range in.Conf.Voters {
 		if id == node {
@@ -129,8 +129,8 @@ func standsWithout(in Input, node uint64) (stands, never bool) {
 	return 2*here > all || all == 0, 2*others <= all && all > 0
 }
 
-// unwell returns why a node is not ready to get its groups and volumes back, or an empty string.
-func unwell(s *pb.State, n *pb.Node) string {
+// unhealthyReason returns why a node is not ready to get its groups and volumes back, or an empty string.
+func unhealthyReason(s *pb.State, n *pb.Node) string {
 	switch {
 	case n.State != pb.NodeState_NODE_STATE_UP:
 		return "it is down"
@@ -166,7 +166,7 @@ type RunUpdate struct {
 	Command string
 	Limit   time.Duration
 	Begun   bool
-	BootID  string // the boot in which it was started
+	BootID  string // the boot in which the command was started
 	// Restarts: a restart of the node during the command is not a failure.
 	Restarts bool
 }
@@ -174,8 +174,8 @@ type RunUpdate struct {
 // Lane implements Action.
 func (a RunUpdate) Lane() string { return "update" }
 
-// updates returns the command of an update that a node must run, or is running.
-func updates(s *pb.State, l Local) []Action {
+// updateActions returns the command of an update that a node must run, or is running.
+func updateActions(s *pb.State, l Local) []Action {
 	at, u := updatedNow(s, l.Node), s.Cluster.GetUpdate()
 	if at == nil || at.Step != pb.UpdateStep_UPDATE_STEP_COMMAND || !at.Begun && !drained(s.Nodes[l.Node]) {
 		return nil

@@ -28,13 +28,13 @@ func TestNoNodeIsTakenThatTheMajorityNeeds(t *testing.T) {
 		for _, id := range c.here {
 			in.CaughtUp[id] = true
 		}
-		if stands, never := standsWithout(in, 1); stands != c.stands || never != c.never {
+		if stands, never := hasQuorumWithout(in, 1); stands != c.stands || never != c.never {
 			t.Errorf("%s: without node 1 the cluster stands: %v, never: %v; want %v, %v", name, stands, never, c.stands, c.never)
 		}
 	}
 }
 
-// TestUnwellNodeGetsNothingBack says why a node is not well.
+// TestUnwellNodeGetsNothingBack says why a node is not healthy.
 func TestUnwellNodeGetsNothingBack(t *testing.T) {
 	up := func() *pb.State {
 		s := &pb.State{Cluster: &pb.Cluster{Id: "c"}, Nodes: map[uint64]*pb.Node{}, Volumes: map[string]*pb.Volume{}}
@@ -59,14 +59,14 @@ func TestUnwellNodeGetsNothingBack(t *testing.T) {
 	} {
 		s := up()
 		change(s)
-		if got := unwell(s, s.Nodes[1]); got != want {
+		if got := unhealthyReason(s, s.Nodes[1]); got != want {
 			t.Errorf("it is not well since %q, want %q", got, want)
 		}
 	}
 	s := up() // what nobody reaches is no fault of the node's, nor what is closed
 	s.Volumes["V1"].Status = map[uint64]*pb.VolumeStatus{1: {State: "offline"}, 2: {State: "offline"}}
 	s.Volumes["V2"].Maintenance, s.Volumes["V2"].Status[1].State = true, "closed"
-	if got := unwell(s, s.Nodes[1]); got != "" {
+	if got := unhealthyReason(s, s.Nodes[1]); got != "" {
 		t.Errorf("it is not well since %q", got)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// UserRoles are the words for the roles of users, by the numbers of the roles.
+// UserRoles are the names of the user roles, indexed by role.
 var UserRoles = []string{pb.UserRole_USER_ROLE_ADMIN: "admin", pb.UserRole_USER_ROLE_OPERATOR: "operator", pb.UserRole_USER_ROLE_READER: "reader"}
 
 // UserRoleWord returns the word for a role.
@@ -21,7 +21,7 @@ func UserRoleWord(role pb.UserRole) string {
 }
 
 // listsUsers reports whether every valid certificate of a user is in the database. In a cluster whose
-// authority is from before format 10, others may exist, and all of them are administrators'.
+// CA is from before format 10, others may exist, and all of them are administrators'.
 func listsUsers(t *pb.Trust) bool {
 	return len(t.GetAuthorities()) > 0 && !slices.ContainsFunc(t.Authorities, func(a *pb.Authority) bool { return a.Unlisted })
 }

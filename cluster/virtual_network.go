@@ -95,7 +95,7 @@ func (d *Database) virtualNetworkSet(c *pb.Command, k *pb.VirtualNetworkSet) *pb
 	case k.Add:
 		d.event(c, Info, "virtual-network-added", v.Name, "the virtual network %s was added, with the bridge %s", v.Name, now)
 	case now != was:
-		d.event(c, Info, "virtual-network-set", v.Name, "the virtual network %s now uses the bridge %s, it was %s; running machines are reconnected within seconds", v.Name, now, was)
+		d.event(c, Info, "virtual-network-set", v.Name, "the virtual network %s now uses the bridge %s, it was %s; running VMs are reconnected within seconds", v.Name, now, was)
 	}
 	return ok()
 }
@@ -167,7 +167,7 @@ func (d *Database) virtualNetworkRemove(c *pb.Command, k *pb.VirtualNetworkRemov
 	return ok()
 }
 
-// MachinesOn returns the machines with a card on a network, as far as is known.
+// MachinesOn returns the VMs that are known to have a NIC on a network.
 func MachinesOn(s *pb.State, network string) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		if slices.Contains(s.Groups[name].Cards.GetNetworks(), network) {
@@ -177,9 +177,9 @@ func MachinesOn(s *pb.State, network string) (out []string) {
 	return out
 }
 
-// UsedBy returns the text that a virtual network cannot be removed because of these machines.
+// UsedBy returns the text that a virtual network cannot be removed because of these VMs.
 func UsedBy(network string, machines []string) string {
-	return fmt.Sprintf("the virtual network %s is used by %s: give them another first, in their settings while they are off", network, strings.Join(machines, ", "))
+	return fmt.Sprintf("the virtual network %s is used by %s: first assign them another network, in their settings while they are off", network, strings.Join(machines, ", "))
 }
 
 // bridgesOf returns the bridge of a virtual network, with those that differ on some nodes, and its VLANs.
@@ -206,8 +206,8 @@ func BridgeFor(s *pb.State, node uint64, have *pb.Bridges, network string) strin
 	return cmp.Or(have.GetNetworks()[network], network)
 }
 
-// NetworkAt returns what is wrong with a network on a node with these bridges, or an empty string.
-// there is false if machines cannot be connected to it.
+// NetworkAt describes the problem with a network on a node with these bridges, or an empty string.
+// there is false if VMs cannot be connected to it.
 func NetworkAt(s *pb.State, n *pb.Node, have *pb.Bridges, network string) (there bool, why string) {
 	bridge := BridgeFor(s, n.GetId(), have, network)
 	i := slices.IndexFunc(have.GetBridges(), func(b *pb.Bridge) bool { return b.Name == bridge })
@@ -229,7 +229,7 @@ func NetworkAt(s *pb.State, n *pb.Node, have *pb.Bridges, network string) (there
 	return true, ""
 }
 
-// NetworkLacks returns what is wrong with the networks of a machine on a node, or an empty string.
+// NetworkLacks describes the problem with the networks of a VM on a node, or an empty string.
 // It is also empty if the node has not reported its bridges.
 func NetworkLacks(s *pb.State, g *pb.Group, n *pb.Node) string {
 	have := n.GetFacts().GetBridges()

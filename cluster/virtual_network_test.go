@@ -92,7 +92,7 @@ func TestVirtualNetworkOfANodeThatLeft(t *testing.T) {
 	}
 }
 
-// TestVirtualNetworkStaysWhileItIsUsed, and the refusal names the machines.
+// TestVirtualNetworkStaysWhileItIsUsed, and the refusal names the VMs.
 func TestVirtualNetworkStaysWhileItIsUsed(t *testing.T) {
 	d := newDB(t)
 	d.must(newVnet(external, "br0", nil))
@@ -100,7 +100,7 @@ func TestVirtualNetworkStaysWhileItIsUsed(t *testing.T) {
 	report.GetGroupReport().Status.Cards = &pb.Cards{Networks: []string{"br9", external}}
 	d.must(report)
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
-	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE)) // which says nothing of cards
+	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE)) // which says nothing of NICs
 	if got := MachinesOn(d.State(), external); !slices.Equal(got, []string{"sql"}) {
 		t.Fatalf("on it: %v", got)
 	}
@@ -170,7 +170,7 @@ func TestMachineGoesWhereItsNetworkIs(t *testing.T) {
 	}
 }
 
-// TestCardsAreReported when a machine has some, and when it has none any more.
+// TestCardsAreReported when a VM has some, and when it has none any more.
 func TestCardsAreReported(t *testing.T) {
 	g := &pb.Group{Name: "sql", Epoch: 3}
 	l := Local{Node: 1, Machines: map[string]LocalMachine{"sql": {Running: true}}}

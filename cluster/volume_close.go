@@ -23,7 +23,7 @@ const Repairing = "repairing"
 // wantsClosed reports whether a volume must be closed on every node.
 func wantsClosed(v *pb.Volume) bool { return v.Maintenance || v.Removing }
 
-// closing is wantsClosed, but false while a node must be fenced on the disk, because that needs a
+// closing is like wantsClosed, but false while a node must be fenced on the disk, because fencing needs a
 // node that has the volume open.
 func closing(s *pb.State, v *pb.Volume) bool {
 	switch {
@@ -42,13 +42,13 @@ func closing(s *pb.State, v *pb.Volume) bool {
 	return true
 }
 
-// closedOn reports whether a node has closed a volume at its present epoch.
+// closedOn reports whether a node has closed a volume at its current epoch.
 func closedOn(v *pb.Volume, n *pb.Node) bool {
 	st := v.Status[n.Id]
 	return st.GetState() == Closed && st.NodeEpoch == n.Epoch
 }
 
-// abandonedOn reports whether a node has closed a volume at its present epoch without its LUN.
+// abandonedOn reports whether a node has closed a volume at its current epoch without its LUN.
 func abandonedOn(v *pb.Volume, n *pb.Node) bool {
 	st := v.Status[n.Id]
 	return st.GetState() == Abandoned && st.NodeEpoch == n.Epoch
@@ -72,7 +72,7 @@ func IsClosed(s *pb.State, v *pb.Volume) bool {
 	return (looked || !without) && closing(s, v)
 }
 
-// machinesOn returns the names of the machines on a volume that satisfy fit.
+// machinesOn returns the names of the VMs on a volume that satisfy fit.
 func machinesOn(s *pb.State, volume string, fit func(*pb.Group) bool) []string {
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
@@ -83,7 +83,7 @@ func machinesOn(s *pb.State, volume string, fit func(*pb.Group) bool) []string {
 	return out
 }
 
-// isStopped reports whether a machine is off, and should be.
+// isStopped reports whether a VM is off, and should be.
 func isStopped(g *pb.Group) bool {
 	st := g.Status.GetState()
 	return g.Desire != pb.Desire_DESIRE_STARTED && g.Migration == nil &&
@@ -126,7 +126,7 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 	}
 	running := machinesOn(d.s, v.Name, func(g *pb.Group) bool { return !isStopped(g) })
 	if len(running) > 0 && !k.Stop && !k.Save {
-		return refuse(pb.Code_CODE_REFUSED, "machines are running on %s: %s. Add --stop to stop them, or --save to save them", v.Name, strings.Join(running, ", "))
+		return refuse(pb.Code_CODE_REFUSED, "VMs are running on %s: %s. Add --stop to stop them, or --save to save them", v.Name, strings.Join(running, ", "))
 	}
 	v.Held = machinesOn(d.s, v.Name, func(g *pb.Group) bool { return g.Desire == pb.Desire_DESIRE_STARTED })
 	for _, name := range v.Held {
@@ -214,7 +214,7 @@ func (d *Database) volumeRemove(c *pb.Command, k *pb.VolumeRemove) *pb.Result {
 		return notFound("volume", k.Name)
 	}
 	if on := machinesOn(d.s, v.Name, func(*pb.Group) bool { return true }); len(on) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, "machines are on %s: %s. Remove them from the cluster first with `clusterctl vm remove`", v.Name, strings.Join(on, ", "))
+		return refuse(pb.Code_CODE_REFUSED, "VMs are on %s: %s. Remove them from the cluster first with `clusterctl vm remove`", v.Name, strings.Join(on, ", "))
 	}
 	if res := refuseVolumeCopying(d.s, v.Name); res != nil {
 		return res
@@ -265,7 +265,7 @@ func removeVolumes(s *pb.State) []*pb.Command {
 }
 
 // closeHere returns the actions of a node for a volume that must be closed. closes is false if the
-// node still uses the volume: machines on it are not off yet, or the node coordinates it for others
+// node still uses the volume: VMs on it are not off yet, or the node coordinates it for others
 // that have it open.
 func closeHere(s *pb.State, l Local, v *pb.Volume, attached bool) (out []Action, closes bool) {
 	me := s.Nodes[l.Node]
@@ -292,7 +292,7 @@ func openElsewhere(s *pb.State, v *pb.Volume, but uint64) bool {
 	return false
 }
 
-// noMachinesActive reports whether all machines on a volume are off and have no process on this
+// noMachinesActive reports whether all VMs on a volume are off and have no process on this
 // node.
 func noMachinesActive(s *pb.State, l Local, volume string) bool {
 	return len(machinesOn(s, volume, func(g *pb.Group) bool {
@@ -301,7 +301,7 @@ func noMachinesActive(s *pb.State, l Local, volume string) bool {
 	})) == 0
 }
 
-// NotSavedFor returns a machine that could not be saved for the maintenance of a volume, and why,
+// NotSavedFor returns a VM that could not be saved for the maintenance of a volume, and why,
 // or an empty string.
 func NotSavedFor(s *pb.State, v *pb.Volume) string {
 	for _, name := range v.Held {
@@ -316,7 +316,7 @@ func NotSavedFor(s *pb.State, v *pb.Volume) string {
 func ClosingWaits(s *pb.State, v *pb.Volume) string {
 	var parts []string
 	if on := machinesOn(s, v.Name, func(g *pb.Group) bool { return !isStopped(g) }); len(on) > 0 {
-		parts = append(parts, "these machines are not off yet: "+strings.Join(on, ", "))
+		parts = append(parts, "these VMs are not off yet: "+strings.Join(on, ", "))
 	}
 	if why := NotSavedFor(s, v); why != "" {
 		parts = append(parts, why)

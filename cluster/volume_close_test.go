@@ -34,7 +34,7 @@ func at(d *db, node uint64, machines ...string) Local {
 	return l
 }
 
-// TestMaintenanceStopsMachinesFirst: running machines are named, or stopped; then the
+// TestMaintenanceStopsMachinesFirst: running VMs are named, or stopped; then the
 // nodes close the volume, its coordinator last; after it all is as it was.
 func TestMaintenanceStopsMachinesFirst(t *testing.T) {
 	d := newDB(t)
@@ -158,7 +158,7 @@ func TestNodeLostWhileAVolumeClosesIsFenced(t *testing.T) {
 	}
 }
 
-// TestVolumeIsRemovedWhenItIsClosed: not while machines lie on it, nor before every node
+// TestVolumeIsRemovedWhenItIsClosed: not while VMs are stored on it, nor before every node
 // has closed it.
 func TestVolumeIsRemovedWhenItIsClosed(t *testing.T) {
 	d := newDB(t)

@@ -86,9 +86,8 @@ func (d *Database) cancelVolumeMoves(c *pb.Command, node uint64) {
 	}
 }
 
-// handOver moves the coordination of a volume whose coordinator has had no path to it for half of
-// the time after which it is declared dead. That node then does its I/O through the next
-// coordinator.
+// handOver moves a volume's coordinator role away from a node that has had no path to the LUN for half of the
+// PathLost timeout. That node then redirects its I/O through the new coordinator.
 func (c *Controller) handOver(in Input) []*pb.Command {
 	if len(c.pathLost) == 0 {
 		return nil
@@ -123,9 +122,9 @@ func coordinated(s *pb.State) map[uint64]int {
 // they do not follow a node that fails repeatedly.
 const spreadAfter = time.Minute
 
-// spread moves the coordination of a volume from the node that has most to the one
-// that has fewest, one at a time, until no node has two more than another.
-func (c *Controller) spread(in Input) []*pb.Command {
+// spreadVolumes moves coordinator roles, one at a time, from the node with the most to the node with the
+// fewest, until they differ by at most one.
+func (c *Controller) spreadVolumes(in Input) []*pb.Command {
 	count := map[uint64]int{}
 	for id, n := range in.State.Nodes {
 		since := c.up[id].since

@@ -125,7 +125,7 @@ func TestVolumesAreSpread(t *testing.T) {
 }
 
 // TestCoordinatorWithoutAPathHandsOver: a coordinator that lost its path lets go as it is;
-// the next one first ends what it had under way, unless it was fenced meanwhile.
+// the next one first ends what it had in progress, unless it was fenced meanwhile.
 func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 	d := newDB(t)
 	report := func(node uint64, state string, serving uint64) {

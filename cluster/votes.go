@@ -10,18 +10,18 @@ import (
 	"quorate/quorum"
 )
 
-// VoteWatch remembers since when members do not answer, during one leadership.
+// VoteWatch tracks since when members have been unreachable, during one leader term.
 type VoteWatch struct {
 	profile Profile
 	away    map[uint64]time.Time
 }
 
-// NewVoteWatch returns one in which all members answer.
+// NewVoteWatch returns a VoteWatch that considers all members reachable.
 func NewVoteWatch(p Profile) *VoteWatch {
 	return &VoteWatch{profile: p, away: map[uint64]time.Time{}}
 }
 
-// View returns the input of quorum.Next. A voter that does not answer keeps its vote for a while,
+// View returns the input of quorum.Next. A voter that does not respond keeps its vote for a while,
 // so that a restart of clusterd or a new host of the witness changes no votes.
 func (w *VoteWatch) View(in Input) quorum.View {
 	e := ElectorateOf(in.State, in.Conf, func(id uint64) bool { return w.here(in, id) })
@@ -36,7 +36,7 @@ func (w *VoteWatch) View(in Input) quorum.View {
 	if e.Witness != 0 {
 		v.Members = append(v.Members, e.Witness)
 		if own := in.State.Quorum.WitnessVoter; own != e.Witness {
-			v.Members = append(v.Members, own) // it catches up in the meantime
+			v.Members = append(v.Members, own) // the member catches up in the meantime
 		}
 	}
 	return v
@@ -60,7 +60,7 @@ func (w *VoteWatch) here(in Input, id uint64) bool {
 		since = in.Now
 		w.away[id] = since
 	}
-	// While the cluster is disarmed, no member loses its vote because it does not answer.
+	// While the cluster is disarmed, no member loses its vote because it does not respond.
 	return slices.Contains(in.Conf.Voters, id) && (disarmed(in.State) != nil || in.Now.Sub(since) < patience)
 }
 

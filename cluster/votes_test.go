@@ -30,7 +30,7 @@ func (d *db) votes(w *VoteWatch, now time.Time, heard ...uint64) []uint64 {
 }
 
 // TestVoteOutlastsARestart: a voter that is away for a moment keeps its vote, one
-// that is silent for a lease loses it, and one that counts as down at once.
+// that is silent for a lease loses it, and one that is considered down at once.
 func TestVoteOutlastsARestart(t *testing.T) {
 	d, w := three(t), NewVoteWatch(normal)
 	all, alone := []uint64{1, 2, 3}, []uint64{1}

@@ -12,7 +12,7 @@ import (
 	"quorate/internal/mutant"
 )
 
-// Defaults and limits of how a machine is watched.
+// Defaults and limits of VM health monitoring.
 const (
 	watchAfter     = time.Minute
 	watchActs      = 3
@@ -24,25 +24,25 @@ const (
 	maxService     = 1024 // bytes
 )
 
-// LocalGuest is what the owner of a machine observes inside the guest. Times are how long a
-// condition has lasted without interruption while the machine ran; 0: it does not hold.
+// LocalGuest is what the owner of a VM observes inside the guest. Times are how long a
+// condition has lasted without interruption while the VM ran; 0: it does not hold.
 type LocalGuest struct {
 	// Agent: a guest agent has opened its port. This is false while the guest boots or if it has no
 	// agent, and stays true if the guest hangs.
 	Agent bool
-	// Silent is how long that agent has not answered.
+	// Silent is how long that agent has not responded.
 	Silent time.Duration
-	// ServiceWell: the watched service was well at the last check. ServiceDown is how long it was
-	// not, if the agent could check it.
+	// ServiceWell is true if the watched service was healthy at the last check. ServiceDown is how long it
+	// has been unhealthy, if the agent could check it.
 	ServiceWell bool
 	ServiceDown time.Duration
 	// Blind is why the service cannot be checked at all, or empty.
 	Blind string
-	// DiskSilent is how long the disk of the machine has not answered.
+	// DiskSilent is how long the disk of the VM has not responded.
 	DiskSilent time.Duration
-	// Unseen: its processors do not run, or QEMU did not answer, so the agent and the service could
-	// not be checked and keep their states. Hung is how long QEMU has not answered though it waited
-	// for nothing.
+	// Unseen is true if the agent and the service could not be checked, because the vCPUs are stopped or QEMU
+	// did not respond; both keep their states. Hung is how long QEMU has been unresponsive although it was
+	// not waiting for anything.
 	Unseen bool
 	Hung   time.Duration
 }
@@ -77,7 +77,7 @@ func checkWatch(w *pb.Watch) error {
 	case len(w.Service) > maxService || strings.ContainsAny(w.Service, "\n\x00"):
 		return fmt.Errorf("the service to watch must be one line of at most %d bytes", maxService)
 	case after < minWatchAfter || after > maxWatchAfter:
-		return fmt.Errorf("something must have failed for %v to %v before anything is done, not for %v", minWatchAfter, maxWatchAfter, after)
+		return fmt.Errorf("a failure must last from %v to %v before an action is taken, not %v", minWatchAfter, maxWatchAfter, after)
 	case w.Act != pb.WatchAct_WATCH_ACT_EVENT && w.Act != pb.WatchAct_WATCH_ACT_RESET && w.Act != pb.WatchAct_WATCH_ACT_MOVE:
 		return fmt.Errorf("the action must be event, reset or move")
 	case w.MaxActs > maxWatchActs:
@@ -88,9 +88,9 @@ func checkWatch(w *pb.Watch) error {
 	return nil
 }
 
-// healthAfter returns the state of a watched part that has failed for this time, or not at all. A
-// part that has not been well since the guest started does not count as failed: it may still be
-// starting.
+// healthAfter returns the health of a watched part that has been failing for the duration bad (0: not
+// failing). A part that has not been healthy since the guest started is not considered failed, because it may
+// still be starting.
 func healthAfter(was pb.Health, bad, after time.Duration) pb.Health {
 	switch {
 	case bad == 0:
@@ -101,7 +101,7 @@ func healthAfter(was pb.Health, bad, after time.Duration) pb.Health {
 	return was
 }
 
-// healthOf returns the states of the watched parts of a machine, from their former states and the
+// healthOf returns the states of the watched parts of a VM, from their former states and the
 // latest observation. due reports whether a failure has lasted long enough for an action.
 func healthOf(w *pb.Watch, was *pb.GuestHealth, g LocalGuest) (now *pb.GuestHealth, due bool) {
 	after := WatchAfter(w)
@@ -130,22 +130,22 @@ func healthOf(w *pb.Watch, was *pb.GuestHealth, g LocalGuest) (now *pb.GuestHeal
 	}
 	if g.Agent && w.Service != "" {
 		now.Service = was.GetService()
-		if g.Silent == 0 && (g.ServiceWell || g.ServiceDown > 0) { // else its state is unknown
-			now.Service = is(was.GetService(), w.Service+" has not been well", g.ServiceDown)
+		if g.Silent == 0 && (g.ServiceWell || g.ServiceDown > 0) { // otherwise the service's state is unknown
+			now.Service = is(was.GetService(), w.Service+" has been unhealthy", g.ServiceDown)
 		}
 	}
 	now.Detail = strings.Join(failed, ", and ")
 	return now, due
 }
 
-// watched reports the states of the watched parts of a machine if they have changed, or returns the
+// watched reports the states of the watched parts of a VM if they have changed, or returns the
 // action for a failure.
-func (v *moving) watched(g *pb.Group, m LocalMachine) []Action {
+func (v *migrationPlanner) watched(g *pb.Group, m LocalMachine) []Action {
 	w := g.Policy.GetWatch()
 	switch {
 	case w == nil || m.Guest == nil:
 		return nil
-	case g.Migration != nil && m.Guest.Hung >= WatchAfter(w): // it cannot continue either
+	case g.Migration != nil && m.Guest.Hung >= WatchAfter(w): // the migration cannot make progress either
 		return []Action{endMove(g, "QEMU does not answer")}
 	case g.Saving != nil && m.Guest.Hung >= WatchAfter(w):
 		return []Action{endSave(g, "QEMU does not answer")}
@@ -158,7 +158,7 @@ func (v *moving) watched(g *pb.Group, m LocalMachine) []Action {
 		was = &pb.GuestHealth{}
 	}
 	if due {
-		act, to, not := v.answer(g, now, m.Running)
+		act, to, not := v.chooseResponse(g, now, m.Running)
 		if act != pb.WatchAct_WATCH_ACT_EVENT {
 			return []Action{AnswerWatch{Group: g.Name, Epoch: g.Epoch, Act: act, To: to, Why: now.Detail}}
 		}
@@ -172,9 +172,9 @@ func (v *moving) watched(g *pb.Group, m LocalMachine) []Action {
 	return []Action{Report{What: "health/" + g.Name, Command: &pb.Command{Kind: &pb.Command_GroupHealth{GroupHealth: &pb.GroupHealth{Name: g.Name, Epoch: g.Epoch, Health: now}}}}}
 }
 
-// answer returns the action for a machine in which a watched part has failed. not is why there is
-// none though its policy demands one.
-func (v *moving) answer(g *pb.Group, now *pb.GuestHealth, runs bool) (act pb.WatchAct, to uint64, not string) {
+// chooseResponse returns the action for a VM that has failed a health check. not is the reason why there is
+// no action although the policy asks for one.
+func (v *migrationPlanner) chooseResponse(g *pb.Group, now *pb.GuestHealth, runs bool) (act pb.WatchAct, to uint64, not string) {
 	w := g.Policy.Watch
 	acts, period := WatchLimit(w)
 	recent := AnswersOf(g, v.l.WallMS)
@@ -213,13 +213,13 @@ func (v *moving) answer(g *pb.Group, now *pb.GuestHealth, runs bool) (act pb.Wat
 	return 0, 0, "; no other node can run it"
 }
 
-// AnswersOf returns the actions for a machine within the period of its policy.
+// AnswersOf returns the responses to failed health checks of a VM within the period of its policy.
 func AnswersOf(g *pb.Group, nowMs int64) []*pb.WatchAnswer {
 	_, period := WatchLimit(g.Policy.GetWatch())
 	return slices.DeleteFunc(slices.Clone(g.Answers), func(a *pb.WatchAnswer) bool { return a.AtMs <= nowMs-period.Milliseconds() })
 }
 
-// restartedElsewhere reports whether a machine was stopped to start on another node, and not
+// restartedElsewhere reports whether a VM was stopped to start on another node, and not
 // because it failed to start.
 func restartedElsewhere(g *pb.Group) bool {
 	if len(g.Answers) == 0 {
@@ -229,7 +229,7 @@ func restartedElsewhere(g *pb.Group) bool {
 	return last.Act == pb.WatchAct_WATCH_ACT_RESTART && last.Epoch == g.Epoch && g.Restarts == maxRestarts
 }
 
-// groupHealth records the states of the watched parts of a machine.
+// groupHealth records the states of the watched parts of a VM.
 func (d *Database) groupHealth(c *pb.Command, k *pb.GroupHealth) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
@@ -245,14 +245,14 @@ func (d *Database) groupHealth(c *pb.Command, k *pb.GroupHealth) *pb.Result {
 	switch {
 	case was == k.Health.Detail:
 	case k.Health.Detail != "":
-		d.event(c, Error, "guest-failed", g.Name, "%s on %s is not well: %s", g.Name, d.nodeName(g.Owner), k.Health.Detail)
+		d.event(c, Error, "guest-failed", g.Name, "%s on %s is unhealthy: %s", g.Name, d.nodeName(g.Owner), k.Health.Detail)
 	default:
-		d.event(c, Info, "guest-well", g.Name, "%s on %s is well again", g.Name, d.nodeName(g.Owner))
+		d.event(c, Info, "guest-well", g.Name, "%s on %s is healthy again", g.Name, d.nodeName(g.Owner))
 	}
 	return ok()
 }
 
-// groupAnswer authorises an action for a machine in which a watched part has failed, and counts it.
+// groupAnswer authorises an action for a VM in which a watched part has failed, and counts it.
 func (d *Database) groupAnswer(c *pb.Command, k *pb.GroupAnswer) *pb.Result {
 	g := d.s.Groups[k.Name]
 	switch {
@@ -278,7 +278,7 @@ func (d *Database) groupAnswer(c *pb.Command, k *pb.GroupAnswer) *pb.Result {
 			return res
 		}
 		g.Health = resetHealth(g.Health)
-		d.event(c, Warning, "guest-moved", g.Name, "%s is moving to %s, because it is not well on %s: %s", g.Name, d.nodeName(k.To), d.nodeName(g.Owner), k.Why)
+		d.event(c, Warning, "guest-moved", g.Name, "%s is moving to %s, because it is unhealthy on %s: %s", g.Name, d.nodeName(k.To), d.nodeName(g.Owner), k.Why)
 	case pb.WatchAct_WATCH_ACT_RESTART:
 		g.Health, g.Restarts = nil, maxRestarts-1 // the end of its process is the last failure before it moves
 		d.event(c, Warning, "guest-restarted", g.Name, "%s is being stopped on %s, to start on another node: %s", g.Name, d.nodeName(g.Owner), k.Why)
@@ -292,8 +292,7 @@ func (d *Database) groupAnswer(c *pb.Command, k *pb.GroupAnswer) *pb.Result {
 	return ok()
 }
 
-// resetHealth returns the states of the watched parts for a machine that moves: failed parts get
-// their time again.
+// resetHealth returns the health states for a VM that migrates, with the failure timers restarted.
 func resetHealth(h *pb.GuestHealth) *pb.GuestHealth {
 	again := func(h pb.Health) pb.Health { return min(h, pb.Health_HEALTH_WELL) }
 	return &pb.GuestHealth{Qemu: again(h.GetQemu()), Agent: again(h.GetAgent()), Disk: again(h.GetDisk()), Service: again(h.GetService())}

@@ -2,18 +2,19 @@ package cluster
 
 import "time"
 
-// maxUnseen is the longest time between two checks of a machine. After a longer time all durations
+// maxUnseen is the longest time between two checks of a VM. After a longer time all durations
 // start again: its node, or clusterd there, may have hung too.
 const maxUnseen = 20 * time.Second
 
-// GuestSight is one check of a machine.
+// GuestSight is the result of one health check of a VM.
 type GuestSight struct {
-	// Runs: its processors run. A guest that is paused, saved or being moved does not answer.
+	// Runs is true if the vCPUs are running. A guest that is paused, saved or being migrated does not
+	// respond.
 	Runs bool
-	// Unseen: QEMU did not answer. Hangs: it did not answer a second request with a longer timeout
-	// either, though it waits for neither a disk nor a processor.
+	// Unseen: QEMU did not respond. Hangs: it did not respond a second request with a longer timeout
+	// either, though it waits for neither a disk nor a CPU.
 	Unseen, Hangs bool
-	// Disk: its disk answers.
+	// Disk is true if the VM's disk responds.
 	Disk bool
 	// Agent: its guest agent has opened its port. Answers: the agent answers.
 	Agent, Answers bool
@@ -38,7 +39,7 @@ const (
 type GuestSights struct{ last, silent, down, disk, hung time.Time }
 
 // Add adds a check at a time of a monotonic clock. Durations start again if the guest is not at
-// fault: while its disk does not answer, the guest may not answer either.
+// fault: while its disk does not respond, the guest may not answer either.
 func (s *GuestSights) Add(at time.Time, see GuestSight) LocalGuest {
 	if at.Sub(s.last) > maxUnseen {
 		*s = GuestSights{}

@@ -7,7 +7,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestGuestThatHungAsItMovedIsFound: that its processors stood still for a look, as on the node to
+// TestGuestThatHungAsItMovedIsFound: that its CPUs stood still for a look, as on the node to
 // which it moves, does not make anybody forget that its agent was there.
 func TestGuestThatHungAsItMovedIsFound(t *testing.T) {
 	w, h := &pb.Watch{Agent: true, AfterMs: 10_000}, &pb.GuestHealth{Agent: pb.Health_HEALTH_WELL}

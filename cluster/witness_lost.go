@@ -9,15 +9,15 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// witnessLostAfter is how long no node must host the witness before there is an event: a takeover,
-// or a restart of its target, takes less.
+// witnessLostAfter is how long the witness must be without a host before an event is logged. A takeover, or a
+// restart of its storage target, takes less.
 const witnessLostAfter = 5 * time.Second
 
-// witnessLost is the kind of that event. The next event whose kind begins with "witness-" says that
-// a node hosts the witness again, or that there is another witness.
+// witnessLost is the kind of the event that no node hosts the witness. The next event whose kind begins with
+// "witness-" says that a node hosts it again, or that there is another witness.
 const witnessLost = "witness-lost"
 
-// WitnessWatch remembers since when no node hosts the witness.
+// WitnessWatch tracks since when the witness has had no host.
 type WitnessWatch struct{ since time.Time }
 
 // Step returns the event that the witness is lost, once. host is the node that hosts it, or 0;

@@ -44,7 +44,7 @@ func TestDiskIsClaimedBeforeItIsWrittenTo(t *testing.T) {
 	d.refused(claim("q2", 2, 8), "being prepared")
 	d.must(giveUp("q2", 1, 7))
 	d.must(claim("q2", 2, 8))
-	d.must(claim("q2", 2, 9)) // its clusterd began anew, and knows nothing of 8
+	d.must(claim("q2", 2, 9)) // its clusterd began again, and knows nothing of 8
 	d.must(down(2, 1))
 	d.must(claim("q2", 1, 10))
 	d.refused(witnessOn("q2", 9), "claimed meanwhile")
@@ -101,7 +101,7 @@ func TestWitnessGoesToAShareAndBack(t *testing.T) {
 }
 
 // TestNoCommandIsAheadOfTheFormat: what the database's format does not have yet is
-// refused, before it is proposed and when it is committed all the same.
+// refused, before it is proposed and when it is committed anyway.
 func TestNoCommandIsAheadOfTheFormat(t *testing.T) {
 	const later = "quorate.cluster.v1.Command.volume_move"
 	since[later] = Format
