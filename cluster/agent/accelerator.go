@@ -80,8 +80,9 @@ func (s *Server) probed(ctx context.Context) (vm.Acceleration, error) {
 	return host.Probe(ctx)
 }
 
-// usesKVM reports whether a machine that runs here uses KVM. For any other name it reports whether a new machine would. The node's
-// facts in the database do not suffice: they lag behind a boot, and a machine keeps the accelerator with which it was started.
+// usesKVM reports whether a VM that runs on this node uses KVM. For any other name it reports whether a new
+// VM would. The node's facts in the database do not suffice: they lag behind a boot, and a VM keeps the
+// accelerator it was started with.
 func (a *Agent) usesKVM(ctx context.Context, machine string) bool {
 	if mc, is := a.Machine(machine).(*vm.Machine); is {
 		if on, err := mc.OnKVM(ctx); err == nil {

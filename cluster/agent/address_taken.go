@@ -8,25 +8,25 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 )
 
-// takenAddresses are the events of addresses that something else than the cluster took away.
+// takenAddresses tracks the events about addresses that something other than the cluster has removed.
 type takenAddresses struct {
-	mu   sync.Mutex
-	told map[uint64]bool // by noded's number of each
+	mu       sync.Mutex
+	reported map[uint64]bool // by noded's ID of the removal
 }
 
-// tellTaken records what noded says of such addresses, each once: a clusterd that comes after this
-// one proposes it by the same number.
-func (a *Agent) tellTaken(all []*keeperpb.TakenAddress) {
+// reportTakenAddresses records one event for each address removal that noded reports. The command carries
+// noded's ID, so a restarted clusterd does not duplicate the event.
+func (a *Agent) reportTakenAddresses(all []*keeperpb.TakenAddress) {
 	now := map[uint64]bool{}
 	a.taken.mu.Lock()
 	defer a.taken.mu.Unlock()
 	for _, t := range all {
-		now[t.Id] = a.taken.told[t.Id]
+		now[t.Id] = a.taken.reported[t.Id]
 		lane := "address-taken/" + t.Address
 		if now[t.Id] || !a.Busy.Begin(lane) {
 			continue
 		}
-		a.beside(func() {
+		a.spawn(func() {
 			defer a.Busy.End(lane)
 			var cmd *pb.Command
 			a.DB.View(func(s *pb.State) { cmd = cluster.AddressTaken(s, t.Address, a.ID.NodeID, t.Times, t.Lost) })
@@ -34,12 +34,12 @@ func (a *Agent) tellTaken(all []*keeperpb.TakenAddress) {
 			_, err := a.ProposeAgain(a.Ctx, cmd)
 			a.complain(lane, err)
 			if err != nil {
-				return // at the next look
+				return // retried at the next poll
 			}
 			a.taken.mu.Lock()
 			defer a.taken.mu.Unlock()
-			a.taken.told[t.Id] = true
+			a.taken.reported[t.Id] = true
 		})
 	}
-	a.taken.told = now
+	a.taken.reported = now
 }

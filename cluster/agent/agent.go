@@ -1,14 +1,14 @@
-// Package agent does on this node what the cluster decided: it looks at noded, at the machines and
-// at the services here, asks Database.Act what is to be done, and does it. Volumes, machines, groups
-// of resources, moves and saved states are its business.
+// Package agent executes the cluster's decisions on this node. It polls noded and the local VMs and services,
+// gets the necessary actions from Database.Act, and runs them. It handles volumes, VMs, resource groups,
+// migrations, storage moves, saved states, checkpoints, backups and the trash.
 //
-// It is called by cluster/node, which joins it to consensus (Cluster), and by cluster/member and
-// cluster/api for what only this node knows: its media, its machines' settings, its processor. It
-// decides nothing about the cluster, and keeps nothing running by itself: volumes and the lease are
-// noded's, machines are QEMU's, so it may end and start again at any time.
+// cluster/node starts the agent and connects it to consensus (see Cluster). The packages that serve requests,
+// such as cluster/api and cluster/member, call it for information that only this node has: ISO images, VM
+// settings and CPU features. The agent makes no cluster-wide decisions, and no workload depends on it: noded
+// owns the volumes and the lease, and QEMU runs the VMs, so the agent may restart at any time.
 //
-// Traps: what the replica says may be of yesterday, so whatever starts a machine commits that first.
-// Two actions of one lane never run at once, others do.
+// Caveats: the local replica may be stale, so every start of a VM is committed first. Actions in the same
+// lane never run concurrently; actions in different lanes do.
 package agent
 
 import (
@@ -42,88 +42,90 @@ import (
 	"quorate/resources/vm"
 )
 
-// agentInterval is how often the agent looks at its node at least.
+// agentInterval is the longest pause between two polls of the node.
 const agentInterval = 200 * time.Millisecond
 
-// lookPause is how long it waits at least until it looks again: an action that has changed nothing, and
-// says that it has succeeded, must not keep a processor busy.
-const lookPause = 2 * time.Millisecond
+// minPollPause is the shortest pause between two polls, so that an action that succeeds without changing
+// anything does not keep a CPU busy.
+const minPollPause = 2 * time.Millisecond
 
-// Bounds of what the agent asks of others on its node.
+// Timeouts of the agent's calls to other components on its node.
 const (
 	KeeperTimeout = 2 * time.Second
 	qmpTimeout    = time.Second
-	// CurrentTimeout is for how long is waited to learn what is committed, and
-	// CurrentRetry how long until that is tried again.
+	// CurrentTimeout limits the wait for the local replica to catch up. CurrentRetry is the delay before a
+	// retry.
 	CurrentTimeout = time.Second
 	CurrentRetry   = 20 * time.Millisecond
 )
 
-// keeperHTTP is the way to noded's socket.
+// keeperHTTP returns an HTTP client for noded's socket.
 func keeperHTTP(socket string) *http.Client { return keeperpb.SocketClient(socket) }
 
-// Cluster is this node's part in its cluster, as far as the agent needs it.
+// Cluster is the agent's interface to consensus and to the other nodes.
 type Cluster interface {
-	// Propose replicates a command and returns its result. The error is a *replica.QuorumError
-	// where a majority is missing, and a *replica.RefusedError where the database refused;
-	// anything else leaves it unknown whether it was committed.
+	// Propose replicates a command and returns its result. The error is a *replica.QuorumError if there is no
+	// quorum, and a *replica.RefusedError if the database refused the command. After any other error it is
+	// unknown whether the command was committed.
 	Propose(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
-	// ProposeAgain is Propose for a command that has its id already: committed twice it counts once.
+	// ProposeAgain is Propose for a command that already has an ID. A command that is committed twice is
+	// applied once.
 	ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
-	// Barrier makes what is read from the replica afterwards linearizable.
+	// Barrier makes subsequent reads from the replica linearizable.
 	Barrier(ctx context.Context) error
-	// RemoteTo is another node to ask; done ends the connection.
+	// RemoteTo returns a client for another node; done closes the connection.
 	RemoteTo(node uint64) (r *peer.Node, done func(), err error)
 	// Dial connects to a node for one of the protocols of package peer.
 	Dial(ctx context.Context, node uint64, addr, protocol string) (net.Conn, error)
-	// Ticked is for how long this node's voters have waited by the cluster's sensitivity at least.
+	// Ticked returns the shortest election timeout, by the cluster's sensitivity, that this node's voters
+	// have been using.
 	Ticked() time.Duration
 }
 
-// Config is what an agent is made of.
+// Config holds the dependencies of an agent.
 type Config struct {
 	Cluster
 	Server *Server
 	ID     *trust.Identity
 	DB     *replica.Database
-	// Profile is what a database that names no sensitivity stands for.
+	// Profile is the default for a database that sets no sensitivity.
 	Profile cluster.Profile
 	Log     *zap.Logger
-	// World is a server's own where it is left out.
+	// World defaults to the implementations for a real server.
 	World World
-	// Moved is told how each live migration from this node ended; nil: nobody is.
+	// Moved, if not nil, is called with the result of each live migration from this node.
 	Moved func(migrator.Result)
 }
 
-// Agent does on this node what its replica says.
+// Agent reconciles this node with the desired state in the local replica.
 type Agent struct {
 	Config
-	// Ctx ends with this node's part in the cluster.
+	// Ctx is cancelled when this node stops being a running member of the cluster.
 	Ctx context.Context
 	wg  sync.WaitGroup
-	// doing are the actions that are under way.
-	doing sync.WaitGroup
-	// Host runs machines on a server; nil where World says what there is.
+	// runningActions counts the actions in progress.
+	runningActions sync.WaitGroup
+	// Host runs VMs on a real server. It is nil if the caller supplied World.
 	Host  *vm.Host
 	Types machineTypes
 	Moves *moves
-	// accepts takes the machines that come over the network.
-	accepts *migrator.Server
-	Meter   *meter.Meter
-	luns    *lunPaths
+	// migrationServer accepts incoming live migrations.
+	migrationServer *migrator.Server
+	Meter           *meter.Meter
+	luns            *lunPaths
 
 	Keeper keeperpbconnect.KeeperServiceClient
 	Busy   Lanes
-	// Storage are the moves between volumes.
+	// Storage runs the storage moves between volumes.
 	Storage *storageMoves
 	Backups *backupjob.Runner
-	// Checkpoints works on those of the machines here.
+	// Checkpoints manages the checkpoints of this node's VMs.
 	Checkpoints *checkpoint.Worker
-	// Claims are those that requests on this node hold.
+	// Claims tracks the claims held by request handlers on this node.
 	Claims claim.Holder
-	// Roles are the groups of resources.
+	// Roles runs the resource groups.
 	Roles *roles
-	// starting are the machines and resources that are being started.
+	// starting tracks the VMs and resources that are being started.
 	starting starts
 	guests   *guests
 	jobs     jobFailures
@@ -132,7 +134,7 @@ type Agent struct {
 	trash    trashes
 	// acceleration is the result of the latest probe by watchKVM.
 	acceleration atomic.Pointer[probeResult]
-	// bootID identifies this boot of the server; empty where World is not a server's.
+	// bootID identifies this boot of the server. It is empty in a simulated World.
 	bootID string
 	// retired is set by Retire.
 	retired atomic.Bool
@@ -140,25 +142,25 @@ type Agent struct {
 	mu sync.Mutex
 	// wake is closed, and replaced, by Poke.
 	wake     chan struct{}
-	keys     map[string]uint64 // by volume: the key it was attached with
+	keys     map[string]uint64 // by volume: the reservation key used to attach it
 	machines map[string]Machine
-	// fresh are those that came since it was last looked for processes.
+	// fresh holds the VMs adopted since the last process scan began.
 	fresh   map[string]Machine
-	failing map[string]string // by lane: the last complaint, said once
-	// hanging are the machines whose QEMU is asked aside, since it did not answer.
+	failing map[string]string // by lane: the last error, which is logged only once
+	// hanging holds the VMs whose QEMU did not respond and is polled in the background.
 	hanging map[Machine]bool
-	// byGuest has the machines whose last process here ended because the guest had shut down.
+	// byGuest holds the VMs whose last process on this node exited because the guest shut down.
 	byGuest map[string]bool
-	// resumes is when machines whose disks failed are to run again.
+	// resumes holds the time of the next attempt to resume each VM that was paused by a disk error.
 	resumes map[string]retry
-	// unreached are the volumes whose LUNs did not answer when they were to be attached.
+	// unreached holds the volumes that could not be attached because their LUNs did not respond.
 	unreached map[string]string
 
-	// cuts has by node the *pb.FenceProof of a cut of its power that the database has not taken.
+	// cuts holds, by node, the *pb.FenceProof of a power-off that has not been committed yet.
 	cuts sync.Map
 }
 
-// New makes an agent that does nothing before Start. It ends with ctx.
+// New returns an agent that is idle until Start is called. The agent stops when ctx is cancelled.
 func New(ctx context.Context, conf Config) (*Agent, error) {
 	a := &Agent{
 		Config: conf, Ctx: ctx, wake: make(chan struct{}), keys: map[string]uint64{},
@@ -167,7 +169,7 @@ func New(ctx context.Context, conf Config) (*Agent, error) {
 	a.Moves, a.Storage, a.guests, a.Roles = newMoves(a), newStorageMoves(a), newGuests(a), &roles{a: a, all: map[string]*role{}}
 	var err error
 	if conf.World.Clock == nil {
-		a.bootID, err = bootID(), a.onServer()
+		a.bootID, err = bootID(), a.useServerWorld()
 	}
 	a.Claims = claim.Holder{Cluster: conf.Cluster, DB: conf.DB, Clock: a.clock(), Node: conf.ID.NodeID}
 	a.Backups = a.newBackups()
@@ -175,17 +177,17 @@ func New(ctx context.Context, conf Config) (*Agent, error) {
 	return a, err
 }
 
-// Start begins to look and act.
+// Start starts the reconcile loop and the background jobs.
 func (a *Agent) Start() {
 	a.wg.Go(func() {
 		a.Run()
-		a.doing.Wait()
+		a.runningActions.Wait()
 	})
 	a.wg.Go(func() {
 		a.catchUp()
 		a.guardUnits()
 	})
-	a.wg.Go(a.Moves.share)
+	a.wg.Go(a.Moves.shareBandwidth)
 	a.wg.Go(a.luns.run)
 	a.wg.Go(a.measureLoad)
 	a.wg.Go(a.watchKVM)
@@ -193,47 +195,47 @@ func (a *Agent) Start() {
 	a.wg.Go(a.auditMachines)
 	a.wg.Go(a.reportTaskProgress)
 	a.wg.Go(a.announceAfterReturns)
-	a.wg.Go(func() { _, _ = a.Types.list(a.Ctx, a.Host.Program()) }) // so that no move waits for it; it is asked again where it failed
+	a.wg.Go(func() { _, _ = a.Types.list(a.Ctx, a.Host.Program()) }) // fills the cache so that no migration waits for it; retried later on failure
 }
 
-// Close ends the moves; Wait returns when everything has ended, which is some time after Ctx is over.
-func (a *Agent) Close() { a.accepts.Close() }
+// Close stops the incoming migrations. Everything else stops some time after Ctx is cancelled; see Wait.
+func (a *Agent) Close() { a.migrationServer.Close() }
 
-// Wait waits for the end of what Start began.
+// Wait waits until the goroutines started by Start have exited.
 func (a *Agent) Wait() { a.wg.Wait() }
 
-// Accept takes over a connection over which a machine comes.
-func (a *Agent) Accept(conn net.Conn) { a.accepts.Accept(conn) }
+// Accept takes over the connection of an incoming migration.
+func (a *Agent) Accept(conn net.Conn) { a.migrationServer.Accept(conn) }
 
-// Unreached are the disks that this node does not reach, and Changed is sent to when they are others.
+// Unreached returns the disks that this node cannot reach, and a channel that signals changes of that list.
 func (a *Agent) Unreached() (disks []string, changed <-chan struct{}) {
 	return a.luns.unreached(), a.luns.changed
 }
 
-// Run looks and acts until the member ends, from when its replica has all that was
-// committed before: what a restarted one reads back from its log at first is of before,
-// and by that what this node has would be stopped or killed.
+// Run runs the reconcile loop until the member stops. It first waits for the replica to catch up: after a
+// restart the state replayed from the log is stale, and acting on it would stop or kill this node's
+// workloads.
 func (a *Agent) Run() {
-	defer a.guests.keep(nil)
+	defer a.guests.retain(nil)
 	a.catchUp()
 	for a.Ctx.Err() == nil {
 		next, poked := a.DB.Next(), a.poked()
 		a.step()
-		_ = a.sleep(a.Ctx, lookPause)
+		_ = a.sleep(a.Ctx, minPollPause)
 		_ = a.clock().Wait(a.Ctx, agentInterval, next, poked)
 	}
 }
 
-// catchUp waits until the replica has all that is committed.
+// catchUp waits until the replica has applied all committed commands.
 func (a *Agent) catchUp() {
 	for a.Ctx.Err() == nil && !a.Current() {
 		_ = a.sleep(a.Ctx, CurrentRetry)
 	}
 }
 
-// step looks once at this node, and begins what its replica says is to be done.
+// step polls this node once, and starts the actions that the replica calls for.
 func (a *Agent) step() {
-	local := a.look(a.Ctx)
+	local := a.poll(a.Ctx)
 	var actions []cluster.Action
 	a.DB.Read(func(d *cluster.Database) {
 		if d.State().Cluster != nil && !a.retired.Load() {
@@ -244,9 +246,9 @@ func (a *Agent) step() {
 		if !a.Busy.Begin(act.Lane()) {
 			continue
 		}
-		a.doing.Add(1)
-		a.beside(func() {
-			defer a.doing.Done()
+		a.runningActions.Add(1)
+		a.spawn(func() {
+			defer a.runningActions.Done()
 			err := a.do(a.Ctx, act)
 			a.complain(act.Lane(), err)
 			a.Busy.End(act.Lane())
@@ -257,21 +259,21 @@ func (a *Agent) step() {
 	}
 }
 
-// Current tells whether the replica has all that is committed.
+// Current reports whether the replica has applied all committed commands.
 func (a *Agent) Current() bool {
 	ctx, cancel := a.within(a.Ctx, CurrentTimeout)
 	defer cancel()
 	return a.Barrier(ctx) == nil
 }
 
-// poked is closed by the next Poke.
+// poked returns a channel that the next Poke closes.
 func (a *Agent) poked() <-chan struct{} {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.wake
 }
 
-// Poke makes the agent look again at once.
+// Poke triggers a reconcile pass immediately.
 func (a *Agent) Poke() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -279,8 +281,8 @@ func (a *Agent) Poke() {
 	a.wake = make(chan struct{})
 }
 
-// complain logs a failure once, until it is another or over. What the database
-// refuses is none.
+// recordResult logs the failure of an action once, until the error changes or clears. A refusal by the
+// database is not a failure.
 func (a *Agent) complain(lane string, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -289,14 +291,14 @@ func (a *Agent) complain(lane string, err error) {
 		delete(a.failing, lane)
 		delete(a.jobs.streaks, lane)
 		if err == nil {
-			a.jobs.reported.Delete(actionJob(lane)) // its next lasting failure is a new one
+			a.jobs.reported.Delete(actionJob(lane)) // the next lasting failure gets a new event
 		}
 		return
 	}
 	a.actionFailed(lane, err)
 	if a.failing[lane] != err.Error() {
 		a.failing[lane] = err.Error()
-		a.Log.Warn("not done", zap.String("what", lane), zap.Error(err))
+		a.Log.Warn("action failed", zap.String("what", lane), zap.Error(err))
 	}
 }
 
@@ -317,8 +319,8 @@ func (a *Agent) pollNoded(ctx context.Context, l *cluster.Local) {
 	l.KeeperPeers, l.Addresses = st.LeasePeers, st.Addresses
 	l.KeeperLease, l.KeeperBeat = time.Duration(st.LeaseMs)*time.Millisecond, time.Duration(st.HeartbeatMs)*time.Millisecond
 	l.LeaseSpan = time.Duration(st.Lease.GetSpanMs()) * time.Millisecond
-	a.Roles.suspect(st.Disks)
-	a.tellTaken(st.TakenAddresses)
+	a.Roles.checkFailedDisks(st.Disks)
+	a.reportTakenAddresses(st.TakenAddresses)
 	a.mu.Lock()
 	for _, v := range st.Volumes {
 		l.Volumes[v.Name] = localVolume(v, a.keys[v.Name])
@@ -327,19 +329,18 @@ func (a *Agent) pollNoded(ctx context.Context, l *cluster.Local) {
 	a.mu.Unlock()
 }
 
-// look gathers what the node sees of itself.
-func (a *Agent) look(ctx context.Context) cluster.Local {
+// poll collects the local state of the node.
+func (a *Agent) poll(ctx context.Context) cluster.Local {
 	l := cluster.Local{Node: a.ID.NodeID, Ticked: a.Ticked(), WallMS: a.wallMS(), Volumes: map[string]cluster.LocalVolume{}, Machines: map[string]cluster.LocalMachine{}}
 	l.BootID, l.Claims = a.bootID, a.Claims.Tokens()
 	a.pollNoded(ctx, &l)
 	a.trash.countAsFree(l.Volumes)
-	// Before the processes: what is under way with a machine that has none may be making
-	// it. Nothing begins meanwhile.
-	inHand := a.Busy.under(cluster.StartMachine{}.Lane())
-	found, busy, err := a.find()
+	// Read before the process scan: an action in progress may be creating the process of a VM. No action
+	// starts meanwhile.
+	inHand := a.Busy.withPrefix(cluster.StartMachine{}.Lane())
+	found, busy, err := a.findMachines()
 	a.complain("machines", err)
-	// After the processes: a migration says that it has a machine in its hands
-	// before it makes the process.
+	// Read after the process scan: a migration registers its VM before it creates the process.
 	l.Moving = a.Moves.moving()
 	for _, name := range slices.Concat(a.Storage.held(), inHand) {
 		l.Moving[name] = true
@@ -354,7 +355,7 @@ func (a *Agent) look(ctx context.Context) cluster.Local {
 	if a.sizes != nil {
 		l.Settings = a.sizes.known()
 	}
-	seen, unknown := a.Roles.look(l)
+	seen, unknown := a.Roles.poll(l)
 	maps.Copy(l.Machines, seen)
 	for _, name := range unknown {
 		l.Moving[name] = true
@@ -362,26 +363,26 @@ func (a *Agent) look(ctx context.Context) cluster.Local {
 	if err == nil {
 		l.ShutDown = a.shutDowns(found)
 		var free []Machine
-		for _, mc := range a.remember(found, busy) {
+		for _, mc := range a.updateHandles(found, busy) {
 			if slices.Contains(inHand, mc.Name()) || a.Busy.Has(cluster.StartMachine{Group: mc.Name()}.Lane()) {
-				// An action has it in its hands, and its monitor.
+				// An action is using the VM and its QMP monitor.
 				l.Moving[mc.Name()] = true
 				continue
 			}
 			free = append(free, mc)
 		}
-		for i, lm := range a.lookMachines(ctx, free) {
+		for i, lm := range a.pollMachines(ctx, free) {
 			mc := free[i]
-			lm.Guest = a.World.Guest(mc, lm, lm.Paused != "io-error" && a.reaches(l, mc.Name()))
+			lm.Guest = a.World.Guest(mc, lm, lm.Paused != "io-error" && a.reachesVolume(l, mc.Name()))
 			l.Machines[mc.Name()] = lm
 		}
-		a.guests.keep(l.Machines)
+		a.guests.retain(l.Machines)
 	}
 	return l
 }
 
-// reaches tells whether the volume of a machine answers here.
-func (a *Agent) reaches(l cluster.Local, group string) (reached bool) {
+// reachesVolume reports whether a VM's volume is usable on this node.
+func (a *Agent) reachesVolume(l cluster.Local, group string) (reached bool) {
 	a.DB.View(func(s *pb.State) { reached = cluster.Usable(l, s.Groups[group].GetVolume()) })
 	return reached
 }
@@ -409,7 +410,7 @@ func localVolume(v *keeperpb.VolumeStatus, key uint64) cluster.LocalVolume {
 	return lv
 }
 
-// pausesOf is what the database keeps of pauses: nothing where there were none.
+// pausesOf converts pause statistics for the database. It returns nil if there were no pauses.
 func pausesOf(p *keeperpb.Pauses) *pb.Pauses {
 	if p.GetLongestMs() == 0 {
 		return nil
@@ -417,8 +418,9 @@ func pausesOf(p *keeperpb.Pauses) *pb.Pauses {
 	return &pb.Pauses{Counts: p.Counts, LastMs: p.LastMs, LongestMs: p.LongestMs}
 }
 
-// find looks for the machines that have a process, and notes which come meanwhile.
-func (a *Agent) find() (found []Machine, busy []string, err error) {
+// findMachines scans for VMs that have a process, and starts tracking the VMs that are adopted during the
+// scan.
+func (a *Agent) findMachines() (found []Machine, busy []string, err error) {
 	a.mu.Lock()
 	a.fresh = map[string]Machine{}
 	known := maps.Clone(a.machines)
@@ -426,10 +428,10 @@ func (a *Agent) find() (found []Machine, busy []string, err error) {
 	return a.World.Machines.Find(known)
 }
 
-// remember takes in which machines are here. A handle is kept while its process
-// lives: QEMU serves one client on its monitor. One that came since find began may not
-// have been found, and is kept too, as is one that is busy: it waits for a migration to come.
-func (a *Agent) remember(found []Machine, busy []string) []Machine {
+// updateHandles updates the handles of the local VMs after a scan. A handle is kept while its process lives,
+// because QEMU serves only one monitor client. Handles adopted during the scan are kept too, since the scan
+// may have missed them, and so are busy ones, which wait for an incoming migration.
+func (a *Agent) updateHandles(found []Machine, busy []string) []Machine {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	here := map[string]Machine{}
@@ -454,8 +456,7 @@ func (a *Agent) remember(found []Machine, busy []string) []Machine {
 	return out
 }
 
-// Adopt makes mc the handle of a machine that was just started, and reaps its
-// process when that ends.
+// Adopt makes mc the handle of a VM that was just started, and reaps its process when it exits.
 func (a *Agent) Adopt(mc Machine) {
 	a.mu.Lock()
 	if old := a.machines[mc.Name()]; old != nil && old != mc {
@@ -466,42 +467,42 @@ func (a *Agent) Adopt(mc Machine) {
 		a.fresh[mc.Name()] = mc
 	}
 	a.mu.Unlock()
-	a.beside(func() {
+	a.spawn(func() {
 		if mc.Wait(a.Ctx) == nil {
 			a.Poke()
 		}
 	})
 }
 
-// Machine is the handle of a machine that is here, or nil.
+// Machine returns the handle of a local VM, or nil.
 func (a *Agent) Machine(name string) Machine {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.machines[name]
 }
 
-// lookMachines looks at all at once.
-func (a *Agent) lookMachines(ctx context.Context, all []Machine) []cluster.LocalMachine {
+// pollMachines polls all VMs concurrently.
+func (a *Agent) pollMachines(ctx context.Context, all []Machine) []cluster.LocalMachine {
 	out := make([]cluster.LocalMachine, len(all))
-	a.together(len(all), func(i int) { out[i] = a.lookMachine(ctx, all[i]) })
+	a.parallel(len(all), func(i int) { out[i] = a.pollMachine(ctx, all[i]) })
 	return out
 }
 
-// lookMachine waits for a QEMU that hangs for qmpTimeout, once. After that the QEMU is asked aside
-// until it answers: what this node does with all else does not wait for it.
-func (a *Agent) lookMachine(ctx context.Context, mc Machine) cluster.LocalMachine {
+// pollMachine returns the status of a VM. It waits for a hung QEMU only once, for qmpTimeout. After that the
+// QEMU is polled in the background until it responds, so that it does not delay the node's other work.
+func (a *Agent) pollMachine(ctx context.Context, mc Machine) cluster.LocalMachine {
 	lm := cluster.LocalMachine{Incoming: mc.Incoming(), CPUModel: mc.Settings().CPUModel, CPUFrom: mc.Settings().CPUFrom, Networks: NetworksOf(mc.Settings()), Hardware: mc.Settings().Emulated(), Size: machineSize(mc.Settings())}
 	a.mu.Lock()
 	hangs := a.hanging[mc]
 	a.mu.Unlock()
 	st, err := qmp.Status{}, errHangs
 	if !hangs {
-		if st, err = a.askMachine(ctx, mc); err != nil {
-			a.askAside(mc)
+		if st, err = a.queryStatus(ctx, mc); err != nil {
+			a.pollInBackground(mc)
 		}
 	}
 	if err != nil {
-		lm.Hung, lm.Running, lm.Ending = true, true, a.World.Machines.Ending(mc.Name()) // what cannot be asked is not touched
+		lm.Hung, lm.Running, lm.Ending = true, true, a.World.Machines.Ending(mc.Name()) // no action is taken on a VM that does not respond
 		return lm
 	}
 	lm.Running = st.Running
@@ -511,25 +512,25 @@ func (a *Agent) lookMachine(ctx context.Context, mc Machine) cluster.LocalMachin
 	return lm
 }
 
-var errHangs = errors.New("QEMU has not answered")
+var errHangs = errors.New("QEMU has not responded")
 
-func (a *Agent) askMachine(ctx context.Context, mc Machine) (qmp.Status, error) {
+func (a *Agent) queryStatus(ctx context.Context, mc Machine) (qmp.Status, error) {
 	ctx, cancel := a.within(ctx, qmpTimeout)
 	defer cancel()
 	return mc.Status(ctx)
 }
 
-// askAside asks a QEMU that hangs until it answers, or its machine is another's business.
-func (a *Agent) askAside(mc Machine) {
+// pollInBackground polls a hung QEMU until it responds or its handle is replaced.
+func (a *Agent) pollInBackground(mc Machine) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.hanging == nil {
 		a.hanging = map[Machine]bool{}
 	}
 	a.hanging[mc] = true
-	a.beside(func() {
+	a.spawn(func() {
 		for a.Ctx.Err() == nil && a.Machine(mc.Name()) == mc {
-			if _, err := a.askMachine(a.Ctx, mc); err == nil {
+			if _, err := a.queryStatus(a.Ctx, mc); err == nil {
 				break
 			}
 			_ = a.sleep(a.Ctx, agentInterval)

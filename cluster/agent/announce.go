@@ -22,7 +22,7 @@ func (a *Agent) announceAfterReturns() {
 				running = runningVMs(d.State(), a.ID.NodeID)
 			}
 		})
-		a.together(len(running), func(i int) { a.announce(running[i]) })
+		a.parallel(len(running), func(i int) { a.announce(running[i]) })
 		_ = a.clock().Wait(a.Ctx, forever, next, nil)
 	}
 }
@@ -54,6 +54,6 @@ func (a *Agent) announce(name string) {
 		return
 	}
 	if err := mc.Announce(a.Ctx); err != nil {
-		a.Log.Warn("cannot announce the machine's location to the network", zap.String("machine", name), zap.Error(err))
+		a.Log.Warn("cannot announce the VM's location to the network", zap.String("machine", name), zap.Error(err))
 	}
 }

@@ -20,18 +20,18 @@ import (
 	"quorate/migration/agent"
 )
 
-// measureFromMiB is from how much memory on a path is measured before a machine moves:
-// a smaller one is there as soon as the path is known.
+// measureFromMiB is the memory size from which the network path is measured before a migration. A smaller VM
+// migrates in the time that the measurement would take.
 const measureFromMiB = 2048
 
-// Route is a way to another node.
+// Route is a network path to another node.
 type Route struct {
 	Network, address string
 }
 
-// MigrationRoutes are the ways for a machine from one node to another, the preferred
-// first: over the networks that have a place in the order for migration, and no other,
-// or, where none has, over those that both nodes have, the clients' last.
+// MigrationRoutes returns the routes for a migration between two nodes, in order of preference. If any
+// network has a migration order, only such networks are used. Otherwise all networks that both nodes share
+// are used, the client network last.
 func MigrationRoutes(s *pb.State, from, to *pb.Node) []Route {
 	type way struct {
 		Route
@@ -66,7 +66,8 @@ func MigrationRoutes(s *pb.State, from, to *pb.Node) []Route {
 	return out
 }
 
-// FindRoute is the first way that answers. skipped says which did not, and why.
+// FindRoute returns the first route that accepts a connection. skipped lists the routes that failed, with the
+// reasons.
 func (a *Agent) FindRoute(ctx context.Context, to uint64, port uint64, ways []Route) (r Route, dial func(context.Context) (net.Conn, error), skipped []string, err error) {
 	for _, w := range ways {
 		addr := net.JoinHostPort(w.address, strconv.FormatUint(port, 10))
@@ -75,7 +76,7 @@ func (a *Agent) FindRoute(ctx context.Context, to uint64, port uint64, ways []Ro
 		conn, err := dial(dctx)
 		cancel()
 		if err == nil {
-			_ = conn.Close() // it answers
+			_ = conn.Close() // the route works
 			return w, dial, skipped, nil
 		}
 		if ctx.Err() != nil {
@@ -89,7 +90,7 @@ func (a *Agent) FindRoute(ctx context.Context, to uint64, port uint64, ways []Ro
 	return Route{}, nil, skipped, fmt.Errorf("no network for migration reaches the target: %s", strings.Join(skipped, "; "))
 }
 
-// OptionsOf are the cluster's settings, with what was asked for one migration over them.
+// OptionsOf returns the cluster's migration options, overridden by the options of one migration.
 func OptionsOf(s *pb.State, own *pb.MigrationOptions) *pb.MigrationOptions {
 	out := &pb.MigrationOptions{}
 	proto.Merge(out, s.GetCluster().GetMigration().GetOptions())
@@ -97,7 +98,7 @@ func OptionsOf(s *pb.State, own *pb.MigrationOptions) *pb.MigrationOptions {
 	return out
 }
 
-// Bounds are a migration's, made of its options.
+// Bounds converts a migration's options into its limits.
 func Bounds(o *pb.MigrationOptions) (migration.SourceOptions, error) {
 	r, err := migration.ParseRemedies(o.GetRemedies())
 	out := migration.SourceOptions{Remedies: r, Bandwidth: int64(o.GetBandwidth()), MaxBandwidth: int64(o.GetMaxBandwidth())}
@@ -108,11 +109,11 @@ func Bounds(o *pb.MigrationOptions) (migration.SourceOptions, error) {
 	return out, err
 }
 
-// DefaultPause is the pause that a migration aims at first, as package migration has it.
+// DefaultPause is the initial downtime target of a migration, the same as in package migration.
 const DefaultPause = 15 * time.Millisecond
 
-// Carriage chooses how a machine of so much memory goes over, and says why. The path is
-// measured where that is of use, or whatever the machine, for a forecast.
+// Carriage chooses the streams and compression for migrating a VM with the given memory, and explains the
+// choice. The path is measured if that can affect the choice, and always for a forecast.
 func (a *Agent) Carriage(ctx context.Context, memoryMiB int64, forecast bool, o *pb.MigrationOptions, dial func(context.Context) (net.Conn, error)) (c migration.Carriage, seen migration.Measured, why string, err error) {
 	want, err := migration.ParseCompression(o.GetCompression())
 	if err != nil {
@@ -126,13 +127,14 @@ func (a *Agent) Carriage(ctx context.Context, memoryMiB int64, forecast bool, o 
 	return c, seen, why, nil
 }
 
-// measure finds out what a path carries. What could not be found out is left at 0.
+// measure measures the throughput of a path and the idle CPUs at both ends. Values that could not be measured
+// are 0.
 func (a *Agent) measure(ctx context.Context, dial func(context.Context) (net.Conn, error)) migration.Measured {
 	idle := make(chan float64, 1)
 	go func() {
 		n, err := agent.IdleProcessors(ctx)
 		if err != nil {
-			a.Log.Warn("cannot read how busy the processors are", zap.Error(err))
+			a.Log.Warn("cannot read the CPU load", zap.Error(err))
 		}
 		idle <- n
 	}()

@@ -11,8 +11,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestOptionsOf: what one migration was given stands over the cluster's settings, a
-// number that says "none" or "chosen" too.
+// TestOptionsOf checks that the options of one migration override the cluster's settings, even with a value
+// that means "unlimited" or "automatic".
 func TestOptionsOf(t *testing.T) {
 	s := &pb.State{Cluster: &pb.Cluster{Migration: &pb.MigrationSettings{Options: &pb.MigrationOptions{
 		Streams: proto.Uint32(4), Bandwidth: proto.Uint64(1 << 20), Compression: proto.String("on"),
@@ -37,9 +37,9 @@ func TestOptionsOf(t *testing.T) {
 	}
 }
 
-// TestPart: a node's bandwidth is parted among what leaves it, and none may use more
-// than its own limit.
-func TestPart(t *testing.T) {
+// TestBandwidthShare checks that a node's bandwidth is divided among its outgoing migrations, and that none
+// exceeds its own limit.
+func TestBandwidthShare(t *testing.T) {
 	for _, test := range []struct {
 		all, own int64
 		among    int
@@ -47,7 +47,7 @@ func TestPart(t *testing.T) {
 	}{
 		{0, 0, 3, 0}, {0, 7, 3, 7}, {90, 0, 3, 30}, {90, 7, 3, 7}, {90, 70, 3, 30}, {2, 0, 3, 1},
 	} {
-		if got := part(test.all, test.among, test.own); got != test.want {
+		if got := bandwidthShare(test.all, test.among, test.own); got != test.want {
 			t.Errorf("part(%d, %d, %d) = %d, not %d", test.all, test.among, test.own, got, test.want)
 		}
 	}
@@ -61,7 +61,7 @@ func addressed(hosts ...string) *pb.Node {
 	return n
 }
 
-func TestMachinesAreSentOverANetworkThatBothHave(t *testing.T) {
+func TestMigrationUsesASharedNetwork(t *testing.T) {
 	s1, s2 := addressed("192.168.0.11", "192.168.100.11", "192.168.101.11"), addressed("192.168.0.12", "192.168.100.12", "192.168.101.12")
 	s1.Id, s2.Id, s2.Name = 1, 2, "s2"
 	db := cluster.Found(&pb.Cluster{Id: "c", Name: "c", Address: "192.168.100.200"}, s1)
@@ -84,7 +84,7 @@ func TestMachinesAreSentOverANetworkThatBothHave(t *testing.T) {
 	if got := ways(addressed("10.0.0.1"), s2); got != "" {
 		t.Errorf("machines are sent to %s, which the source does not share", got)
 	}
-	// Where the networks have an order, they are taken in it, and no others.
+	// If networks have a migration order, only those networks are used, in that order.
 	for subnet, order := range map[string]uint32{"192.168.100.0/24": 2, "192.168.101.0/24": 0} {
 		s.Networks[subnet] = &pb.Network{Subnet: subnet, Name: subnet, Role: pb.NetworkRole_NETWORK_ROLE_CLUSTER, MigrationOrder: order}
 	}

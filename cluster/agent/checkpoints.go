@@ -11,7 +11,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// newCheckpoints makes the worker for the checkpoints of this node's machines.
+// newCheckpoints creates the worker for the checkpoints of this node's VMs.
 func (a *Agent) newCheckpoints() *checkpoint.Worker {
 	w := &checkpoint.Worker{Node: a, DB: a.DB, Clock: a.clock(), Folders: a.World.Checkpoints}
 	if w.Folders != nil {
@@ -25,16 +25,16 @@ func (a *Agent) newCheckpoints() *checkpoint.Worker {
 			return nil
 		},
 		SavedBy: func(ctx context.Context, s vm.Settings, folder string) (*pb.SavedBy, error) {
-			if err := a.roomFor(folder, filepath.Base(filepath.Dir(folder)), s.MemoryMiB); err != nil {
+			if err := a.checkStateSpace(folder, filepath.Base(filepath.Dir(folder)), s.MemoryMiB); err != nil {
 				return nil, err
 			}
 			return a.World.Machines.SavedBy(ctx, s)
 		},
 		Discard: func(folder string, e trash.Entry, fill func(string) error) {
-			// The revert is committed, so a broken trash must not keep the machine off.
+			// The revert is committed, so a broken trash must not prevent the VM from starting.
 			volume := filepath.Base(filepath.Dir(folder))
 			if id, err := a.Discard(volume, e, fill); id == "" && err != nil {
-				a.noteTrash(cluster.Warning, "trash-failed", volume, "%s is lost, because the trash of %s did not take it: %v", e, volume, err)
+				a.noteTrash(cluster.Warning, "trash-failed", volume, "%s is lost, because it could not be moved to the trash of %s: %v", e, volume, err)
 			}
 		},
 	}

@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// wall is a server's own clock.
-type wall struct{}
+// wallClock is the real clock of a server.
+type wallClock struct{}
 
 // Now implements Clock.
-func (wall) Now() time.Time { return time.Now() }
+func (wallClock) Now() time.Time { return time.Now() }
 
 // WallMS implements Clock.
-func (wall) WallMS() int64 { return time.Now().UnixMilli() }
+func (wallClock) WallMS() int64 { return time.Now().UnixMilli() }
 
 // WithTimeout implements Clock.
-func (wall) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+func (wallClock) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, d)
 }
 
 // Wait implements Clock.
-func (wall) Wait(ctx context.Context, d time.Duration, changed, or <-chan struct{}) error {
+func (wallClock) Wait(ctx context.Context, d time.Duration, changed, or <-chan struct{}) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -35,11 +35,11 @@ func (wall) Wait(ctx context.Context, d time.Duration, changed, or <-chan struct
 }
 
 // Go implements Clock.
-func (wall) Go(f func()) { go f() }
+func (wallClock) Go(f func()) { go f() }
 
 func (a *Agent) clock() Clock {
 	if a.World.Clock == nil {
-		return wall{}
+		return wallClock{}
 	}
 	return a.World.Clock
 }
@@ -59,20 +59,20 @@ func (a *Agent) sleep(ctx context.Context, d time.Duration) error {
 	return a.clock().Wait(ctx, d, nil, nil)
 }
 
-// until waits until changed is closed, or the context ends.
+// waitClosed waits until changed is closed or the context ends.
 func (a *Agent) until(ctx context.Context, changed <-chan struct{}) error {
 	return a.clock().Wait(ctx, forever, changed, nil)
 }
 
-// together does f for each of the numbers below n, beside each other, and returns when all is done.
-func (a *Agent) together(n int, f func(int)) {
+// parallel calls f(0) to f(n-1) concurrently, and waits for all calls to return.
+func (a *Agent) parallel(n int, f func(int)) {
 	if n == 0 {
 		return
 	}
 	var mu sync.Mutex
 	done, left := make(chan struct{}), n
 	for i := range n {
-		a.beside(func() {
+		a.spawn(func() {
 			f(i)
 			mu.Lock()
 			defer mu.Unlock()
@@ -84,5 +84,5 @@ func (a *Agent) together(n int, f func(int)) {
 	_ = a.until(context.Background(), done)
 }
 
-// beside does f beside the caller.
-func (a *Agent) beside(f func()) { a.clock().Go(f) }
+// spawn runs f in a new goroutine.
+func (a *Agent) spawn(f func()) { a.clock().Go(f) }

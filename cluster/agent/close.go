@@ -11,8 +11,8 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 )
 
-// closeVolume ends the use of a volume here, and says so. Where it cannot, for a file
-// that is open for one, it says that, and is tried again.
+// closeVolume detaches a volume on this node and reports the result. If the detach fails, for example because
+// a file is open, it reports the reason, and the action is retried.
 func (a *Agent) closeVolume(ctx context.Context, act cluster.CloseVolume) error {
 	err := a.ask(ctx, AttachTimeout, func(ctx context.Context) error {
 		_, err := a.Keeper.Detach(ctx, connect.NewRequest(&keeperpb.DetachRequest{Volume: act.Volume, Abandon: act.Abandon}))

@@ -31,7 +31,8 @@ func (a *Agent) CarriageTo(ctx context.Context, mc Machine, to uint64, memoryMiB
 	return c, seen, strings.Trim(why+"; "+note, "; "), err
 }
 
-// nodesWithoutZstd asks the VM's QEMU and the target node. One that does not respond is assumed to have zstd.
+// nodesWithoutZstd queries the VM's QEMU and the target node. A side that does not respond is assumed to have
+// zstd.
 func (a *Agent) nodesWithoutZstd(ctx context.Context, mc Machine, to uint64) (nodes []string) {
 	ctx, cancel := context.WithTimeout(ctx, FactsTimeout)
 	defer cancel()

@@ -4,7 +4,8 @@ import (
 	"quorate/quorum/witness"
 )
 
-// SharedKind refuses a directory whose file system nodes cannot share, and says what it is.
+// SharedKind returns the type of a directory's file system, or an error if nodes cannot share that file
+// system.
 func (s *Server) SharedKind(dir string) (string, error) {
 	if s.Opt.DirectoryGuard != nil {
 		return s.Opt.DirectoryGuard(dir)

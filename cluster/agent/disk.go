@@ -14,8 +14,8 @@ import (
 	"quorate/resources/filesystem"
 )
 
-// OwnLUN is a group's disk that is a LUN: noded takes it for this node alone, and shows it as a
-// file; what is on it is mounted from there, as from an image on a volume.
+// OwnLUN is a group's disk resource that is a whole LUN. noded reserves the LUN for this node and exposes it
+// as a file, which is mounted like an image on a volume.
 type OwnLUN struct {
 	A         *Agent
 	Group     string
@@ -25,7 +25,7 @@ type OwnLUN struct {
 
 func (o OwnLUN) name() string { return o.Group + ":" + o.Res.Name }
 
-// Request is how noded is to take it.
+// Request returns the request with which noded attaches the LUN.
 func (o OwnLUN) Request() (*keeperpb.AttachDiskRequest, error) {
 	m := &keeperpb.AttachDiskRequest{Name: o.name(), NodeEpoch: o.NodeEpoch}
 	id := o.A.ID.NodeID
@@ -44,7 +44,7 @@ func (o OwnLUN) Request() (*keeperpb.AttachDiskRequest, error) {
 	return m, nil
 }
 
-// Start takes the LUN, checks what is on it, and mounts it.
+// Start attaches the LUN, checks its file system, and mounts it.
 func (o OwnLUN) Start(ctx context.Context) error {
 	m, err := o.Request()
 	if err != nil {
@@ -64,7 +64,7 @@ func (o OwnLUN) mounted(path string) filesystem.Filesystem {
 	return filesystem.Filesystem{Image: path, Mount: o.Res.Settings["mount"]}
 }
 
-// attached is how noded has it; nil where it does not.
+// attached returns noded's status of the LUN, or nil if the LUN is not attached.
 func (o OwnLUN) attached(ctx context.Context) (*keeperpb.DiskStatus, error) {
 	st, err := o.A.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 	if err != nil {
@@ -78,7 +78,7 @@ func (o OwnLUN) attached(ctx context.Context) (*keeperpb.DiskStatus, error) {
 	return nil, nil
 }
 
-// Check finds one that has no path any more not to work.
+// Check implements Runner. A LUN that has lost its path is reported as failed.
 func (o OwnLUN) Check(ctx context.Context, quick bool) (bool, error) {
 	d, err := o.attached(ctx)
 	switch {
@@ -92,7 +92,7 @@ func (o OwnLUN) Check(ctx context.Context, quick bool) (bool, error) {
 	return o.mounted(d.Path).Check(ctx, quick)
 }
 
-// Stop unmounts it and lets the LUN go. One that has failed is taken away from whoever has files open.
+// Stop unmounts and detaches the LUN. A failed LUN is detached even if files are open.
 func (o OwnLUN) Stop(ctx context.Context) error {
 	d, err := o.attached(ctx)
 	if err == nil && d != nil && d.Fault == "" {
@@ -104,7 +104,7 @@ func (o OwnLUN) Stop(ctx context.Context) error {
 	return o.detach(ctx, false)
 }
 
-// Force takes it away from whoever has files open.
+// Force detaches the LUN even if files are open.
 func (o OwnLUN) Force(ctx context.Context) error { return o.detach(ctx, true) }
 
 func (o OwnLUN) detach(ctx context.Context, force bool) error {
@@ -112,16 +112,16 @@ func (o OwnLUN) detach(ctx context.Context, force bool) error {
 	return Plain(err)
 }
 
-// LetGoTime is for how long a LUN that is ready, or is not to be used, may take to be let go.
+// LetGoTime is the timeout for detaching a LUN after it was prepared or turned out to be unusable.
 const LetGoTime = 30 * time.Second
 
-// LetGo is detach also when the time for what was done with the LUN is over.
+// LetGo detaches the LUN, even if ctx has already expired.
 func (o OwnLUN) LetGo(ctx context.Context, force bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), LetGoTime)
 	defer cancel()
 	return o.detach(ctx, force)
 }
 
-// FormatTime is for how long the making of a file system may take: that of a large one is mostly
-// its journal.
+// FormatTime is the timeout for creating a file system. On a large disk most of the time goes into the
+// journal.
 const FormatTime = 3 * time.Minute

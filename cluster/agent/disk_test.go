@@ -17,7 +17,7 @@ import (
 	"quorate/resources"
 )
 
-// withLUN is a node, and a group's disk that is a LUN.
+// withLUN returns a node and a group's disk resource that is a LUN.
 func withLUN(t *testing.T) (*keepertest.LUN, *Agent, *pb.Resource) {
 	t.Helper()
 	s, err := san.Open(san.Options{StateDir: t.TempDir(), Log: zap.NewNop()})
@@ -26,7 +26,7 @@ func withLUN(t *testing.T) (*keepertest.LUN, *Agent, *pb.Resource) {
 	}
 	k := &keepertest.LUN{File: filepath.Join(t.TempDir(), "lun")}
 	a := &Agent{Config: Config{Server: &Server{SAN: s}, ID: &trust.Identity{NodeID: 2}, DB: replica.New()}, Keeper: k}
-	a.DB.View(func(s *pb.State) { // nobody else has it yet
+	a.DB.View(func(s *pb.State) { // no other goroutine uses the state yet
 		s.Cluster = &pb.Cluster{Id: "c", Sensitivity: "normal"}
 		s.Nodes = map[uint64]*pb.Node{2: {Id: 2, Epoch: 7}}
 		s.Disks = map[string]*pb.Disk{"naa.1": {Id: "naa.1", Name: "Cluster Disk 1", Url: "/dev/there", NodeUrls: map[uint64]string{2: "/dev/here"}}}
@@ -37,9 +37,9 @@ func withLUN(t *testing.T) (*keepertest.LUN, *Agent, *pb.Resource) {
 	return k, a, &pb.Resource{Name: "data", Type: resources.TypeDisk, Settings: map[string]string{"lun": "Cluster Disk 1", "mount": filepath.Join(t.TempDir(), "db")}}
 }
 
-// TestLUNThatCannotBeUsedIsLetGo: one that holds no file system is not kept from other nodes, and one
-// that has failed is taken away without an unmount, which would wait for it.
-func TestLUNThatCannotBeUsedIsLetGo(t *testing.T) {
+// TestUnusableLUNIsDetached checks that a LUN without a file system is released for other nodes, and that a
+// failed LUN is detached without an unmount, which would hang.
+func TestUnusableLUNIsDetached(t *testing.T) {
 	k, a, res := withLUN(t)
 	it := (&roles{a: a}).Runner("shop", res, nil, 7)
 	if err := it.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "has no file system") {

@@ -17,7 +17,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// Facts are what this node is.
+// Facts returns this node's hardware and software properties.
 func (s *Server) Facts(ctx context.Context) *pb.NodeFacts {
 	f := &pb.NodeFacts{Version: cluster.Version, Format: cluster.Format, BootId: bootID()}
 	meter.Capacity(f)
@@ -28,7 +28,7 @@ func (s *Server) Facts(ctx context.Context) *pb.NodeFacts {
 	return f
 }
 
-// LookAccelerator updates how machines run on this node and, if that has changed, which CPU models they can have.
+// LookAccelerator updates the accelerator in f and, if that has changed, the supported CPU models.
 func (s *Server) LookAccelerator(ctx context.Context, f *pb.NodeFacts) {
 	was := f.Accelerator
 	if f.Accelerator, f.AcceleratorNote = s.acceleration(ctx); f.Accelerator != was {
@@ -36,8 +36,7 @@ func (s *Server) LookAccelerator(ctx context.Context, f *pb.NodeFacts) {
 	}
 }
 
-// LookBridges sees which bridges this node has and which hardware it can emulate. Both may change at
-// any time.
+// LookBridges updates the node's bridges and the hardware that it can emulate. Both may change at any time.
 func (s *Server) LookBridges(f *pb.NodeFacts) {
 	f.Hardware = &pb.Hardware{Emulated: vm.Emulates()}
 	var err error
@@ -46,7 +45,8 @@ func (s *Server) LookBridges(f *pb.NodeFacts) {
 	}
 }
 
-// LookWatchdog asks noded how its watchdog and its paths to the SAN stand. What it cannot tell stays as it is.
+// LookWatchdog updates the status of the watchdog and the SAN paths from noded. If noded does not respond, f
+// is unchanged.
 func (s *Server) LookWatchdog(ctx context.Context, f *pb.NodeFacts) {
 	ctx, cancel := context.WithTimeout(ctx, KeeperTimeout)
 	defer cancel()
@@ -61,7 +61,7 @@ func (s *Server) LookWatchdog(ctx context.Context, f *pb.NodeFacts) {
 	}
 }
 
-// vmHost is what runs machines here, also before this node is a member.
+// vmHost returns the host that runs VMs here. It also works before this node is a member.
 func (s *Server) vmHost() (*vm.Host, error) {
 	if a := s.current(); a != nil {
 		return a.Host, nil
@@ -69,7 +69,7 @@ func (s *Server) vmHost() (*vm.Host, error) {
 	return vm.NewHost(vm.Options{RunDir: s.Opt.MachinesDir(), Accel: s.Opt.Accel, Binary: s.Opt.QEMU})
 }
 
-// acceleration is how machines run here, and why not better.
+// acceleration returns the accelerator that VMs use on this node and, unless it is KVM, the reason.
 func (s *Server) acceleration(ctx context.Context) (string, string) {
 	acc, err := s.probed(ctx)
 	switch {

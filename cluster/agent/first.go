@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// longFirst is for how long the others wait for the first target at most.
-const longFirst = 10 * time.Second
+// firstTargetWait is the longest time that other migrations wait for the first target.
+const firstTargetWait = 10 * time.Second
 
-// first lets the first target that is prepared for machines of this node have the
-// processors: with others beside it it would be ready later, and until then the link
-// carries nothing. Once it is copied, any number are prepared at a time.
-type first struct {
+// firstTarget lets the first outgoing migration prepare its target alone. Competing for CPUs would make it
+// ready later, and the link is idle until then. Once a copy is in progress, any number of targets are
+// prepared concurrently.
+type firstTarget struct {
 	mu    sync.Mutex
-	ready chan struct{} // closed when it is; nil where none is the first
+	ready chan struct{} // closed when the first target is ready; nil if no first target is being prepared
 }
 
-// begin waits while another is the first one. copying says that there is a copy under way.
-// done is to be called when the target is ready or will not be; more than once does no harm.
-func (f *first) begin(ctx context.Context, copying bool, wait func(ctx context.Context, d time.Duration, changed, or <-chan struct{}) error) (done func()) {
+// begin waits while another migration prepares the first target. copying is true if a copy is in progress.
+// The caller must call done when its target is ready or has failed; done is idempotent.
+func (f *firstTarget) begin(ctx context.Context, copying bool, wait func(ctx context.Context, d time.Duration, changed, or <-chan struct{}) error) (done func()) {
 	f.mu.Lock()
 	before := f.ready
 	if before == nil && !copying {
@@ -35,7 +35,7 @@ func (f *first) begin(ctx context.Context, copying bool, wait func(ctx context.C
 	}
 	f.mu.Unlock()
 	if before != nil && !copying {
-		_ = wait(ctx, longFirst, before, nil) // nor does it matter why
+		_ = wait(ctx, firstTargetWait, before, nil) // the migration proceeds however the wait ends
 	}
 	return func() {}
 }

@@ -10,30 +10,30 @@ import (
 	"quorate/internal/qga"
 )
 
-// A guest's clock stands still while its machine does: it is late when the machine goes on from a
-// saved state, or after its disk had failed. Guests that follow a server of time may refuse a step of
-// hours. So the guest's agent is asked to set the clock. Where there is no agent nothing is done.
+// A guest's clock stops while its VM is paused, so it is behind after a resume from a saved state or after a
+// disk error. Guests that use a time server may refuse a step of hours, so the guest agent is asked to set
+// the clock. Without a guest agent nothing is done.
 const (
-	// clockPatience is for how long the agent may take to answer after the machine goes on.
-	clockPatience = 2 * time.Minute
-	// clockSlack is how late a clock may be that is left as it is.
+	// clockSetTimeout is how long the guest agent may take to respond after the VM resumes.
+	clockSetTimeout = 2 * time.Minute
+	// clockSlack is the largest clock offset that is left uncorrected.
 	clockSlack = time.Second
 )
 
-// lateClock is a guest whose clock stood still.
+// lateClock is a guest whose clock is behind because its VM was paused.
 type lateClock struct {
 	mc    Machine
 	until time.Time
 }
 
-// clockStood has the clock of a machine's guest set at the next looks into it.
-func (g *guests) clockStood(mc Machine) {
+// markClockLate schedules setting the guest's clock at the next polls.
+func (g *guests) markClockLate(mc Machine) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.late[mc.Name()] = lateClock{mc, g.a.now().Add(clockPatience)}
+	g.late[mc.Name()] = lateClock{mc, g.a.now().Add(clockSetTimeout)}
 }
 
-// isLate tells whether a clock is still to be set; mu is held.
+// isLate reports whether a guest's clock still has to be set. The caller holds mu.
 func (g *guests) isLate(mc Machine) bool {
 	late, is := g.late[mc.Name()]
 	if is && (late.mc != mc || g.a.now().After(late.until)) {
@@ -43,25 +43,25 @@ func (g *guests) isLate(mc Machine) bool {
 	return is
 }
 
-// clockIsSet forgets a clock that was late.
+// clockIsSet records that a guest's clock no longer has to be set.
 func (g *guests) clockIsSet(mc Machine) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.late, mc.Name())
 }
 
-// setClock sets a guest's clock where it is late, and tells whether that is done with: an agent that
-// refuses it is not asked again.
+// setClock sets a guest's clock if it is off. It reports whether no retry is needed, which includes a refusal
+// by the guest agent.
 func setClock(ctx context.Context, agent *qga.Client, log *zap.Logger) (done bool) {
 	is, err := agent.Time(ctx)
 	if late := time.Since(is); err == nil && late.Abs() > clockSlack {
 		if err = agent.SetTime(ctx, time.Now()); err == nil {
-			log.Info("the guest's clock had stopped with the machine, and was set", zap.Duration("late", late))
+			log.Info("set the guest's clock, which had stopped while the VM was paused", zap.Duration("late", late))
 		}
 	}
 	var refused *qga.Error
 	if errors.As(err, &refused) {
-		log.Info("the guest's clock stopped with the machine, and the guest agent does not set it", zap.Error(err))
+		log.Info("the guest's clock stopped while the VM was paused, and the guest agent refuses to set it", zap.Error(err))
 		return true
 	}
 	return err == nil

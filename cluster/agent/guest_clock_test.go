@@ -14,7 +14,7 @@ import (
 	"quorate/internal/qga"
 )
 
-// clockAgent answers for a guest whose clock is late, or right, and notes to what it is set.
+// clockAgent is a fake guest agent with a late or correct clock. It records the times that it is set to.
 type clockAgent struct {
 	late    time.Duration
 	refuses bool
@@ -47,8 +47,9 @@ func (a *clockAgent) serve(conn net.Conn) {
 	}
 }
 
-// TestClockOfAGuestThatStoodStillIsSet: it is late by as long as the machine was saved.
-func TestClockOfAGuestThatStoodStillIsSet(t *testing.T) {
+// TestClockOfPausedGuestIsSet checks that a guest's clock is corrected after it fell behind while the VM was
+// saved.
+func TestClockOfPausedGuestIsSet(t *testing.T) {
 	for name, c := range map[string]struct {
 		agent clockAgent
 		sets  int

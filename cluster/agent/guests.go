@@ -14,26 +14,26 @@ import (
 	"quorate/internal/qga"
 )
 
-// Bounds of looks into machines.
+// Intervals and timeouts of guest monitoring.
 const (
 	guestEvery   = 5 * time.Second
 	guestTimeout = 3 * time.Second
-	// guestRunLook is how often it is looked whether a command in a guest has ended.
-	guestRunLook = 100 * time.Millisecond
-	// endingPatience is after what time a killed process that has not ended is told of.
-	endingPatience = 5 * time.Second
+	// guestCommandPoll is the interval for checking whether a command in a guest has exited.
+	guestCommandPoll = 100 * time.Millisecond
+	// killTimeout is the time after which a killed process that has not exited is reported.
+	killTimeout = 5 * time.Second
 )
 
-// guests looks into those of this node's machines in which something is watched.
+// guests polls the monitored guests on this node.
 type guests struct {
 	a  *Agent
 	mu sync.Mutex
 	// Guarded by mu.
 	all  map[string]*watchedGuest
-	late map[string]lateClock // whose clocks are to be set
+	late map[string]lateClock // guests whose clocks have to be set
 }
 
-// watchedGuest is one machine's process, as it is looked into.
+// watchedGuest is the monitoring state of one VM process.
 type watchedGuest struct {
 	mc Machine
 	// Guarded by guests.mu.
@@ -41,19 +41,19 @@ type watchedGuest struct {
 	busy  bool
 	seen  *cluster.LocalGuest
 
-	// Used by the one look that is under way.
+	// Used only by the poll in progress.
 	sights cluster.GuestSights
 	agent  *qga.Client
-	check  int // the process of the watched service's check; 0: none
+	check  int // PID of the service check in the guest; 0 if none is running
 }
 
 func newGuests(a *Agent) *guests {
 	return &guests{a: a, all: map[string]*watchedGuest{}, late: map[string]lateClock{}}
 }
 
-// look is what was seen of a machine's inside last, and has it looked into anew when that
-// is due. m is how its process stands; disk: its disk answers.
-func (g *guests) look(mc Machine, m cluster.LocalMachine, disk bool) *cluster.LocalGuest {
+// observe returns the latest observation of a guest, and starts a new poll if one is due. m is the status of
+// the VM's process; disk is true if its disk responds.
+func (g *guests) observe(mc Machine, m cluster.LocalMachine, disk bool) *cluster.LocalGuest {
 	var service string
 	watched := false
 	g.a.DB.View(func(s *pb.State) {
@@ -77,8 +77,8 @@ func (g *guests) look(mc Machine, m cluster.LocalMachine, disk bool) *cluster.Lo
 	}
 	if now := g.a.now(); !w.busy && now.Sub(w.began) >= guestEvery {
 		w.busy, w.began = true, now
-		g.a.beside(func() {
-			g.see(w, cluster.GuestSight{Runs: m.Running && !m.Hung, Unseen: m.Hung, Disk: disk}, service, late)
+		g.a.spawn(func() {
+			g.poll(w, cluster.GuestSight{Runs: m.Running && !m.Hung, Unseen: m.Hung, Disk: disk}, service, late)
 		})
 	}
 	if !watched {
@@ -87,12 +87,12 @@ func (g *guests) look(mc Machine, m cluster.LocalMachine, disk bool) *cluster.Lo
 	return w.seen
 }
 
-// see is one look, of at most guestTimeout.
-func (g *guests) see(w *watchedGuest, sight cluster.GuestSight, service string, late bool) {
+// poll polls a guest once, for at most guestTimeout.
+func (g *guests) poll(w *watchedGuest, sight cluster.GuestSight, service string, late bool) {
 	ctx, cancel := g.a.within(g.a.Ctx, guestTimeout)
 	defer cancel()
 	if sight.Runs {
-		w.ask(ctx, &sight, service)
+		w.queryAgent(ctx, &sight, service)
 	}
 	if late && sight.Answers && w.agent != nil && setClock(ctx, w.agent, g.a.Log.With(zap.String("machine", w.mc.Name()))) {
 		g.clockIsSet(w.mc)
@@ -104,11 +104,11 @@ func (g *guests) see(w *watchedGuest, sight cluster.GuestSight, service string, 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	w.busy, w.seen = false, &seen
-	w.hangUp() // QEMU serves one client on the agent's socket, and a backup needs it too
+	w.disconnect() // QEMU serves one client on the guest agent's socket, and backups need the socket too
 }
 
-// ask asks the guest's agent.
-func (w *watchedGuest) ask(ctx context.Context, sight *cluster.GuestSight, service string) {
+// queryAgent queries the guest agent.
+func (w *watchedGuest) queryAgent(ctx context.Context, sight *cluster.GuestSight, service string) {
 	path := w.mc.AgentPath()
 	there, err := false, error(nil)
 	if path != "" {
@@ -116,32 +116,32 @@ func (w *watchedGuest) ask(ctx context.Context, sight *cluster.GuestSight, servi
 		sight.Unseen = err != nil
 	}
 	if !there || err != nil {
-		w.hangUp()
+		w.disconnect()
 		return
 	}
 	sight.Agent = true
 	if w.agent == nil {
 		if w.agent, err = qga.Dial(ctx, path); err != nil {
 			w.agent = nil
-			sight.Agent = false // that is this node's fault
+			sight.Agent = false // the fault is on this node, not in the guest
 			return
 		}
 	}
 	if err := w.agent.Ping(ctx); err != nil {
-		w.hangUp()
+		w.disconnect()
 		return
 	}
 	sight.Answers = true
 	if service == "" {
 		return
 	}
-	sight.Service, sight.Blind = w.serves(ctx, service)
+	sight.Service, sight.Blind = w.checkService(ctx, service)
 }
 
-// serves runs the check of a service: a command that begins with its path, or the name of a
-// systemd unit. One that has not ended is waited for the next time, and counts as failed.
-func (w *watchedGuest) serves(ctx context.Context, service string) (is cluster.ServiceSight, blind string) {
-	well, err := w.checked(ctx, service)
+// checkService checks a service, which is either a command given by its path or the name of a systemd unit. A
+// check that has not exited is considered failed, and the next poll waits for it again.
+func (w *watchedGuest) checkService(ctx context.Context, service string) (is cluster.ServiceSight, blind string) {
+	well, err := w.runCheck(ctx, service)
 	var refused *qga.Error
 	switch {
 	case errors.As(err, &refused) && refused.Class == qga.NotThere:
@@ -152,7 +152,7 @@ func (w *watchedGuest) serves(ctx context.Context, service string) (is cluster.S
 	return cluster.ServiceDown, ""
 }
 
-func (w *watchedGuest) checked(ctx context.Context, service string) (well bool, err error) {
+func (w *watchedGuest) runCheck(ctx context.Context, service string) (well bool, err error) {
 	if w.check == 0 {
 		command := []string{"systemctl", "is-active", "--quiet", service}
 		if strings.Contains(service, "/") {
@@ -165,7 +165,7 @@ func (w *watchedGuest) checked(ctx context.Context, service string) (well bool, 
 	for {
 		ended, status, err := w.agent.Ended(ctx, w.check)
 		var refused *qga.Error
-		if ended || errors.As(err, &refused) { // the agent knows nothing of it after a reset
+		if ended || errors.As(err, &refused) { // after a reset the guest agent does not know the PID
 			w.check = 0
 		}
 		if ended || err != nil {
@@ -174,21 +174,21 @@ func (w *watchedGuest) checked(ctx context.Context, service string) (well bool, 
 		select {
 		case <-ctx.Done():
 			return false, ctx.Err()
-		case <-time.After(guestRunLook):
+		case <-time.After(guestCommandPoll):
 		}
 	}
 }
 
-// hangUp ends the connection to the agent.
-func (w *watchedGuest) hangUp() {
+// disconnect closes the connection to the guest agent.
+func (w *watchedGuest) disconnect() {
 	if w.agent != nil {
 		_ = w.agent.Close()
 	}
 	w.agent = nil
 }
 
-// keep forgets the machines that are not here any more.
-func (g *guests) keep(here map[string]cluster.LocalMachine) {
+// retain forgets the VMs that are no longer on this node.
+func (g *guests) retain(here map[string]cluster.LocalMachine) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for name := range g.all {
@@ -198,7 +198,7 @@ func (g *guests) keep(here map[string]cluster.LocalMachine) {
 	}
 }
 
-// answerWatch does something about a machine that is not well, once that is committed.
+// answerWatch commits the recovery action for an unhealthy VM, and then executes it.
 func (a *Agent) answerWatch(ctx context.Context, act cluster.AnswerWatch) error {
 	mc := a.Machine(act.Group)
 	if mc == nil {
@@ -210,13 +210,13 @@ func (a *Agent) answerWatch(ctx context.Context, act cluster.AnswerWatch) error 
 	if err != nil {
 		return err
 	}
-	a.Log.Warn("a machine has a problem", zap.String("machine", act.Group), zap.Stringer("answer", act.Act), zap.String("reason", act.Why))
+	a.Log.Warn("a VM is unhealthy", zap.String("machine", act.Group), zap.Stringer("answer", act.Act), zap.String("reason", act.Why))
 	switch act.Act {
 	case pb.WatchAct_WATCH_ACT_RESET:
 		return mc.Reset(ctx)
 	case pb.WatchAct_WATCH_ACT_RESTART, pb.WatchAct_WATCH_ACT_RESTART_HERE:
-		// Its next start follows from the report, or from its process having gone: no sooner.
-		if err := a.ask(ctx, endingPatience, mc.Kill); err != nil {
+		// The VM restarts only after this report, or after its process has exited.
+		if err := a.ask(ctx, killTimeout, mc.Kill); err != nil {
 			return err
 		}
 		_, err = a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_FAILED, act.Why))

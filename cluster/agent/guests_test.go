@@ -12,7 +12,7 @@ import (
 	"quorate/internal/qga"
 )
 
-// guestAgent is QEMU's own agent, which runs beside the test instead of in a guest.
+// guestAgent starts the real QEMU guest agent on the test host instead of in a guest.
 func guestAgent(t *testing.T, more ...string) *watchedGuest {
 	t.Helper()
 	program, err := exec.LookPath("qemu-ga")
@@ -29,7 +29,7 @@ func guestAgent(t *testing.T, more ...string) *watchedGuest {
 		t.Fatal(err)
 	}
 	w := &watchedGuest{}
-	t.Cleanup(func() { w.hangUp(); _ = agent.Process.Kill(); _ = agent.Wait(); _ = os.RemoveAll(dir) })
+	t.Cleanup(func() { w.disconnect(); _ = agent.Process.Kill(); _ = agent.Wait(); _ = os.RemoveAll(dir) })
 	for end := time.Now().Add(time.Minute); w.agent == nil; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("qemu-ga does not listen")
@@ -41,32 +41,33 @@ func guestAgent(t *testing.T, more ...string) *watchedGuest {
 	return w
 }
 
-// TestServiceIsWellWhenItsCheckSaysSo: by its exit status; a check that does not end is not
-// well, and no other is begun beside it.
-func TestServiceIsWellWhenItsCheckSaysSo(t *testing.T) {
+// TestServiceHealthFollowsItsCheck checks that the exit status decides a service's health, that a hung check
+// is a failure, and that no second check starts meanwhile.
+func TestServiceHealthFollowsItsCheck(t *testing.T) {
 	w := guestAgent(t)
 	for service, want := range map[string]cluster.ServiceSight{
 		"/bin/true": cluster.ServiceWell, "/bin/false": cluster.ServiceDown, "/bin/test -d /": cluster.ServiceWell,
 		"/nowhere/check": cluster.ServiceDown, "no-such-unit": cluster.ServiceDown,
 	} {
-		if got, blind := w.serves(t.Context(), service); got != want || blind != "" {
+		if got, blind := w.checkService(t.Context(), service); got != want || blind != "" {
 			t.Errorf("%s: %v %s, want %v", service, got, blind, want)
 		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	if got, _ := w.serves(ctx, "/bin/sleep 1"); got != cluster.ServiceDown || w.check == 0 {
+	if got, _ := w.checkService(ctx, "/bin/sleep 1"); got != cluster.ServiceDown || w.check == 0 {
 		t.Errorf("a check that goes on: %v, process %d", got, w.check)
 	}
-	if got, _ := w.serves(t.Context(), "/bin/false"); got != cluster.ServiceWell || w.check != 0 {
+	if got, _ := w.checkService(t.Context(), "/bin/false"); got != cluster.ServiceWell || w.check != 0 {
 		t.Errorf("another check was begun beside it: %v", got)
 	}
 }
 
-// TestAgentThatRunsNothingIsNoSignOfAFailure, and it is said why.
-func TestAgentThatRunsNothingIsNoSignOfAFailure(t *testing.T) {
+// TestDisabledGuestExecIsNotAFailure checks that a guest agent that cannot run commands makes the service's
+// health unknown, with a reason.
+func TestDisabledGuestExecIsNotAFailure(t *testing.T) {
 	w := guestAgent(t, "-b", "guest-exec")
-	if got, blind := w.serves(t.Context(), "/bin/true"); got != cluster.ServiceUnseen || blind == "" {
-		t.Errorf("%v %q", got, blind)
+	if got, blind := w.checkService(t.Context(), "/bin/true"); got != cluster.ServiceUnseen || blind == "" {
+		t.Errorf("service check without guest-exec = %v, %q; want ServiceUnseen and a reason", got, blind)
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"quorate/cluster/trust"
 )
 
-// TestHangingQEMUIsAskedAside: a node that looks after its machines waits for one that hangs once,
-// and sees when it answers again.
-func TestHangingQEMUIsAskedAside(t *testing.T) {
+// TestHungQEMUIsPolledInBackground checks that the agent waits for a hung QEMU only once, and notices when it
+// responds again.
+func TestHungQEMUIsPolledInBackground(t *testing.T) {
 	host, settings, root := smallMachine(t)
 	mc, err := host.StartIncoming(t.Context(), settings, filepath.Join(root, "web"))
 	if err != nil {
@@ -31,14 +31,14 @@ func TestHangingQEMUIsAskedAside(t *testing.T) {
 	if err := unix.Kill(mc.PID(), unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	if lm := a.lookMachine(t.Context(), mc); !lm.Hung {
-		t.Fatalf("%+v", lm)
+	if lm := a.pollMachine(t.Context(), mc); !lm.Hung {
+		t.Fatalf("first poll of a stopped QEMU = %+v, want Hung", lm)
 	}
 	const looks = 10
 	began := time.Now()
 	for range looks {
-		if lm := a.lookMachine(t.Context(), mc); !lm.Hung {
-			t.Fatalf("%+v", lm)
+		if lm := a.pollMachine(t.Context(), mc); !lm.Hung {
+			t.Fatalf("later poll of a stopped QEMU = %+v, want Hung", lm)
 		}
 	}
 	if took := time.Since(began); took > looks*qmpTimeout/2 {
@@ -49,7 +49,7 @@ func TestHangingQEMUIsAskedAside(t *testing.T) {
 	}
 	for {
 		poked := a.poked()
-		if !a.lookMachine(t.Context(), mc).Hung {
+		if !a.pollMachine(t.Context(), mc).Hung {
 			break
 		}
 		select {

@@ -18,15 +18,15 @@ import (
 	"quorate/resources/vm"
 )
 
-// hostFiles decides which files of this node get into machines. A machine may have what lies on
-// the shared volumes and in the folder of media; any other file, or a device, only root can give it: he asks
-// over the socket, or names it in settings that nobody else can write.
+// hostFiles decides which files of this node a VM may use. A VM may use files on the shared volumes and in
+// the media directory. Only root can grant any other file or a device, either over the local socket or in a
+// settings file that no other user can write.
 type hostFiles struct {
-	storage string // where the volumes are mounted
-	media   string // the node's own folder of media; empty: none
+	storage string // directory where the volumes are mounted
+	media   string // the node's local media directory; empty if there is none
 }
 
-// files are the rules of this node.
+// files returns this node's file access rules.
 func (s *Server) files() hostFiles {
 	f := hostFiles{storage: filepath.Clean(s.Opt.StorageDir)}
 	if s.Opt.MediaDir != "" {
@@ -35,57 +35,57 @@ func (s *Server) files() hostFiles {
 	return f
 }
 
-// openForMachine is vm.Options.Open.
+// openForMachine implements vm.Options.Open.
 func (s *Server) openForMachine(folder, path string) (*os.File, error) {
 	return s.files().forMachine(folder, path)
 }
 
-// ByRoot tells whether root on a node asks: on this one, or on another, whose clusterd passes
-// his question on and says so.
+// ByRoot reports whether the caller is root on a node: on this one, or on another node whose clusterd
+// forwarded the request and set passedOn.
 func ByRoot(ctx context.Context, passedOn bool) bool {
 	by := access.CallerOf(ctx).Role
 	return by == access.Root || by == access.Node && passedOn
 }
 
-// errNotShared is why a file does not get into a machine, and what to do.
+// errNotShared returns the error for a file that a VM may not use, with the remedy.
 func (f hostFiles) errNotShared(path, why string) error {
 	places := f.storage
 	if f.media != "" {
 		places += " or " + f.media
 	}
-	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s %s %s, and a request over the network cannot give a machine other files: "+
-		"upload it with `clusterctl media add FILE`, or run this command as root on the node that has it", path, why, places))
+	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s %s %s, and a request over the network cannot give a VM other files: ", path, why, places))
 }
 
-// openNamed opens whatever has a name, as O_PATH, and tells where that really lies: links and ".." are
-// behind us then, and the file stays the one that was judged, whatever gets its name.
+// openNamed opens a path with O_PATH and returns its real path, with symlinks and ".." resolved. The
+// descriptor keeps referring to the checked file even if the name is reused.
 func openNamed(path string) (*os.File, string, error) {
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, "", &fs.PathError{Op: "open", Path: path, Err: err}
 	}
 	f := os.NewFile(uintptr(fd), path)
-	lies, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", fd))
+	realPath, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", fd))
 	if err != nil {
 		f.Close()
 		return nil, "", err
 	}
-	return f, lies, nil
+	return f, realPath, nil
 }
 
-// IsBelow tells whether a whole, clean path is that of something in a folder.
+// IsBelow reports whether a clean absolute path is inside a directory.
 func IsBelow(folder, path string) bool {
 	return folder != "" && strings.HasPrefix(path, strings.TrimSuffix(folder, "/")+"/")
 }
 
-// names tells whether a path is written as one below the folders that machines may have files of.
-func (f hostFiles) names(path string) bool {
+// containsLexically reports whether a path, without resolving symlinks, is inside the directories that VMs
+// may use.
+func (f hostFiles) containsLexically(path string) bool {
 	path = filepath.Clean(path)
 	return IsBelow(f.storage, path) || IsBelow(f.media, path)
 }
 
-// has tells whether that is where something lies, by its real path.
-func (f hostFiles) has(lies string) bool {
+// containsRealPath reports whether a resolved path is inside the directories that VMs may use.
+func (f hostFiles) containsRealPath(lies string) bool {
 	for _, folder := range []string{f.storage, f.media} {
 		if folder == "" {
 			continue
@@ -97,10 +97,10 @@ func (f hostFiles) has(lies string) bool {
 	return false
 }
 
-// shared opens a file for whoever asks over the network. What is written as another is not
-// touched: that it is there is nobody's business either.
-func (f hostFiles) shared(path string) (*os.File, error) {
-	if !filepath.IsAbs(path) || !f.names(path) {
+// openShared opens a file for a remote caller. A path outside the shared directories is not accessed at all,
+// so that the caller cannot learn whether it exists.
+func (f hostFiles) openShared(path string) (*os.File, error) {
+	if !filepath.IsAbs(path) || !f.containsLexically(path) {
 		return nil, f.errNotShared(path, "is not below")
 	}
 	file, lies, err := openNamed(path)
@@ -109,10 +109,10 @@ func (f hostFiles) shared(path string) (*os.File, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if !f.has(lies) {
+	if !f.containsRealPath(lies) {
 		err = f.errNotShared(path, "is a link to a file that is not below")
 	} else {
-		err = regular(file)
+		err = checkRegular(file)
 	}
 	if err != nil {
 		file.Close()
@@ -121,8 +121,8 @@ func (f hostFiles) shared(path string) (*os.File, error) {
 	return file, nil
 }
 
-// regular refuses folders, devices, pipes and sockets.
-func regular(f *os.File) error {
+// checkRegular refuses directories, devices, pipes and sockets.
+func checkRegular(f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -145,11 +145,11 @@ func kindOfFile(m fs.FileMode) string {
 	return "device"
 }
 
-// forMachine opens a file that the settings of the machine in folder name.
+// forMachine opens a file named in the settings of the VM in folder.
 func (f hostFiles) forMachine(folder, path string) (*os.File, error) {
-	if !f.names(path) {
-		if !ofRoot(folder) {
-			return nil, fmt.Errorf("%s is not below %s, and users other than root can write the settings in %s, which name it: %s", path, f.storage, folder, takeOver(folder))
+	if !f.containsLexically(path) {
+		if !writableOnlyByRoot(folder) {
+			return nil, fmt.Errorf("%s is not below %s, and users other than root can write the settings in %s, which name it: %s", path, f.storage, folder, chownAdvice(folder))
 		}
 		file, _, err := openNamed(path)
 		return file, err
@@ -158,17 +158,17 @@ func (f hostFiles) forMachine(folder, path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.has(lies) {
-		if err = regular(file); err == nil {
-			err = f.sharedWith(folder, lies)
+	if f.containsRealPath(lies) {
+		if err = checkRegular(file); err == nil {
+			err = f.checkForeignFile(folder, lies)
 		}
 		if err == nil {
 			return file, nil
 		}
 	}
 	file.Close()
-	// One link that root has made in the machine's folder is as good as a line in its settings.
-	if to := linkOfRoot(folder, path); filepath.IsAbs(to) && !f.names(to) {
+	// A symlink that root created in the VM's directory is trusted like an entry in its settings.
+	if to := linkOfRoot(folder, path); filepath.IsAbs(to) && !f.containsLexically(to) {
 		return f.forMachine(folder, to)
 	}
 	if err != nil {
@@ -177,15 +177,15 @@ func (f hostFiles) forMachine(folder, path string) (*os.File, error) {
 	return nil, fmt.Errorf("%s is a link to a file outside %s: name the file itself in %s", path, f.storage, vm.SettingsPath(folder))
 }
 
-// sharedWith refuses a file on a volume that is in another machine's folder, or a group's, unless who can
-// write the settings of the machine in folder has the volume anyway.
-func (f hostFiles) sharedWith(folder, lies string) error {
+// checkForeignFile refuses a file in the directory of another VM or group, unless only root and the volume's
+// owner can write the settings of the VM in folder.
+func (f hostFiles) checkForeignFile(folder, lies string) error {
 	volume := filepath.Dir(filepath.Clean(folder))
 	owner, err := os.Stat(volume)
 	if err != nil {
 		return err
 	}
-	if onlyOf(folder, os.Geteuid(), int(owner.Sys().(*syscall.Stat_t).Uid)) {
+	if writableOnlyBy(folder, os.Geteuid(), int(owner.Sys().(*syscall.Stat_t).Uid)) {
 		return nil
 	}
 	home, err := filepath.EvalSymlinks(folder)
@@ -201,30 +201,30 @@ func (f hostFiles) sharedWith(folder, lies string) error {
 	if !on || IsBelow(home, lies) || IsBelow(mediaFolder, inVolume) || !strings.Contains(inVolume, "/") {
 		return nil
 	}
-	return fmt.Errorf("%s is in another folder than %s, whose settings users other than root can write: %s", lies, folder, takeOver(folder))
+	return fmt.Errorf("%s is outside the directory %s, whose settings can be written by users other than root: %s", lies, folder, chownAdvice(folder))
 }
 
-// takeOver is what root does to answer for a machine's settings.
-func takeOver(folder string) string {
+// chownAdvice returns the commands with which root takes ownership of a VM's settings.
+func chownAdvice(folder string) string {
 	return fmt.Sprintf("to allow it, run `chown root: %[1]s %[2]s && chmod go-w %[1]s %[2]s`", folder, vm.SettingsPath(folder))
 }
 
-// linkOfRoot is where a link leads that root has made in a folder itself; empty where it is none.
+// linkOfRoot returns the target of a symlink that root created directly in folder, or "" if path is not such
+// a link.
 func linkOfRoot(folder, path string) string {
 	info, err := os.Lstat(path)
 	if err != nil || info.Mode()&fs.ModeSymlink == 0 || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() || filepath.Dir(filepath.Clean(path)) != filepath.Clean(folder) {
 		return ""
 	}
-	to, _ := os.Readlink(path) // it is gone: nothing
+	to, _ := os.Readlink(path) // empty if the link has disappeared
 	return to
 }
 
-// ofRoot tells whether nobody but root can have written a machine's settings, or put anything into its
-// folder.
-func ofRoot(folder string) bool { return onlyOf(folder, os.Geteuid()) }
+// writableOnlyByRoot reports whether only root can write a VM's settings and directory.
+func writableOnlyByRoot(folder string) bool { return writableOnlyBy(folder, os.Geteuid()) }
 
-// onlyOf is ofRoot for these users.
-func onlyOf(folder string, users ...int) bool {
+// writableOnlyBy reports whether only the given users can write a VM's settings and directory.
+func writableOnlyBy(folder string, users ...int) bool {
 	for _, path := range []string{folder, vm.SettingsPath(folder)} {
 		info, err := os.Lstat(path)
 		if err != nil || info.Mode()&fs.ModeSymlink != 0 {

@@ -15,7 +15,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// hostTree is a host with volumes, a folder of media and a secret.
+// hostTree is a host with volumes, a media directory and a secret file.
 type hostTree struct {
 	hostFiles
 	root, secret string
@@ -50,8 +50,8 @@ func (h hostTree) link(t *testing.T, to, from string) {
 	}
 }
 
-// TestFilesOverTheNetwork: administrators get what lies on the volumes and in the folder of media, and
-// neither a path nor a link that leads elsewhere.
+// TestFilesOverTheNetwork checks that remote administrators can use files on the volumes and in the media
+// directory, but no path or symlink that leads elsewhere.
 func TestFilesOverTheNetwork(t *testing.T) {
 	h := newHostTree(t)
 	h.link(t, h.secret, "ClusterStorage/Volume1/out.iso")
@@ -69,7 +69,7 @@ func TestFilesOverTheNetwork(t *testing.T) {
 		"srv/b.iso":                             "is not below",
 		"ClusterStorage/../secret":              "is not below",
 		"ClusterStorageX/a.iso":                 "is not below",
-		"none":                                  "is not below", // and not that it is not there
+		"none":                                  "is not below", // the error must not reveal that the file is missing
 		"ClusterStorage/Volume1/out.iso":        "a link to a file that is not below",
 		"ClusterStorage/Volume1/root/etc/hosts": "a link to a file that is not below",
 		"ClusterStorage/Volume1/pipe.iso":       "but a pipe",
@@ -77,7 +77,7 @@ func TestFilesOverTheNetwork(t *testing.T) {
 		"ClusterStorage/Volume1/none.iso":       "there is no file",
 	} {
 		path = h.root + "/" + path
-		f, err := h.shared(path)
+		f, err := h.openShared(path)
 		if err == nil {
 			f.Close()
 		}
@@ -90,8 +90,8 @@ func TestFilesOverTheNetwork(t *testing.T) {
 	}
 }
 
-// TestNoPathLeadsOut: of any path that is put together of what a host has, what is opened lies where
-// machines may have files.
+// TestNoPathLeadsOut checks that no path composed of the host's file names opens a file outside the
+// directories that VMs may use.
 func TestNoPathLeadsOut(t *testing.T) {
 	h := newHostTree(t)
 	h.link(t, "..", "ClusterStorage/Volume1/up")
@@ -100,7 +100,7 @@ func TestNoPathLeadsOut(t *testing.T) {
 	parts := []string{"ClusterStorage", "Volume1", ".media", "web", "disk0.raw", "a.iso", "b.iso", "up", "all", "..", ".", "", "secret", "iso", "srv", "Диск 1.iso"}
 	rapid.Check(t, func(t *rapid.T) {
 		path := h.root + "/" + strings.Join(rapid.SliceOfN(rapid.SampledFrom(parts), 1, 9).Draw(t, "parts"), "/")
-		f, err := h.shared(path)
+		f, err := h.openShared(path)
 		if err != nil {
 			return
 		}
@@ -112,8 +112,8 @@ func TestNoPathLeadsOut(t *testing.T) {
 	})
 }
 
-// TestFilesThatSettingsName: those on the volumes always, and others where root alone can have
-// named them.
+// TestFilesThatSettingsName checks that settings may always name files on the volumes, and other files only
+// if root alone can write the settings.
 func TestFilesThatSettingsName(t *testing.T) {
 	h := newHostTree(t)
 	folder := filepath.Join(h.storage, "Volume1/web")
@@ -133,23 +133,23 @@ func TestFilesThatSettingsName(t *testing.T) {
 		t.Helper()
 		for _, path := range always {
 			if err := open(path); err != nil {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("%s: open(%s) = %v, want nil", what, path, err)
 			}
 		}
 		for _, path := range never {
 			if err := open(path); err == nil || !strings.Contains(err.Error(), path) {
-				t.Errorf("%s: %s: %v", what, path, err)
+				t.Errorf("%s: open(%s) = %v, want an error that names the path", what, path, err)
 			}
 		}
 		for _, path := range roots {
 			if err := open(path); (err == nil) != byRoot {
-				t.Errorf("%s: %s: %v", what, path, err)
+				t.Errorf("%s: open(%s) = %v, want success: %v", what, path, err, byRoot)
 			}
 		}
 	}
 	check("settings of root's", true)
 	if err := open(h.root + "/none"); !errors.Is(err, os.ErrNotExist) {
-		t.Error(err)
+		t.Errorf("opening a missing file = %v, want ErrNotExist", err)
 	}
 	for what, change := range map[string]func() error{
 		"settings that all can write": func() error { return os.Chmod(vm.SettingsPath(folder), 0o666) },
@@ -166,7 +166,7 @@ func TestFilesThatSettingsName(t *testing.T) {
 		}
 	}
 	check("settings of root's again", true)
-	// Where a file server has all files be somebody else's, that one has the volume too.
+	// If a file server maps all files to another user, that user owns the volume too.
 	if err := errors.Join(os.Chown(filepath.Dir(folder), 65534, 65534), os.Chown(folder, 65534, 65534), os.Chown(vm.SettingsPath(folder), 65534, 65534)); err != nil {
 		t.Fatal(err)
 	}

@@ -15,8 +15,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// Identified are the settings of a machine that is to be added, which shares with no other
-// machine of the cluster what only one may have. renew: it gets an identity of its own first.
+// Identified loads the settings of a VM that is to be added, and checks that it shares no disk, UUID or MAC
+// address with another VM of the cluster. If renew is set, the VM first gets a new identity.
 func (a *Agent) Identified(name, folder string, renew bool) (vm.Settings, error) {
 	settings, err := vm.Load(folder)
 	if err != nil {
@@ -25,7 +25,7 @@ func (a *Agent) Identified(name, folder string, renew bool) (vm.Settings, error)
 	others := a.Machines()
 	delete(others, name)
 	names := slices.Sorted(maps.Keys(others))
-	for _, other := range names { // first, since a new identity does not help against it
+	for _, other := range names { // checked first, because a new identity does not resolve a shared disk
 		if disk := (vm.Place{Settings: settings, Folder: folder}).SharedDisk(others[other]); disk != "" {
 			return settings, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s uses %s, and so does %s: copy that disk, and name the copy in %s", name, disk, other, vm.SettingsPath(folder)))
 		}
@@ -46,23 +46,23 @@ func (a *Agent) Identified(name, folder string, renew bool) (vm.Settings, error)
 	return settings, nil
 }
 
-// Known tells whether the cluster has a machine or group of this name.
+// Known reports whether the cluster has a VM or group with this name.
 func (a *Agent) Known(name string) (there bool) {
 	a.DB.View(func(s *pb.State) { there = s.Groups[name] != nil })
 	return there
 }
 
-// settingsTimeout is how long the settings on one volume may take to be read.
+// settingsTimeout limits the time to read the VM settings on one volume.
 const settingsTimeout = 10 * time.Second
 
-// Machines are the settings of all highly available machines, by name. Those on a volume that
-// does not answer here are left out: nobody waits for it.
+// Machines returns the settings of all highly available VMs, by name. VMs on volumes that do not respond on
+// this node are omitted.
 func (a *Agent) Machines() map[string]vm.Place {
 	type found struct {
 		volume string
 		read   map[string]vm.Place
 	}
-	folders := map[string]map[string]string{} // by volume and machine
+	folders := map[string]map[string]string{} // by volume and VM
 	a.DB.View(func(s *pb.State) {
 		for _, g := range s.Groups {
 			if state := s.Volumes[g.Volume].GetStatus()[a.ID.NodeID].GetState(); g.Type == cluster.TypeVM && (state == "direct" || state == "redirected") {
@@ -73,14 +73,14 @@ func (a *Agent) Machines() map[string]vm.Place {
 			}
 		}
 	})
-	results := make(chan found, len(folders)) // who comes too late waits for nobody
+	results := make(chan found, len(folders)) // buffered, so that a late goroutine does not block
 	for volume, machines := range folders {
 		go func() {
 			read := map[string]vm.Place{}
 			for name, folder := range machines {
 				s, err := vm.Load(folder)
 				if err != nil {
-					a.Log.Warn("cannot read the settings of a machine", zap.String("machine", name), zap.Error(err))
+					a.Log.Warn("cannot read the settings of a VM", zap.String("machine", name), zap.Error(err))
 					continue
 				}
 				read[name] = vm.Place{Settings: s, Folder: folder}
@@ -95,7 +95,7 @@ func (a *Agent) Machines() map[string]vm.Place {
 			maps.Copy(all, f.read)
 			delete(folders, f.volume)
 		case <-late:
-			a.Log.Warn("volumes do not answer, so the settings of their machines are unknown", zap.Strings("volumes", slices.Sorted(maps.Keys(folders))))
+			a.Log.Warn("volumes do not respond, so the settings of their VMs are unknown", zap.Strings("volumes", slices.Sorted(maps.Keys(folders))))
 			return all
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestCopyThatIsRefusedKeepsItsIdentity: a new one is no help against a disk that two machines
-// have, and is not made then.
+// TestCopyThatIsRefusedKeepsItsIdentity checks that no new identity is generated for a VM that is refused
+// because it shares a disk.
 func TestCopyThatIsRefusedKeepsItsIdentity(t *testing.T) {
 	root := t.TempDir()
 	a := &Agent{Config: Config{Server: &Server{Opt: options.Node{StorageDir: root}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: replica.New()}}

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// failureReminder is how often a background job that keeps failing is an event.
+	// failureReminder is the interval between events for a background job that keeps failing.
 	failureReminder = 24 * time.Hour
-	// lastingFailure is how long an action of the agent must have failed in every attempt until that is an event. Shorter
+	// lastingFailure is how long an action must fail continuously before an event is recorded. Shorter
 	// failures are part of failovers, which have their own events.
 	lastingFailure = 2 * time.Minute
 )
 
-// jobFailures remembers failures of background jobs, so that not every repetition is an event.
+// jobFailures tracks failures of background jobs, so that not every repetition causes an event.
 type jobFailures struct {
 	// reported has, for each job whose last run failed, the time of its last event.
 	reported sync.Map
@@ -31,7 +31,7 @@ type failureStreak struct{ first, last time.Time }
 
 func actionJob(lane string) string { return "the action " + lane }
 
-// ReportAttempt records how an attempt at an action has ended that is soon retried. Only a lasting failure is an event.
+// ReportAttempt records the result of an action that is retried soon. Only a lasting failure causes an event.
 func (a *Agent) ReportAttempt(action string, err error) { a.complain(action, err) }
 
 // actionFailed reports an action that keeps failing, once in each lastingFailure at most. The caller holds a.mu.
@@ -50,9 +50,9 @@ func (a *Agent) actionFailed(lane string, err error) {
 	a.jobs.streaks[lane] = failureStreak{streak.first, now}
 }
 
-// ReportJob records how a run of a background job has ended. A failure is logged. It is also an event, unless the previous
-// run failed too and that was one recently. job is a phrase such as "removing old files"; subject is the event's, or empty
-// for this node. It does not wait for the event to be committed.
+// ReportJob records the result of a background job. A failure is logged, and causes an event unless the job
+// is still failing after a recent event. job is a phrase such as "removing old files"; subject is the event's
+// subject, or empty for this node. ReportJob does not wait for the event to be committed.
 func (a *Agent) ReportJob(job, subject string, err error) {
 	if err == nil || a.Ctx.Err() != nil {
 		a.jobs.reported.Delete(job)
@@ -70,7 +70,7 @@ func (a *Agent) ReportJob(job, subject string, err error) {
 	note := &pb.Note{Level: cluster.Warning, Kind: "job-failed", Subject: subject, Text: fmt.Sprintf("%s has failed on %s: %v", job, a.ID.NodeName, err)}
 	a.clock().Go(func() {
 		if _, err := a.Propose(a.Ctx, &pb.Command{Kind: &pb.Command_Note{Note: note}}); err != nil {
-			a.jobs.reported.Delete(job) // the next failure tries again
+			a.jobs.reported.Delete(job) // the next failure retries the event
 		}
 	})
 }

@@ -19,7 +19,8 @@ import (
 	"quorate/cluster/trust"
 )
 
-// notingCluster is a Cluster that records notes, and a Clock that the test sets and that runs functions at once.
+// notingCluster is a fake Cluster that records notes, and a fake Clock that the test sets and that runs
+// functions synchronously.
 type notingCluster struct {
 	Cluster
 	Clock
@@ -71,7 +72,7 @@ func TestFailuresInTheBackgroundAreEventsWithoutFloodingTheLog(t *testing.T) {
 	want("another lasting failure on that day", "the action units has failed on s1: no space")
 }
 
-// failsLastingly runs a job for twice lastingFailure, and wants one event that contains a text.
+// failsLastingly runs a job for twice lastingFailure, and expects one event that contains text.
 func failsLastingly(t *testing.T, opt options.Node, text string, job func(*Agent)) {
 	t.Helper()
 	opt.Name, opt.Log = "s1", zap.NewNop()

@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// Lanes keep two things of one kind from being done at once.
+// Lanes is a set of named locks that prevent two actions of the same kind from running concurrently.
 type Lanes struct {
 	mu   sync.Mutex
 	busy map[string]bool
 }
 
-// Begin takes a lane, or returns false where something is under way in it.
+// Begin acquires a lane. It returns false if the lane is busy.
 func (l *Lanes) Begin(name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -25,15 +25,15 @@ func (l *Lanes) Begin(name string) bool {
 	return true
 }
 
-// Has tells whether something is under way in a lane.
+// Has reports whether a lane is busy.
 func (l *Lanes) Has(name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.busy[name]
 }
 
-// under are what is under way in lanes whose names begin so, without that.
-func (l *Lanes) under(prefix string) []string {
+// withPrefix returns the names of the busy lanes that start with prefix, with the prefix removed.
+func (l *Lanes) withPrefix(prefix string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var out []string

@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	// measureEvery is how often a node measures.
+	// measureEvery is the interval at which a node measures its load.
 	measureEvery = 5 * time.Second
-	// AskLoadEvery is how often the leader asks the nodes for that.
+	// AskLoadEvery is the interval at which the leader collects the nodes' loads.
 	AskLoadEvery = 10 * time.Second
-	// LoadCounts is for how long what a node said is taken for its load.
+	// LoadCounts is how long a node's load report stays valid.
 	LoadCounts = 3 * AskLoadEvery
 )
 
-// measureLoad measures until the member ends.
+// measureLoad measures the load periodically until the member stops.
 func (a *Agent) measureLoad() {
 	ticker := time.NewTicker(measureEvery)
 	defer ticker.Stop()
@@ -38,7 +38,7 @@ func (a *Agent) measureLoad() {
 	}
 }
 
-// pids are the processes of the machines here.
+// pids returns the PIDs of the local VMs.
 func (a *Agent) pids() map[string]int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -60,7 +60,7 @@ func loadFrom(r *apipb.LoadResponse) cluster.NodeLoad {
 	return out
 }
 
-// AskLoad asks all nodes that are up what they have to do. Who does not answer is left out.
+// AskLoad collects the load of all nodes that are up. Nodes that do not respond are omitted.
 func (a *Agent) AskLoad(ctx context.Context) map[uint64]cluster.NodeLoad {
 	var ids []uint64
 	a.DB.View(func(s *pb.State) {

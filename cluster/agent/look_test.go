@@ -18,37 +18,37 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestWhatIsInHandIsNotGone: a machine that is being started has no process yet, and is
-// not said to be off.
-func TestWhatIsInHandIsNotGone(t *testing.T) {
+// TestStartingMachineIsNotReportedOff checks that a VM that is being started and has no process yet is not
+// reported as off.
+func TestStartingMachineIsNotReportedOff(t *testing.T) {
 	host, err := vm.NewHost(vm.Options{RunDir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	a := &Agent{
-		Config: Config{Cluster: alone{}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: replica.New()}, Ctx: t.Context(),
+		Config: Config{Cluster: timingsOnlyCluster{}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: replica.New()}, Ctx: t.Context(),
 		Host: host, Moves: &moves{}, Keeper: keepertest.Silent{}, machines: map[string]Machine{}, failing: map[string]string{},
 	}
 	a.Storage, a.guests, a.sizes = newStorageMoves(a), newGuests(a), newSizes(a)
 	a.Roles = &roles{a: a, all: map[string]*role{}}
 	a.World = World{Machines: machines{a}, Services: a.Roles}
 	a.Busy.Begin(cluster.StartMachine{Group: "web"}.Lane())
-	if l := a.look(t.Context()); !l.Moving["web"] || len(l.Moving) != 1 {
+	if l := a.poll(t.Context()); !l.Moving["web"] || len(l.Moving) != 1 {
 		t.Errorf("while it is started: %v", l.Moving)
 	}
 	a.Busy.End(cluster.StartMachine{Group: "web"}.Lane())
-	if l := a.look(t.Context()); len(l.Moving) != 0 {
+	if l := a.poll(t.Context()); len(l.Moving) != 0 {
 		t.Errorf("afterwards: %v", l.Moving)
 	}
 }
 
-// TestMachineThatComesDuringALookIsKept: who looks for processes must not close the
-// monitor of one that was made meanwhile, which a migration speaks to.
-func TestMachineThatComesDuringALookIsKept(t *testing.T) {
+// TestMachineAdoptedDuringScanIsKept checks that a process scan does not close the monitor of a VM that was
+// started meanwhile, which a migration is using.
+func TestMachineAdoptedDuringScanIsKept(t *testing.T) {
 	host, settings, root := smallMachine(t)
 	a := &Agent{Config: Config{ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop()}, Ctx: t.Context(), Host: host, machines: map[string]Machine{}, wake: make(chan struct{})}
 	a.World.Machines = machines{a}
-	found, _, err := a.find()
+	found, _, err := a.findMachines()
 	if err != nil || len(found) > 0 {
 		t.Fatalf("found %v, %v", found, err)
 	}
@@ -66,7 +66,7 @@ func TestMachineThatComesDuringALookIsKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.remember(found, nil)
+	a.updateHandles(found, nil)
 	select {
 	case <-before.Done():
 		t.Error("its monitor was closed")
@@ -75,18 +75,18 @@ func TestMachineThatComesDuringALookIsKept(t *testing.T) {
 	if a.Machine("web") != mc {
 		t.Error("it was forgotten")
 	}
-	if found, _, err = a.find(); err != nil || len(found) != 1 || a.remember(found, nil)[0] != mc {
+	if found, _, err = a.findMachines(); err != nil || len(found) != 1 || a.updateHandles(found, nil)[0] != mc {
 		t.Errorf("at the next look: %v, %v", found, err)
 	}
 	release := locked(t, filepath.Join(filepath.Dir(mc.VNCPath()), "lock"))
-	found, busy, err := a.find()
-	if a.remember(found, busy); err != nil || len(found) != 0 || a.Machine("web") != mc {
+	found, busy, err := a.findMachines()
+	if a.updateHandles(found, busy); err != nil || len(found) != 0 || a.Machine("web") != mc {
 		t.Errorf("while it begins to wait for a migration: found %v, busy %v, %v", found, busy, err)
 	}
 	release()
 }
 
-// locked locks a file as whoever starts a machine does.
+// locked takes the file lock that is held while a VM starts.
 func locked(t *testing.T, path string) (release func()) {
 	t.Helper()
 	f, err := os.Open(path)
@@ -99,18 +99,18 @@ func locked(t *testing.T, path string) (release func()) {
 	return func() { _ = f.Close() }
 }
 
-// alone is a part in a cluster of which only its timings are asked.
-type alone struct{ Cluster }
+// timingsOnlyCluster is a fake Cluster that implements only Ticked.
+type timingsOnlyCluster struct{ Cluster }
 
-func (alone) Ticked() time.Duration { return 0 }
+func (timingsOnlyCluster) Ticked() time.Duration { return 0 }
 
-// smallMachine is a machine in a folder below root, and a host that can run it.
+// smallMachine returns a VM in a directory below root, and a host that can run it.
 func smallMachine(t *testing.T) (host *vm.Host, settings vm.Settings, root string) {
 	t.Helper()
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}
-	dir, err := os.MkdirTemp("", "qn-") // short: sockets lie in it
+	dir, err := os.MkdirTemp("", "qn-") // a short path, because it contains sockets
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,24 +16,24 @@ import (
 )
 
 const (
-	// lunInterval is how often a node looks whether it reaches a LUN. One that it has lost is to be
-	// known before the group that uses it fails for that.
+	// lunInterval is the interval at which a node probes a LUN. A lost path should be known before the group
+	// that uses the LUN fails.
 	lunInterval = time.Second
-	// lunPurpose names the session by which it looks.
+	// lunPurpose names the session used for probing.
 	lunPurpose = "reach"
 	// WitnessPurpose names the session with the witness's LUN.
 	WitnessPurpose = "witness"
 )
 
-// lunPaths are the node's paths to the LUNs of groups, also of those that run elsewhere. noded knows
-// only that of a disk which is here.
+// lunPaths monitors the node's paths to the LUNs of all groups, including groups on other nodes. noded knows
+// only the paths of locally attached disks.
 type lunPaths struct {
 	a       *Agent
 	open    func(ctx context.Context, url, purpose string) (disk.LUN, error)
-	changed chan struct{} // something is there for unreached to tell
+	changed chan struct{} // signals that the result of unreached has changed
 
 	mu   sync.Mutex
-	luns map[string]*lunPath // by identity; guarded by mu
+	luns map[string]*lunPath // by LUN ID; guarded by mu
 }
 
 type lunPath struct {
@@ -46,12 +46,12 @@ func newLUNPaths(a *Agent) *lunPaths {
 	return &lunPaths{a: a, open: a.Server.SAN.Open, changed: make(chan struct{}, 1), luns: map[string]*lunPath{}}
 }
 
-// run looks at the LUNs that there are, each by itself: one that does not answer holds up no other.
+// run probes each LUN in its own goroutine, so that an unresponsive LUN delays no other.
 func (p *lunPaths) run() {
 	tick := time.NewTicker(lunInterval)
 	defer tick.Stop()
 	for {
-		p.follow()
+		p.syncWatchers()
 		select {
 		case <-p.a.Ctx.Done():
 			return
@@ -60,8 +60,8 @@ func (p *lunPaths) run() {
 	}
 }
 
-// follow begins to look at LUNs that are new, and ends it for those that are a group's no more.
-func (p *lunPaths) follow() {
+// syncWatchers starts probing new LUNs, and stops probing LUNs that no group uses any more.
+func (p *lunPaths) syncWatchers() {
 	urls := map[string]string{}
 	var before []string
 	p.a.DB.View(func(s *pb.State) {
@@ -81,7 +81,7 @@ func (p *lunPaths) follow() {
 	for id, url := range urls {
 		if p.luns[id] == nil {
 			ctx, cancel := context.WithCancel(p.a.Ctx)
-			// What a clusterd of before has said holds until this one has looked.
+			// The previous clusterd's report stays valid until the first probe.
 			l := &lunPath{id: id, url: url, cancel: cancel, lost: slices.Contains(before, id)}
 			p.luns[id] = l
 			p.a.wg.Go(func() { p.watch(ctx, l) })
@@ -89,7 +89,7 @@ func (p *lunPaths) follow() {
 	}
 }
 
-// watch looks at one LUN, over one session that is kept.
+// watch probes one LUN periodically over a persistent session.
 func (p *lunPaths) watch(ctx context.Context, l *lunPath) {
 	var lun disk.LUN
 	defer func() {
@@ -100,11 +100,11 @@ func (p *lunPaths) watch(ctx context.Context, l *lunPath) {
 	tick := time.NewTicker(lunInterval)
 	defer tick.Stop()
 	for {
-		err := p.look(ctx, l, &lun)
+		err := p.probe(ctx, l, &lun)
 		if ctx.Err() != nil {
 			return
 		}
-		p.saw(l, err)
+		p.recordProbe(l, err)
 		select {
 		case <-ctx.Done():
 			return
@@ -113,8 +113,8 @@ func (p *lunPaths) watch(ctx context.Context, l *lunPath) {
 	}
 }
 
-// look reads something of a LUN; the error says that this node does not reach it.
-func (p *lunPaths) look(ctx context.Context, l *lunPath, lun *disk.LUN) error {
+// probe reads one block of a LUN. An error means that this node cannot reach the LUN.
+func (p *lunPaths) probe(ctx context.Context, l *lunPath, lun *disk.LUN) error {
 	ctx, cancel := context.WithTimeout(ctx, OpenTimeout)
 	defer cancel()
 	if *lun == nil {
@@ -131,12 +131,12 @@ func (p *lunPaths) look(ctx context.Context, l *lunPath, lun *disk.LUN) error {
 	var attention *disk.AttentionError
 	var sense *disk.SenseError
 	if errors.As(err, &attention) || errors.As(err, &sense) && !sense.Unmapped() {
-		return nil // it answers
+		return nil // the LUN responds
 	}
 	return err
 }
 
-func (p *lunPaths) saw(l *lunPath, err error) {
+func (p *lunPaths) recordProbe(l *lunPath, err error) {
 	p.mu.Lock()
 	changed := l.lost != (err != nil)
 	l.lost = err != nil
@@ -144,16 +144,16 @@ func (p *lunPaths) saw(l *lunPath, err error) {
 	if !changed {
 		return
 	}
-	p.a.Log.Info("path to a group's LUN", zap.String("lun", l.url), zap.Bool("reached", err == nil), zap.Error(err))
+	p.a.Log.Info("the path to a group's LUN has changed", zap.String("lun", l.url), zap.Bool("reached", err == nil), zap.Error(err))
 	select {
 	case p.changed <- struct{}{}:
 	default:
 	}
 }
 
-// unreached are the LUNs to which there is no path, by identity, sorted.
+// unreached returns the sorted IDs of the LUNs that this node has no path to.
 func (p *lunPaths) unreached() (out []string) {
-	p.follow()
+	p.syncWatchers()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id, l := range p.luns {
@@ -165,5 +165,5 @@ func (p *lunPaths) unreached() (out []string) {
 	return out
 }
 
-// OpenTimeout bounds the opening of a LUN or a folder that should answer at once.
+// OpenTimeout limits the time to open a LUN or a directory that should respond immediately.
 const OpenTimeout = 5 * time.Second

@@ -17,7 +17,7 @@ import (
 	"quorate/resources"
 )
 
-// faultyLUNs opens two LUNs. Each call fails with the fault, if there is one.
+// faultyLUNs opens two fake LUNs. Each call fails with the configured fault, if any.
 type faultyLUNs struct {
 	mu    sync.Mutex
 	fault error
@@ -58,7 +58,7 @@ func (l *faultyLUNs) connect(_ context.Context, url, _ string) (disk.LUN, error)
 	}}, nil
 }
 
-// restoreDisk restores a state of two disks and a group that has the one with this name.
+// restoreDisk restores a state with two disks and a group that uses the named one.
 func restoreDisk(t *testing.T, db *replica.Database, lun string) {
 	t.Helper()
 	data, err := proto.Marshal(&pb.State{
@@ -77,8 +77,9 @@ func restoreDisk(t *testing.T, db *replica.Database, lun string) {
 	}
 }
 
-// TestNodeSaysWhichLUNsItDoesNotReach: whether it has the group or not, and as long as that has the LUN.
-func TestNodeSaysWhichLUNsItDoesNotReach(t *testing.T) {
+// TestNodeReportsUnreachableLUNs checks that a node reports a lost LUN whether or not it owns the group, for
+// as long as the group uses the LUN.
+func TestNodeReportsUnreachableLUNs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &Agent{Config: Config{Log: zap.NewNop(), ID: &trust.Identity{NodeID: 2}, DB: replica.New()}}
 		var cancel context.CancelFunc
@@ -95,7 +96,7 @@ func TestNodeSaysWhichLUNsItDoesNotReach(t *testing.T) {
 		}
 		told := func() {
 			t.Helper()
-			<-p.changed // a synctest that waits for ever fails
+			<-p.changed // synctest fails the test if this blocks forever
 		}
 
 		luns.set(disk.ErrPathLost)
@@ -133,7 +134,7 @@ func TestNodeSaysWhichLUNsItDoesNotReach(t *testing.T) {
 	})
 }
 
-// closing tells when a LUN is closed.
+// closing is a LUN that reports when it is closed.
 type closing struct {
 	disk.LUN
 	closed func()

@@ -12,11 +12,11 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// MachineIDPath is where systemd keeps a server's own identity.
+// MachineIDPath is the file in which systemd stores a server's ID.
 const MachineIDPath = "/etc/machine-id"
 
-// HashedMachineID tells servers apart without giving their machine-id away, which is
-// confidential: machine-id(5) has it hashed with a key of the application's.
+// HashedMachineID returns an ID for a server that does not reveal its confidential machine-id. machine-id(5)
+// recommends hashing it with an application-specific key.
 func HashedMachineID(path string) string {
 	id, err := os.ReadFile(path)
 	text := strings.TrimSpace(string(id))

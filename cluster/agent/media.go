@@ -23,27 +23,27 @@ import (
 	"quorate/resources/vm"
 )
 
-// mediaFolder is where a volume has its media. No machine or group can have that name, and so no
-// folder of theirs is ever taken for it, nor it for one of theirs.
+// mediaFolder is the directory for media on a volume. It is not a valid name for a VM or group, so it never
+// collides with their directories.
 const mediaFolder = ".media"
 
-// MediaPlace is a folder of media: on a volume, or the node's own.
+// MediaPlace is a media directory, on a volume or local to the node.
 type MediaPlace struct {
 	media.Store
-	Volume string // empty: the node's own
+	Volume string // empty for the node's local directory
 }
 
-// OwnMedia is the folder that the node's configuration names, where it names one.
+// OwnMedia returns the node's local media directory, if one is configured.
 func (s *Server) OwnMedia() (MediaPlace, bool) {
 	return MediaPlace{Store: media.Store{Folder: s.files().media, MayBeLink: true}}, s.Opt.MediaDir != ""
 }
 
-// MediaOn is the folder that a volume has for media.
+// MediaOn returns the media directory of a volume.
 func (a *Agent) MediaOn(volume string) MediaPlace {
 	return MediaPlace{Store: media.Store{Folder: filepath.Join(a.Server.Opt.StorageDir, volume, mediaFolder)}, Volume: volume}
 }
 
-// readableVolumes are the volumes that this node has, and those that it does not read just now.
+// readableVolumes returns the volumes that this node can currently read, and those that it cannot.
 func (a *Agent) readableVolumes() (here, away []string) {
 	a.DB.View(func(s *pb.State) {
 		for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
@@ -57,7 +57,7 @@ func (a *Agent) readableVolumes() (here, away []string) {
 	return here, away
 }
 
-// MediaPlaces are all folders of media that this node reaches.
+// MediaPlaces returns all media directories that this node can reach.
 func (a *Agent) MediaPlaces() (out []MediaPlace) {
 	if own, is := a.Server.OwnMedia(); is {
 		out = append(out, own)
@@ -69,13 +69,13 @@ func (a *Agent) MediaPlaces() (out []MediaPlace) {
 	return out
 }
 
-// MediumNamed finds a medium by its name or its path; on one volume alone, where that is named.
+// MediumNamed finds an ISO or disk image by name or path. If volume is set, only that volume is searched.
 func (a *Agent) MediumNamed(name, volume string) (MediaPlace, media.Medium, error) {
 	var at []MediaPlace
 	var found media.Medium
-	var alike []MediaPlace // those that have one of this name in another case
+	var alike []MediaPlace // directories with a name that differs only in case
 	var same media.Medium
-	var fault error // of one folder, which keeps no other medium from being found
+	var fault error // an error in one directory does not prevent a match in another
 	base := name
 	if strings.Contains(name, "/") {
 		base = filepath.Base(name)
@@ -111,62 +111,63 @@ func (a *Agent) MediumNamed(name, volume string) (MediaPlace, media.Medium, erro
 		for _, p := range at {
 			paths = append(paths, filepath.Join(p.Folder, base))
 		}
-		return MediaPlace{}, found, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("there are several media with the name %q: name one by its path, %s", name, strings.Join(paths, " or ")))
+		return MediaPlace{}, found, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("there are several images named %q: specify one by its path, %s", name, strings.Join(paths, " or ")))
 	case fault != nil:
 		return MediaPlace{}, found, fault
 	case len(alike) == 1:
 		return alike[0], same, nil
 	case len(alike) > 1:
-		return MediaPlace{}, found, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no medium %q, but there are several that differ only in case: write the name exactly as `clusterctl media list` shows it", name))
+		return MediaPlace{}, found, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no image %q, but several names differ from it only in case: write the name exactly as `clusterctl media list` shows it", name))
 	}
-	return MediaPlace{}, found, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no medium %q: see `clusterctl media list`, and upload one with `clusterctl media add FILE`", name))
+	return MediaPlace{}, found, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no image %q: see `clusterctl media list`, and upload one with `clusterctl media add FILE`", name))
 }
 
-// pathOf is the path of a file that is named for a machine: by its whole path, or as a medium.
+// pathOf resolves a file given for a VM, which is an absolute path or the name of an image in a media
+// directory.
 func (a *Agent) pathOf(named string) (string, error) {
 	if filepath.IsAbs(named) {
 		return named, nil
 	}
 	if strings.Contains(named, "/") {
-		return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("name the file by its whole path, or a medium by its name, not %q", named))
+		return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("give an absolute path or the name of an uploaded image, not %q", named))
 	}
 	place, one, err := a.MediumNamed(named, "")
 	return filepath.Join(place.Folder, one.Name), err
 }
 
-// OpenNamed opens a file that is named for a machine, and says by which path. Root may name any.
+// OpenNamed opens a file given for a VM, and returns its path. Root may name any file.
 func (a *Agent) OpenNamed(named string, root bool) (*os.File, string, error) {
 	path, err := a.pathOf(named)
 	if err != nil {
 		return nil, "", err
 	}
 	if !root {
-		f, err := a.Server.files().shared(path)
+		f, err := a.Server.files().openShared(path)
 		return f, path, err
 	}
 	f, _, err := openNamed(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no file %s on %s: name one that is there, or a medium (`clusterctl media list`)", path, a.ID.NodeName))
+		err = connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no file %s on %s: give an existing file or an uploaded image (`clusterctl media list`)", path, a.ID.NodeName))
 	}
 	return f, path, err
 }
 
-// MediumFor is the path of what is to get into a machine's drive.
+// MediumFor validates an ISO image for a VM's CD drive, and returns its path.
 func (a *Agent) MediumFor(named string, root bool) (string, error) {
 	f, path, err := a.OpenNamed(named, root)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
-	if err := regular(f); err != nil {
+	if err := checkRegular(f); err != nil {
 		return "", err
 	}
-	return path, Unfit(isMedium(f, named))
+	return path, Unfit(checkISO(f, named))
 }
 
-// isMedium refuses a file that is known to be something else than a medium for a drive.
-func isMedium(f *os.File, named string) error {
-	content, err := os.Open(fmt.Sprintf("/proc/self/fd/%d", f.Fd())) // f has none
+// checkISO refuses a file that is known not to be an ISO image.
+func checkISO(f *os.File, named string) error {
+	content, err := os.Open(fmt.Sprintf("/proc/self/fd/%d", f.Fd())) // f is an O_PATH descriptor and cannot be read
 	if err != nil {
 		return err
 	}
@@ -178,7 +179,7 @@ func isMedium(f *os.File, named string) error {
 	return image.CheckMedium(content, info.Size(), named)
 }
 
-// Unfit is an error for whoever has named a file that cannot be used so.
+// Unfit converts image.ErrUnfit into an RPC error for the caller who named the unsuitable file.
 func Unfit(err error) error {
 	if errors.Is(err, image.ErrUnfit) {
 		return connect.NewError(connect.CodeFailedPrecondition, err)
@@ -186,7 +187,8 @@ func Unfit(err error) error {
 	return err
 }
 
-// InstallFrom fills in what a new machine is installed from. end is called when it was made.
+// InstallFrom fills in the ISO images and the disk image from which a new VM is installed. Call end after the
+// VM is created.
 func (a *Agent) InstallFrom(spec *vm.Spec, r *apipb.VmCreateRequest, root bool) (end func(), err error) {
 	if r.Iso != "" {
 		if spec.ISO, err = a.MediumFor(r.Iso, root); err != nil {
@@ -207,8 +209,8 @@ func (a *Agent) InstallFrom(spec *vm.Spec, r *apipb.VmCreateRequest, root bool) 
 	return func() { spec.Opened.Close() }, nil
 }
 
-// MediaUsers are the machines that name a file in their settings, or have a disk that is based on it, by
-// its path: also those that are not highly available. unknown are the volumes whose machines cannot be read.
+// MediaUsers returns, by file path, the VMs that name the file in their settings or use it as a backing file,
+// including VMs that are not highly available. unknown lists the volumes whose VMs cannot be read.
 func (a *Agent) MediaUsers() (by map[string][]string, unknown []string) {
 	type found struct {
 		volume string
@@ -216,7 +218,7 @@ func (a *Agent) MediaUsers() (by map[string][]string, unknown []string) {
 		err    error
 	}
 	here, unknown := a.readableVolumes()
-	results := make(chan found, len(here)) // who comes too late waits for nobody
+	results := make(chan found, len(here)) // buffered, so that a late goroutine does not block
 	for _, volume := range here {
 		go func() {
 			places, err := a.placesOn(volume)
@@ -229,7 +231,7 @@ func (a *Agent) MediaUsers() (by map[string][]string, unknown []string) {
 		case f := <-results:
 			here = slices.DeleteFunc(here, func(v string) bool { return v == f.volume })
 			if f.err != nil {
-				a.Log.Warn("cannot list the machines on a volume", zap.String("volume", f.volume), zap.Error(f.err))
+				a.Log.Warn("cannot list the VMs on a volume", zap.String("volume", f.volume), zap.Error(f.err))
 				unknown = append(unknown, f.volume)
 			}
 			for _, p := range f.places {
@@ -244,7 +246,7 @@ func (a *Agent) MediaUsers() (by map[string][]string, unknown []string) {
 	return by, unknown
 }
 
-// placesOn are all machines that have their folder on a volume.
+// placesOn returns all VMs whose directories are on a volume.
 func (a *Agent) placesOn(volume string) ([]vm.Place, error) {
 	entries, err := os.ReadDir(filepath.Join(a.Server.Opt.StorageDir, volume))
 	if err != nil {
@@ -258,9 +260,9 @@ func (a *Agent) placesOn(volume string) ([]vm.Place, error) {
 		folder := a.Folder(volume, e.Name())
 		s, err := vm.Load(folder)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // it is no machine's
+			continue // not a VM directory
 		} else if err != nil {
-			a.Log.Warn("cannot read the settings of a machine", zap.String("machine", e.Name()), zap.Error(err))
+			a.Log.Warn("cannot read the settings of a VM", zap.String("machine", e.Name()), zap.Error(err))
 			continue
 		}
 		out = append(out, vm.Place{Settings: s, Folder: folder})
@@ -268,7 +270,8 @@ func (a *Agent) placesOn(volume string) ([]vm.Place, error) {
 	return out, nil
 }
 
-// PlacesOnVolumes returns the machines on all volumes that answer here, also those that are not highly available.
+// PlacesOnVolumes returns the VMs on all volumes that respond on this node, including VMs that are not highly
+// available.
 func (a *Agent) PlacesOnVolumes() (all []vm.Place) {
 	here, _ := a.readableVolumes()
 	for _, volume := range here {
@@ -280,33 +283,33 @@ func (a *Agent) PlacesOnVolumes() (all []vm.Place) {
 	return all
 }
 
-// Unused refuses to touch a medium that a machine has, or may have.
+// Unused returns an error if a VM uses, or may use, an image.
 func (a *Agent) Unused(path string) error {
 	by, unknown := a.MediaUsers()
 	switch names := by[path]; {
 	case len(names) > 0:
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is used by %s: eject it first with `clusterctl vm eject %s`", path, strings.Join(names, ", "), shell.Quote(names[0])))
 	case len(unknown) > 0:
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("machines on %s may use %s, and their settings cannot be read now: see `clusterctl csv list`", strings.Join(unknown, ", "), path))
+		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("VMs on %s may use %s, and their settings cannot be read now: see `clusterctl csv list`", strings.Join(unknown, ", "), path))
 	}
 	return nil
 }
 
-// withMediumHere takes a medium out of the drive of a machine that is about to start where its volume is
-// lost to this node, and is another than the machine's: the machine would wait for it. One that has nothing
-// else to boot does.
-func (a *Agent) withMediumHere(s vm.Settings, folder string) vm.Settings {
+// withoutUnreachableISO ejects the ISO image of a starting VM if the image is on a different volume that this
+// node cannot reach, because the VM would wait for it. A VM with nothing else to boot from keeps the image
+// and waits.
+func (a *Agent) withoutUnreachableISO(s vm.Settings, folder string) vm.Settings {
 	away := a.lostVolumeOf(s.ISO)
 	if away == "" || IsBelow(filepath.Join(a.Server.Opt.StorageDir, away), folder) || !s.Boots(folder) {
 		return s
 	}
-	a.Log.Warn("the medium is on a volume that this node cannot reach: the machine starts without it", zap.String("machine", s.Name), zap.String("medium", s.ISO), zap.String("volume", away))
+	a.Log.Warn("the ISO image is on a volume that this node cannot reach: the VM starts without it", zap.String("machine", s.Name), zap.String("medium", s.ISO), zap.String("volume", away))
 	s.ISO = ""
 	return s
 }
 
-// lostVolumeOf is the volume that a path lies on, where this node does not reach that. One that is paused has a new
-// coordinator in a moment.
+// lostVolumeOf returns the volume that contains path if this node cannot reach it. A paused volume is not
+// lost, because it is about to get a new coordinator.
 func (a *Agent) lostVolumeOf(path string) (lost string) {
 	a.DB.View(func(s *pb.State) {
 		for name, v := range s.Volumes {
@@ -319,20 +322,20 @@ func (a *Agent) lostVolumeOf(path string) (lost string) {
 	return lost
 }
 
-// FilesAllowed refuses a machine whose settings name files that it may not have: it could not start.
+// FilesAllowed refuses a VM whose settings name files that it may not use, because the VM could not start.
 func (a *Agent) FilesAllowed(p vm.Place) error {
 	for _, path := range p.Files() {
 		f, err := a.Server.openForMachine(p.Folder, path)
 		if err == nil {
 			f.Close()
-		} else if !errors.Is(err, fs.ErrNotExist) { // what is not there yet may come
+		} else if !errors.Is(err, fs.ErrNotExist) { // a missing file may be created later
 			return connect.NewError(connect.CodeFailedPrecondition, err)
 		}
 	}
 	return nil
 }
 
-// Folder is where a machine lies on a volume, from this node.
+// Folder returns this node's path to a VM's directory on a volume.
 func (a *Agent) Folder(volume, name string) string {
 	return filepath.Join(a.Server.Opt.StorageDir, volume, name)
 }

@@ -14,8 +14,9 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestLostVolumeOfAMediumHoldsNobodyUp, but who has nothing else to boot.
-func TestLostVolumeOfAMediumHoldsNobodyUp(t *testing.T) {
+// TestUnreachableISODoesNotBlockStart checks that a VM starts without an ISO image on a lost volume, unless
+// it has nothing else to boot from.
+func TestUnreachableISODoesNotBlockStart(t *testing.T) {
 	storage := t.TempDir()
 	a := &Agent{Config: Config{Server: &Server{Opt: options.Node{StorageDir: storage}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: replica.New()}}
 	folder, iso := filepath.Join(storage, "Volume1/web"), filepath.Join(storage, "Volume2/.media/a.iso")
@@ -35,7 +36,7 @@ func TestLostVolumeOfAMediumHoldsNobodyUp(t *testing.T) {
 		a.DB.View(func(s *pb.State) {
 			s.Volumes = map[string]*pb.Volume{"Volume2": {Name: "Volume2", Status: map[uint64]*pb.VolumeStatus{1: {State: state}}}}
 		})
-		if got := a.withMediumHere(s, folder).ISO; got != want {
+		if got := a.withoutUnreachableISO(s, folder).ISO; got != want {
 			t.Errorf("%s, %s: it starts with %q", what, state, got)
 		}
 	}

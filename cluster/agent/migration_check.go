@@ -7,7 +7,7 @@ import (
 	"quorate/internal/procfs"
 )
 
-// Resident is how much memory a process has, in bytes (proc_pid_status(5), VmRSS).
+// Resident returns the resident memory of a process in bytes (proc_pid_status(5), VmRSS).
 func Resident(pid int) (n int64, err error) {
 	var text string
 	err = procfs.Fields(filepath.Join("/proc", fmt.Sprint(pid), "status"), ":", func(key, value string) bool {

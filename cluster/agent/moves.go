@@ -25,34 +25,34 @@ import (
 	"quorate/resources/vm"
 )
 
-// keepMoves is how many ended migrations a node remembers.
+// keepMoves is how many finished migrations a node remembers.
 const keepMoves = 100
 
-// moves are the migrations from and to this node.
+// moves tracks the migrations from and to this node.
 type moves struct {
 	a *Agent
 
-	// parted is told that other machines leave this node than before.
-	parted chan struct{}
-	first  first
+	// sourcesChanged signals that the set of outgoing migrations has changed.
+	sourcesChanged chan struct{}
+	first          firstTarget
 
 	mu      sync.Mutex
-	sources map[string]*sending // by machine
-	coming  map[string]int64    // the memory of machines that come, in MiB
+	sources map[string]*outgoingMigration // by VM
+	coming  map[string]int64              // memory of each incoming VM, in MiB
 	updates map[uint64]*apipb.MigrationUpdate
 	order   []uint64
-	// yieldedAt has, by VM, when an attempt has ended that is to be repeated.
+	// yieldedAt holds, by VM, the end time of an attempt that will be retried.
 	yieldedAt map[string]time.Time
 }
 
 func newMoves(a *Agent) *moves {
 	return &moves{
-		a: a, parted: make(chan struct{}, 1), sources: map[string]*sending{}, coming: map[string]int64{},
+		a: a, sourcesChanged: make(chan struct{}, 1), sources: map[string]*outgoingMigration{}, coming: map[string]int64{},
 		updates: map[uint64]*apipb.MigrationUpdate{}, yieldedAt: map[string]time.Time{},
 	}
 }
 
-// moving names the machines that are in a migration's hands.
+// moving returns the VMs that are being migrated from or to this node.
 func (v *moves) moving() map[string]bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -66,15 +66,15 @@ func (v *moves) moving() map[string]bool {
 	return out
 }
 
-// Coming names the machines that come to this node.
+// Coming returns the VMs that are migrating to this node, with their memory in MiB.
 func (v *moves) Coming() map[string]int64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return maps.Clone(v.coming)
 }
 
-// promised is how much memory the machines that come to this node will still take, in MiB.
-func (v *moves) promised() (mib int64) {
+// pendingMemory returns the memory that incoming VMs have yet to allocate, in MiB.
+func (v *moves) pendingMemory() (mib int64) {
 	v.mu.Lock()
 	coming := maps.Clone(v.coming)
 	v.mu.Unlock()
@@ -106,8 +106,7 @@ func (a *Agent) GroupNow(ctx context.Context, name string) (*pb.Group, error) {
 	return g, nil
 }
 
-// Prepare makes the process that receives a machine, if the database wants it
-// here.
+// Prepare starts the process that receives a VM, if the database has a matching migration to this node.
 func (v *moves) Prepare(ctx context.Context, o *migrationpb.Offer) (Machine, error) {
 	g, err := v.a.GroupNow(ctx, o.Vm)
 	if err != nil {
@@ -118,7 +117,7 @@ func (v *moves) Prepare(ctx context.Context, o *migrationpb.Offer) (Machine, err
 	}
 	settings, err := vm.Parse(o.Settings)
 	if err != nil {
-		return nil, fmt.Errorf("read the settings with which %s runs: %w", o.Vm, err)
+		return nil, fmt.Errorf("read the running settings of %s: %w", o.Vm, err)
 	}
 	v.mu.Lock()
 	v.coming[o.Vm] = settings.MemoryMiB
@@ -134,7 +133,7 @@ func (v *moves) Prepare(ctx context.Context, o *migrationpb.Offer) (Machine, err
 	return mc, nil
 }
 
-// Finished takes in how a migration to this node ended.
+// Finished records the outcome of a migration to this node.
 func (v *moves) Finished(o *migrationpb.Offer, outcome migration.TargetOutcome, reason string) {
 	v.a.Log.Info("migration to this node ended", zap.String("machine", o.Vm), zap.Stringer("outcome", outcome), zap.String("reason", reason))
 	v.mu.Lock()
@@ -146,7 +145,7 @@ func (v *moves) Finished(o *migrationpb.Offer, outcome migration.TargetOutcome, 
 	v.a.Poke()
 }
 
-// Owner says who owns a machine that comes, as committed.
+// Owner returns the committed owner of an incoming VM.
 func (v *moves) Owner(ctx context.Context, name string, o *migrationpb.Offer) (migration.Owner, error) {
 	g, err := v.a.GroupNow(ctx, o.Vm)
 	if err != nil {
@@ -155,8 +154,8 @@ func (v *moves) Owner(ctx context.Context, name string, o *migrationpb.Offer) (m
 	return cluster.OwnerAtTarget(g, v.a.ID.NodeID, o.Epoch, numberOf(name)), nil
 }
 
-// numberOf is the number in a migration's name; 0 where a source of another version
-// named it.
+// numberOf returns the number in a migration's name, or 0 if a source with a different version chose the
+// name.
 func numberOf(name string) uint64 {
 	_, number, _ := strings.Cut(name, "/")
 	id, err := strconv.ParseUint(number, 10, 64)
@@ -166,7 +165,7 @@ func numberOf(name string) uint64 {
 	return id
 }
 
-// Renounce ends a migration to this node whose source is silent.
+// Renounce aborts a migration to this node whose source does not respond.
 func (v *moves) Renounce(ctx context.Context, name string, o *migrationpb.Offer) error {
 	id := numberOf(name)
 	if id == 0 {
@@ -176,7 +175,7 @@ func (v *moves) Renounce(ctx context.Context, name string, o *migrationpb.Offer)
 		}
 		id = g.Migration.GetId()
 	}
-	reason := o.Source + " does not answer, and its machine is complete on the target"
+	reason := o.Source + " does not respond, although the VM was copied completely to the target"
 	_, err := v.a.Propose(ctx, &pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: o.Vm, Id: id, Reason: reason}}})
 	return err
 }
@@ -185,7 +184,7 @@ func (v *moves) Renounce(ctx context.Context, name string, o *migrationpb.Offer)
 func (v *moves) run(ctx context.Context, act cluster.MoveMachine) error {
 	mc := v.a.Machine(act.Group)
 	if mc == nil {
-		return v.end(ctx, act, "the machine has ended")
+		return v.end(ctx, act, "the VM has stopped")
 	}
 	if _, err := v.a.Storage.settle(ctx, act.Group); err != nil {
 		return v.end(ctx, act, err.Error())
@@ -197,17 +196,17 @@ func (v *moves) run(ctx context.Context, act cluster.MoveMachine) error {
 	defer ready()
 	src, err := v.a.World.Transfers.Send(ctx, act, mc, SendHooks{Switch: v.switcher(act), Turn: func(ctx context.Context) error {
 		ready()
-		v.sending(func() {
+		v.updateSources(func() {
 			if s := v.sources[act.Group]; s != nil {
 				s.prepared = true
 			}
 		})
-		return v.turn(ctx, act)
+		return v.awaitTurn(ctx, act)
 	}})
 	if err != nil {
 		return v.end(ctx, act, err.Error())
 	}
-	attempt := &sending{Transfer: src}
+	attempt := &outgoingMigration{Transfer: src}
 	res, ran := v.drive(ctx, act, attempt)
 	if !ran {
 		return v.end(ctx, act, "cancelled: by the administrator")
@@ -227,8 +226,8 @@ func (v *moves) run(ctx context.Context, act cluster.MoveMachine) error {
 	return v.end(ctx, act, res.Reason)
 }
 
-// drive runs a migration, unless it was cancelled while it was planned.
-func (v *moves) drive(ctx context.Context, act cluster.MoveMachine, src *sending) (res migrator.Result, ran bool) {
+// drive runs a migration, unless it was cancelled during planning.
+func (v *moves) drive(ctx context.Context, act cluster.MoveMachine, src *outgoingMigration) (res migrator.Result, ran bool) {
 	over := false
 	v.a.DB.View(func(s *pb.State) {
 		mig := s.Groups[act.Group].GetMigration()
@@ -237,25 +236,25 @@ func (v *moves) drive(ctx context.Context, act cluster.MoveMachine, src *sending
 	if over {
 		return res, false
 	}
-	v.sending(func() { v.sources[act.Group] = src })
+	v.updateSources(func() { v.sources[act.Group] = src })
 	res = src.Run(ctx)
-	v.sending(func() { delete(v.sources, act.Group) })
+	v.updateSources(func() { delete(v.sources, act.Group) })
 	return res, true
 }
 
-// turn waits until the copy of a migration may begin, whose target is ready. The error says
-// why it never will.
-func (v *moves) turn(ctx context.Context, act cluster.MoveMachine) error {
+// awaitTurn waits until a migration whose target is ready may start copying. It returns an error if the
+// migration will never start.
+func (v *moves) awaitTurn(ctx context.Context, act cluster.MoveMachine) error {
 	for {
 		next := v.a.DB.Next()
 		var begun, there bool
 		v.a.DB.View(func(s *pb.State) { begun, there = cluster.MigrationTurn(s, act.Group, act.Migration) })
 		switch {
 		case !there:
-			return errors.New("the cluster cancelled it while it was queued")
+			return errors.New("the cluster cancelled the migration while it was queued")
 		case begun:
 			hold.At(ctx, "migration", act.Group)
-			v.sending(func() {
+			v.updateSources(func() {
 				if s := v.sources[act.Group]; s != nil {
 					s.copies = true
 				}
@@ -268,7 +267,7 @@ func (v *moves) turn(ctx context.Context, act cluster.MoveMachine) error {
 	}
 }
 
-// copying says whether a machine is on its way from here.
+// copying reports whether an outgoing migration is copying.
 func (v *moves) copying() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -280,35 +279,35 @@ func (v *moves) copying() bool {
 	return false
 }
 
-// sending changes what leaves this node.
-func (v *moves) sending(change func()) {
+// updateSources applies a change to the outgoing migrations, and triggers a new division of the bandwidth.
+func (v *moves) updateSources(change func()) {
 	v.mu.Lock()
 	change()
 	v.mu.Unlock()
 	select {
-	case v.parted <- struct{}{}:
+	case v.sourcesChanged <- struct{}{}:
 	default:
 	}
 }
 
-// sending is a migration from this node.
-type sending struct {
+// outgoingMigration is a migration from this node.
+type outgoingMigration struct {
 	Transfer
-	prepared bool // its target is ready
-	copies   bool // it is its turn, and its target was ready
-	// yields is set if it was cancelled for another operation, after which it is repeated.
+	prepared bool // the target is ready
+	copies   bool // the migration has left the queue and is copying
+	// yields is set if the attempt was cancelled for another operation, after which the migration is retried.
 	yields *cluster.CancelMove
 }
 
-// share parts what may leave this node among the migrations from it, whenever one begins
-// or ends or an administrator sets another limit.
-func (v *moves) share() {
+// shareBandwidth divides the node's outgoing bandwidth among the migrations, whenever one starts or ends or
+// an administrator changes the limit.
+func (v *moves) shareBandwidth() {
 	for v.a.Ctx.Err() == nil {
 		next := v.a.DB.Next()
 		var all int64
 		v.a.DB.View(func(s *pb.State) { all = int64(s.GetCluster().GetMigration().GetNodeBandwidth()) })
 		v.mu.Lock()
-		now, waits := map[*sending]bool{}, 0 // whether it waits for its turn
+		now, waits := map[*outgoingMigration]bool{}, 0 // true for a migration that is still queued
 		for _, s := range v.sources {
 			if now[s] = !s.copies; now[s] {
 				waits++
@@ -318,21 +317,21 @@ func (v *moves) share() {
 		for s, waiting := range now {
 			among := len(now) - waits
 			if waiting {
-				among++ // as it will be when it begins
+				among++ // the share that the migration will have once it starts
 			}
-			s.LimitBandwidth(part(all, among, s.Own()))
+			s.LimitBandwidth(bandwidthShare(all, among, s.Own()))
 		}
 		select {
 		case <-v.a.Ctx.Done():
-		case <-v.parted:
+		case <-v.sourcesChanged:
 		case <-next:
 		}
 	}
 }
 
-// part is what one of so many migrations may use in a second; 0 is no limit, for all and
-// for what it may use by itself too.
-func part(all int64, among int, own int64) int64 {
+// bandwidthShare returns the bytes per second for one of several migrations. 0 means unlimited, in the result
+// and in both limits.
+func bandwidthShare(all int64, among int, own int64) int64 {
 	if all == 0 {
 		return own
 	}
@@ -343,7 +342,7 @@ func part(all int64, among int, own int64) int64 {
 	return rate
 }
 
-// TellEvent records something that the operator should know of a move.
+// TellEvent records an event about a migration or storage move.
 func (v *moves) TellEvent(level, kind, subject, text string) {
 	cmd := &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: subject, Text: text}}}
 	if _, err := v.a.Propose(v.a.Ctx, cmd); err != nil && v.a.Ctx.Err() == nil {
@@ -351,12 +350,12 @@ func (v *moves) TellEvent(level, kind, subject, text string) {
 	}
 }
 
-// end tells the database that a migration is over and the machine stays.
+// end commits that a migration has ended and the VM stays on this node.
 func (v *moves) end(ctx context.Context, act cluster.MoveMachine, reason string) error {
 	v.mu.Lock()
 	if up := v.updates[act.Migration]; up == nil || !up.Done {
 		v.mu.Unlock()
-		v.publish(v.ended(up, act, reason))
+		v.publish(v.failedUpdate(up, act, reason))
 	} else {
 		v.mu.Unlock()
 	}
@@ -364,8 +363,8 @@ func (v *moves) end(ctx context.Context, act cluster.MoveMachine, reason string)
 	return err
 }
 
-// ended is how a move stands that came to its end before it began.
-func (v *moves) ended(up *apipb.MigrationUpdate, act cluster.MoveMachine, reason string) *apipb.MigrationUpdate {
+// failedUpdate returns the final status of a migration that ended before its copy started.
+func (v *moves) failedUpdate(up *apipb.MigrationUpdate, act cluster.MoveMachine, reason string) *apipb.MigrationUpdate {
 	out := &apipb.MigrationUpdate{Id: act.Migration, Vm: act.Group}
 	if up != nil {
 		out = proto.Clone(up).(*apipb.MigrationUpdate)
@@ -379,9 +378,8 @@ func (v *moves) ended(up *apipb.MigrationUpdate, act cluster.MoveMachine, reason
 	return out
 }
 
-// switcher proposes that ownership passes. Asked again, it proposes the same
-// command, which counts once; "refused" is only answered when the database says
-// so after everything that was proposed.
+// switcher returns a function that proposes the change of ownership. Retries propose the same command, which
+// is applied once. The function reports a refusal only after a linearizable read has confirmed it.
 func (v *moves) switcher(act cluster.MoveMachine) func(context.Context) (migration.Answer, error) {
 	cmd := &pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: act.Group, Id: act.Migration, Epoch: act.Epoch}}}
 	first := true
@@ -404,7 +402,7 @@ func (v *moves) switcher(act cluster.MoveMachine) func(context.Context) (migrati
 	}
 }
 
-// refused finds out who owns the machine after a refusal.
+// refused finds out which node owns the VM after a refusal.
 func (v *moves) refused(ctx context.Context, act cluster.MoveMachine) (migration.Answer, error) {
 	g, err := v.a.GroupNow(ctx, act.Group)
 	if err != nil {
@@ -419,14 +417,14 @@ func (v *moves) refused(ctx context.Context, act cluster.MoveMachine) (migration
 	return migration.AnswerSuperseded, nil
 }
 
-// cancel asks a migration to end; where none runs here, it is over already.
+// cancel asks a migration to stop. If the migration is not running on this node, cancel commits its end.
 func (v *moves) cancel(ctx context.Context, name string) error {
 	v.mu.Lock()
 	src := v.sources[name]
 	v.mu.Unlock()
 	if src != nil {
 		src.Cancel("by the administrator")
-		return v.a.sleep(ctx, agentInterval) // it takes a moment
+		return v.a.sleep(ctx, agentInterval) // cancellation takes a moment
 	}
 	act := cluster.MoveMachine{Group: name}
 	v.a.DB.View(func(s *pb.State) {
@@ -436,7 +434,7 @@ func (v *moves) cancel(ctx context.Context, name string) error {
 	return v.end(ctx, act, "cancelled: by the administrator")
 }
 
-// recover puts a process right that an earlier clusterd left behind.
+// recover resumes or kills a process that a previous clusterd left in the middle of a migration.
 func (v *moves) recover(ctx context.Context, act cluster.RecoverMachine) error {
 	mc := v.a.Machine(act.Group)
 	if mc == nil {
@@ -456,11 +454,11 @@ func (v *moves) recover(ctx context.Context, act cluster.RecoverMachine) error {
 		return cluster.OwnerOfLeftover(g, v.a.ID.NodeID, act.Incoming), nil
 	})
 	if err == nil && done == migration.ActLeave {
-		// Said once, and looked at again in a while.
-		return fmt.Errorf("the process of %s is paused, and was not changed: look at its console", act.Group)
+		// The error is logged once, and the action is retried later.
+		return fmt.Errorf("the process of %s is paused and was left unchanged: check its console", act.Group)
 	}
-	v.a.clearStates(mc.Folder(), act.Group) // of a save that came to nothing
-	v.a.Log.Info("machine recovered", zap.String("name", act.Group), zap.Stringer("action", done), zap.Error(err))
+	v.a.clearStates(mc.Folder(), act.Group) // left by a failed save
+	v.a.Log.Info("VM recovered", zap.String("name", act.Group), zap.Stringer("action", done), zap.Error(err))
 	return err
 }
 
@@ -510,7 +508,7 @@ func (v *moves) result(id uint64, r migrator.Result) {
 	})
 }
 
-// List returns how migrations stand; one, where id is not 0.
+// List returns the status of all migrations, or of one if id is not 0.
 func (v *moves) List(id uint64) []*apipb.MigrationUpdate {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -19,14 +19,14 @@ import (
 	"quorate/migration/migrationpb"
 )
 
-// plan is what a migration from here goes by.
+// plan holds the parameters of an outgoing migration.
 type plan struct {
 	config   migrator.SourceConfig
 	from, to string
-	own      int64 // what it may use by itself, in bytes a second; 0 for all
+	own      int64 // the migration's own limit in bytes per second; 0 is unlimited
 }
 
-// transfers carry machines of this server's QEMU.
+// transfers implements Transfers with this server's QEMU.
 type transfers struct{ *moves }
 
 var _ Transfers = transfers{}
@@ -50,7 +50,7 @@ func (transfers) Recover(ctx context.Context, mc Machine, incoming bool, owner f
 	return migrator.Recover(ctx, mc.(migrator.QEMU), incoming, owner)
 }
 
-// transfer is one by migration/agent.
+// transfer implements Transfer with package migration/agent.
 type transfer struct {
 	*migrator.Source
 	plan *plan
@@ -62,8 +62,8 @@ func (t *transfer) Own() int64 { return t.plan.own }
 // To implements Transfer.
 func (t *transfer) To() string { return t.plan.to }
 
-// plan finds out how a machine moves: whether the target suits it, over which network,
-// and how. An error says why it cannot.
+// plan checks that the target can run a VM, and chooses the network and the transport options. An error
+// explains why the VM cannot migrate.
 func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (*plan, error) {
 	var p plan
 	var volume, folder string
@@ -89,7 +89,7 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 	}
 	found, err := v.a.Suits(ctx, settings, volume, act.To)
 	if err != nil {
-		return nil, fmt.Errorf("cannot check whether %s can run the machine. Move it again when `clusterctl node list` shows %s up: %w", p.to, p.to, err)
+		return nil, fmt.Errorf("cannot check whether %s can run the VM. Retry the migration when `clusterctl node list` shows %s up: %w", p.to, p.to, err)
 	}
 	if bad := faults(found); len(bad) > 0 {
 		return nil, errors.New(strings.Join(bad, "; "))

@@ -11,12 +11,12 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// formerTargetGrace is how long the target of an attempt that has yielded gets to end its process, before the next attempt is offered.
-// It refuses an offer while that process exists.
+// formerTargetGrace is how long the target of a yielded attempt gets to stop its process before the next
+// attempt is offered. The target refuses an offer while that process exists.
 const formerTargetGrace = 3 * time.Second
 
-// yield ends the present attempt of a migration for another operation. It waits until the target is ready, because a process that is
-// still being started cannot be ended at once.
+// yield ends the current attempt of a migration in favor of another operation. It waits until the target is
+// ready, because a process that is still starting cannot be stopped immediately.
 func (v *moves) yield(ctx context.Context, act cluster.CancelMove) error {
 	v.mu.Lock()
 	src := v.sources[act.Group]
@@ -26,7 +26,7 @@ func (v *moves) yield(ctx context.Context, act cluster.CancelMove) error {
 	}
 	v.mu.Unlock()
 	if ends {
-		src.Cancel("another operation comes first")
+		src.Cancel("another operation has priority")
 	}
 	return v.a.sleep(ctx, agentInterval)
 }

@@ -9,8 +9,8 @@ import (
 	"quorate/cluster/names/namespb"
 )
 
-// Resolve puts the names that the database has in the place of those that somebody typed into a
-// request. known says that the cluster has every one that the request names.
+// Resolve replaces the user-typed names in a request with their spelling in the database. known is true if
+// all named objects exist.
 func (a *Agent) Resolve(msg proto.Message) (known bool, err error) {
 	a.DB.View(func(s *pb.State) {
 		if known, err = names.Resolve(s, msg); err != nil {

@@ -19,8 +19,8 @@ type hostAddress struct {
 	Mtu int
 }
 
-// HostAddresses are this server's: of interfaces that are up and lead to other servers,
-// without loopback, link-local ones and point-to-point links, and without the cluster's own.
+// hostAddresses returns the addresses of this server's interfaces that are up and lead to other servers. It
+// omits loopback, link-local and point-to-point addresses, and the cluster address except.
 func hostAddresses(except string) ([]hostAddress, error) {
 	links, err := retryDump(netlink.LinkList)
 	if err != nil {
@@ -51,8 +51,8 @@ func hostAddresses(except string) ([]hostAddress, error) {
 // containerBridge matches the bridges that Docker and Podman make for containers.
 var containerBridge = regexp.MustCompile(`^(docker0|br-[0-9a-f]{12}|podman[0-9]+)$`)
 
-// isInternal tells whether an interface is a bridge that joins nothing but guests of this
-// server: no port of it leads out. libvirt's virbr0 is one, with one address on all servers.
+// isInternal reports whether an interface is a bridge that connects only local guests and has no uplink. An
+// example is libvirt's virbr0, which has the same address on all servers.
 func isInternal(l netlink.Link, all []netlink.Link) bool {
 	if l.Type() != "bridge" {
 		return false
@@ -68,7 +68,7 @@ func isInternal(l netlink.Link, all []netlink.Link) bool {
 	return true
 }
 
-// HostAddresses are this node's, as others reach it.
+// HostAddresses returns the addresses at which other nodes reach this node.
 func (s *Server) HostAddresses() ([]hostAddress, error) {
 	if len(s.Opt.Addresses) > 0 {
 		var out []hostAddress
@@ -84,7 +84,7 @@ func (s *Server) HostAddresses() ([]hostAddress, error) {
 	return hostAddresses(own)
 }
 
-// Addresses are HostAddresses as the database has them.
+// Addresses returns HostAddresses in the form stored in the database.
 func (s *Server) Addresses() ([]*pb.NodeAddress, error) {
 	list, err := s.HostAddresses()
 	var out []*pb.NodeAddress
@@ -94,7 +94,7 @@ func (s *Server) Addresses() ([]*pb.NodeAddress, error) {
 	return out, err
 }
 
-// maxDumps is how often an interrupted dump is tried.
+// maxDumps is the maximum number of attempts for an interrupted netlink dump.
 const maxDumps = 5
 
 // retryDump repeats a netlink dump that a change of the network interrupted.

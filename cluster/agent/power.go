@@ -11,29 +11,29 @@ import (
 	"quorate/cluster/fence/power"
 )
 
-// powerRetry is how long after a failure an agent is asked again to switch a node on.
+// powerRetry is the delay before a fence agent is asked again to power a node on.
 const powerRetry = 5 * time.Second
 
-// switchOff cuts a dead node's power, proposes the proof, and gives the power back: also where
-// there is no quorum to take the proof, for that node may be what is missing. The node may have
-// come up again since this was wanted, and is let be then.
+// switchOff powers a dead node off, proposes the fence proof, and powers the node on again. It does the last
+// step even without a quorum to commit the proof, because the quorum may need that node. A node that has come
+// up again since the action was decided is left alone.
 //
-// If the proof was not taken, it is proposed again without another cut. What ran at that epoch has ended
-// for good, and another cut would take the quorum away again.
+// An uncommitted proof is proposed again without another power cycle: everything of that epoch has stopped
+// for good, and another power-off would break the quorum again.
 func (a *Agent) switchOff(ctx context.Context, act cluster.SwitchOff) error {
 	if cut, was := a.cuts.Load(act.Node); was && cut.(*pb.FenceProof).Epoch == act.Epoch {
 		_, err := a.Propose(ctx, &pb.Command{Kind: &pb.Command_FenceProof{FenceProof: cut.(*pb.FenceProof)}})
 		return err
 	}
-	p := a.World.Power(act.Switch) // it bounds its agent
+	p := a.World.Power(act.Switch) // the switch enforces the fence agent's timeout
 	on, err := p.IsOn(ctx)
 	if err == nil && on && a.staysOff(act) {
 		err = p.Off(ctx)
 	}
 	switch {
 	case err != nil:
-		return a.tellPower(ctx, act.Node, act.Epoch, "cannot be switched off", err)
-	case !a.staysOff(act): // another has done so meanwhile, and has switched it on again
+		return a.reportPowerFailure(ctx, act.Node, act.Epoch, "cannot be switched off", err)
+	case !a.staysOff(act): // another node has already power-cycled the node
 		return a.switchOn(ctx, cluster.SwitchOn(act))
 	}
 	proof := &pb.FenceProof{Node: act.Node, Epoch: act.Epoch, Proof: &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_POWER_OFF, AtMs: a.wallMS()}}
@@ -44,7 +44,8 @@ func (a *Agent) switchOff(ctx context.Context, act cluster.SwitchOff) error {
 	case err == nil:
 		return a.switchOn(ctx, cluster.SwitchOn(act))
 	}
-	// The database learns of the power only after the proof: it would wait for a cut that nobody may make.
+	// The power-on is committed only after the proof. Otherwise the database would wait for a power-off that
+	// no node may perform.
 	if onErr := a.powerOn(ctx, cluster.SwitchOn(act)); onErr != nil {
 		return errors.Join(err, onErr)
 	}
@@ -57,7 +58,7 @@ func (a *Agent) staysOff(act cluster.SwitchOff) (off bool) {
 	return off
 }
 
-// switchOn gives a node that was switched off its power back, and commits that.
+// switchOn powers a fenced node on again, and commits that.
 func (a *Agent) switchOn(ctx context.Context, act cluster.SwitchOn) error {
 	if err := a.powerOn(ctx, act); err != nil {
 		return err
@@ -66,27 +67,27 @@ func (a *Agent) switchOn(ctx context.Context, act cluster.SwitchOn) error {
 	return err
 }
 
-// powerOn tries until the node is on: it may be what the quorum lacks, and then nobody else would.
+// powerOn retries until the node is on. The quorum may depend on that node, and then no other node would try.
 func (a *Agent) powerOn(ctx context.Context, act cluster.SwitchOn) error {
 	for {
 		err := a.World.Power(act.Switch).On(ctx)
 		if err == nil {
 			return nil
 		}
-		err = a.tellPower(ctx, act.Node, act.Epoch, "cannot be switched on again", err)
+		err = a.reportPowerFailure(ctx, act.Node, act.Epoch, "cannot be switched on again", err)
 		if a.sleep(ctx, powerRetry) != nil {
 			return err
 		}
 	}
 }
 
-// tellPower says that an attempt has failed.
-func (a *Agent) tellPower(ctx context.Context, node, epoch uint64, what string, err error) error {
+// reportPowerFailure commits that an attempt to switch a node's power has failed.
+func (a *Agent) reportPowerFailure(ctx context.Context, node, epoch uint64, what string, err error) error {
 	_, perr := a.Propose(ctx, &pb.Command{Kind: &pb.Command_PowerFailed{PowerFailed: &pb.PowerFailed{Node: node, Epoch: epoch, Why: fmt.Sprintf("%s: %v", what, err)}}})
 	return errors.Join(err, perr)
 }
 
-// SwitchOf is a power switch as its fence agent is called.
+// SwitchOf converts a stored power switch into the parameters for its fence agent.
 func SwitchOf(p *pb.PowerSwitch) power.Switch {
 	return power.Switch{Agent: p.GetAgent(), Options: p.GetOptions(), Timeout: time.Duration(p.GetTimeoutMs()) * time.Millisecond}
 }

@@ -21,15 +21,15 @@ import (
 	"quorate/resources/vm"
 )
 
-// processors is what machines can have for a processor here; QEMU is asked again if
-// that failed, or the accelerator has changed.
-type processors struct {
+// cpuCache caches the CPU models and features available to VMs on this node. QEMU is queried again after a
+// failure or a change of the accelerator.
+type cpuCache struct {
 	mu    sync.Mutex
 	known *vm.Processor
-	kvm   bool // known is for KVM
+	kvm   bool // whether known was queried with KVM
 }
 
-// processor asks this node's QEMU.
+// processor returns the CPU models and features that this node's QEMU supports.
 func (s *Server) processor(ctx context.Context) (migration.Processor, error) {
 	s.cpu.mu.Lock()
 	defer s.cpu.mu.Unlock()
@@ -56,12 +56,12 @@ func (s *Server) processor(ctx context.Context) (migration.Processor, error) {
 	return migration.Processor{Node: s.Opt.Name, Models: s.cpu.known.Models, Features: s.cpu.known.Features}, nil
 }
 
-// cpuModels are those that may be a cluster's, as they are here, and what guests need to defend
-// themselves as far as this node has it. None: it is not known.
+// cpuModels returns this node's support for each possible cluster CPU model, and the vulnerability mitigation
+// features that it offers to guests. Both are nil if unknown.
 func (s *Server) cpuModels(ctx context.Context) (out []*pb.CpuModel, guards []string) {
 	p, err := s.processor(ctx)
 	if err != nil {
-		s.Log.Warn("cannot find out which processor models this node supports", zap.Error(err))
+		s.Log.Warn("cannot determine which CPU models this node supports", zap.Error(err))
 		return nil, nil
 	}
 	for _, f := range migration.Guards() {
@@ -77,7 +77,7 @@ func (s *Server) cpuModels(ctx context.Context) (out []*pb.CpuModel, guards []st
 	return out, guards
 }
 
-// FactsBefore are what is known of a node before it is a member.
+// FactsBefore returns the facts of a node that is not a member yet.
 func FactsBefore(d *apipb.NodeDescription) *pb.NodeFacts {
 	f := &pb.NodeFacts{
 		Version: d.Version, Format: d.Format, CpuVendor: d.CpuVendor, CpuFamily: d.CpuFamily, CpuModel: d.CpuModel, Cpus: d.Cpus, MemoryMib: d.MemoryMib,
@@ -92,12 +92,11 @@ func FactsBefore(d *apipb.NodeDescription) *pb.NodeFacts {
 	return f
 }
 
-// cpuVerdict is what this node is to a machine that was started with a model; nil where
-// that is not known.
+// cpuVerdict reports how well this node supports a CPU model. It returns nil if that is unknown.
 func (s *Server) cpuVerdict(ctx context.Context, model string) *apipb.CpuVerdict {
 	p, err := s.processor(ctx)
 	if err != nil {
-		s.Log.Warn("cannot find out which processor models this node supports", zap.Error(err))
+		s.Log.Warn("cannot determine which CPU models this node supports", zap.Error(err))
 		return nil
 	}
 	if base := migration.BaseOf(model); base == migration.HostModel || base == migration.MaxModel {
@@ -107,11 +106,11 @@ func (s *Server) cpuVerdict(ctx context.Context, model string) *apipb.CpuVerdict
 	return &apipb.CpuVerdict{Known: known, Missing: missing}
 }
 
-// furnished fills in what a machine is started with: the cluster's processor model, where it
-// takes that, and none of what this node lacks; and a port for a guest agent, and a CD drive,
-// once every node can start it with them. So its settings, which go with it when it moves, say what it
-// has.
-func (a *Agent) furnished(ctx context.Context, s vm.Settings) vm.Settings {
+// effectiveSettings returns the settings that a VM is started with. It fills in the cluster's CPU model if
+// the VM uses that, removes CPU features that this node lacks, and adds a guest agent port and a CD drive
+// once every node supports them. The settings, which accompany the VM in a migration, thus describe its
+// actual hardware.
+func (a *Agent) effectiveSettings(ctx context.Context, s vm.Settings) vm.Settings {
 	s.CPUFrom = ""
 	s = s.ForBoot()
 	a.DB.View(func(st *pb.State) {
@@ -122,18 +121,18 @@ func (a *Agent) furnished(ctx context.Context, s vm.Settings) vm.Settings {
 	})
 	p, err := a.Server.processor(ctx)
 	if err != nil {
-		a.Log.Warn("cannot find out which features of a machine's processor this node lacks", zap.String("machine", s.Name), zap.Error(err))
+		a.Log.Warn("cannot determine which of a VM's CPU features this node lacks", zap.String("machine", s.Name), zap.Error(err))
 		return s
 	}
 	if fit := p.Fit(s.CPUModel); fit != s.CPUModel {
-		a.Log.Warn("this node lacks features of a machine's processor", zap.String("machine", s.Name), zap.String("model", s.CPUModel), zap.String("started with", fit))
+		a.Log.Warn("this node lacks some of a VM's CPU features", zap.String("machine", s.Name), zap.String("model", s.CPUModel), zap.String("started with", fit))
 		s.CPUModel = fit
 	}
 	return s
 }
 
-// ProcessorOf is with which model a machine was started, where it runs, and which it gets when it
-// starts now; empty where that is not known.
+// ProcessorOf returns the CPU model that a running VM was started with, and the model that it would get at
+// its next start. Each is empty if unknown.
 func (a *Agent) ProcessorOf(name, folder string) (started, next string) {
 	s, err := vm.Load(folder)
 	if err == nil {
@@ -148,7 +147,7 @@ func (a *Agent) ProcessorOf(name, folder string) (started, next string) {
 	return started, next
 }
 
-// ProcessorLacks says what a node lacks of the processors that machines have, or nothing.
+// ProcessorLacks describes the CPU features that VMs use and a node lacks. It returns "" if there are none.
 func (a *Agent) ProcessorLacks(name string) (text string) {
 	a.DB.View(func(s *pb.State) {
 		for _, n := range s.Nodes {
@@ -160,8 +159,8 @@ func (a *Agent) ProcessorLacks(name string) (text string) {
 	return text
 }
 
-// LacksOfMachines says which machines a node bars by its processor: those that are started with the
-// cluster's model, or, where that follows the nodes, those that run with more than it has.
+// LacksOfMachines describes which VMs cannot migrate to a node because of its CPU: all VMs with the cluster's
+// CPU model or, if the model is chosen automatically, the VMs that run with features that the node lacks.
 func LacksOfMachines(s *pb.State, n *pb.Node) string {
 	model := cluster.CPUModelOf(s)
 	if !cluster.IsAutoCPU(s) {
@@ -169,7 +168,7 @@ func LacksOfMachines(s *pb.State, n *pb.Node) string {
 		if len(lacks) == 0 {
 			return ""
 		}
-		return fmt.Sprintf("machines get the processor model %s, and %s: those that have it cannot move to %s while they run; see `clusterctl cluster cpu show`", model, strings.Join(lacks, "; "), n.Name)
+		return fmt.Sprintf("VMs get the CPU model %s, and %s: running VMs with that model cannot migrate to %s; see `clusterctl cluster cpu show`", model, strings.Join(lacks, "; "), n.Name)
 	}
 	var barred []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
@@ -180,17 +179,18 @@ func LacksOfMachines(s *pb.State, n *pb.Node) string {
 	if len(barred) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s lacks features of the processor model with which %s run: they cannot move there until they are stopped and started, which gives them %s; see `clusterctl cluster cpu show`", n.Name, migration.Some(barred), model)
+	return fmt.Sprintf("%s lacks features of the CPU model used by %s: they cannot migrate there until they are stopped and started, which gives them %s; see `clusterctl cluster cpu show`", n.Name, migration.Some(barred), model)
 }
 
-// ChosenModel is the setting that an administrator means, unless a node lacks some of the model.
+// ChosenModel returns the cluster setting for the CPU model that an administrator named. Unless force is set,
+// it refuses a model that some node does not fully support.
 func ChosenModel(s *pb.State, name string, force bool) (string, error) {
 	nodes := cluster.Processors(s)
 	name = ModelNamed(name)
 	switch {
 	case name == migration.AutoModel && cluster.MayBeAutoCPU(s):
 		return name, nil
-	case name == migration.AutoModel: // nodes of an earlier version would not know it: it is what suits now
+	case name == migration.AutoModel: // older nodes do not know "auto", so use the current baseline
 		return migration.Baseline(nodes)
 	case name == migration.HostModel:
 		return name, nil
@@ -201,13 +201,13 @@ func ChosenModel(s *pb.State, name string, force bool) (string, error) {
 		return "", err
 	}
 	if lacks := migration.Lacking(name, nodes); len(lacks) > 0 && !force {
-		return "", fmt.Errorf("not every node supports the processor model %s: %s. Choose another (`clusterctl cluster cpu show`), or use --force to set it anyway", name, strings.Join(lacks, "; "))
+		return "", fmt.Errorf("not every node supports the CPU model %s: %s. Choose another (`clusterctl cluster cpu show`), or use --force to set it anyway", name, strings.Join(lacks, "; "))
 	}
 	return name, nil
 }
 
-// ModelNamed is the processor model that is meant by a text, whatever its case, or the text where
-// that is none for a cluster: QEMU has others.
+// ModelNamed returns the canonical spelling of a cluster CPU model, ignoring case. Other text is returned
+// unchanged, because QEMU has further models.
 func ModelNamed(text string) string {
 	if model, is := choice.Among(text, append([]string{migration.AutoModel, migration.HostModel, vm.ClusterCPU}, migration.Models()...)); is {
 		return model
@@ -215,5 +215,5 @@ func ModelNamed(text string) string {
 	return text
 }
 
-// ErrUnknownModel says that no cluster can have such a processor model.
-var ErrUnknownModel = errors.New("it cannot be the processor model of a cluster")
+// ErrUnknownModel means that a CPU model cannot be used as a cluster's model.
+var ErrUnknownModel = errors.New("it is not a valid CPU model for a cluster")

@@ -12,15 +12,15 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestMachineMovesToNodesOfAnEarlierVersion while there are any: its settings go with it, and have nothing
-// that those do not know.
+// TestMachineMovesToNodesOfAnEarlierVersion checks that a VM's running settings contain nothing unknown to
+// older nodes while the cluster may have such nodes.
 func TestMachineMovesToNodesOfAnEarlierVersion(t *testing.T) {
 	s := &Server{current: func() *Agent { return nil }}
 	s.cpu.known = &vm.Processor{}
 	a := &Agent{Config: Config{Server: s, Log: zap.NewNop(), DB: replica.New()}}
 	for format, later := range map[uint32]bool{10: false, 11: true} {
 		a.DB.View(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: format} })
-		s := a.furnished(t.Context(), vm.Settings{CPUModel: "EPYC", StopTimeout: time.Hour})
+		s := a.effectiveSettings(t.Context(), vm.Settings{CPUModel: "EPYC", StopTimeout: time.Hour})
 		text, err := s.Encode()
 		if err != nil || strings.Contains(string(text), "stop_timeout") != later || strings.Contains(string(text), "vhost") != later {
 			t.Errorf("in format %d it is started with\n%s, %v", format, text, err)
@@ -34,7 +34,7 @@ func TestCloudInitDriveMovesToSCSIWithFormat16(t *testing.T) {
 	a := &Agent{Config: Config{Server: s, Log: zap.NewNop(), DB: replica.New()}}
 	for format, want := range map[uint32]bool{15: false, 16: true} {
 		a.DB.View(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: format} })
-		text, err := a.furnished(t.Context(), vm.Settings{CPUModel: "EPYC", ISO: "cloud-init.iso"}).Encode()
+		text, err := a.effectiveSettings(t.Context(), vm.Settings{CPUModel: "EPYC", ISO: "cloud-init.iso"}).Encode()
 		if err != nil || strings.Contains(string(text), "scsi_drive: 1") != want {
 			t.Errorf("in format %d it is started with\n%s, %v", format, text, err)
 		}

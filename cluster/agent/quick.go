@@ -10,14 +10,14 @@ import (
 	"quorate/migration"
 )
 
-// The phases of a move by saved state.
+// The phases of a quick migration.
 const (
 	QuickSave    = "save"
 	quickSwitch  = "switch"
 	quickRestore = "restore"
 )
 
-// quick is a move by saved state, as the database tells of it.
+// quick tracks a quick migration through the database.
 type quick struct {
 	a          *Agent
 	group      string
@@ -27,7 +27,7 @@ type quick struct {
 	bytes      int64
 }
 
-// NewQuick is a quick migration that is followed from this node: its source, its target, or another.
+// NewQuick returns a tracker for a quick migration. It works on any node, not only the source or target.
 func (a *Agent) NewQuick(group string, save, from, to uint64) *quick {
 	q := &quick{a: a, group: group, save: save, from: from, to: to, began: a.now()}
 	a.DB.View(func(s *pb.State) {
@@ -37,7 +37,7 @@ func (a *Agent) NewQuick(group string, save, from, to uint64) *quick {
 	return q
 }
 
-// Look is how it stands.
+// Look returns the status of the migration.
 func (q *quick) Look() *apipb.MigrationUpdate {
 	up := &apipb.MigrationUpdate{Id: q.Move, Vm: q.group, AtMs: q.began.UnixMilli(), TotalMs: q.a.since(q.began).Milliseconds(), Carriage: "saved state", Bytes: q.bytes}
 	q.a.DB.View(func(s *pb.State) {
@@ -50,14 +50,14 @@ func (q *quick) Look() *apipb.MigrationUpdate {
 		up.Phase = q.phase(g)
 		if up.Phase == "" {
 			up.Done, up.Phase = true, migration.PhaseOver.String()
-			up.Result, up.Reason = q.ended(g, cluster.NodeName(s, g.GetOwner()))
-			up.PauseUs = up.TotalMs * 1000 // it stood still nearly all the time
+			up.Result, up.Reason = q.outcome(g, cluster.NodeName(s, g.GetOwner()))
+			up.PauseUs = up.TotalMs * 1000 // the VM was paused for nearly the whole time
 		}
 	})
 	return up
 }
 
-// phase is that of a move that is under way, or empty.
+// phase returns the current phase, or "" if the migration has ended.
 func (q *quick) phase(g *pb.Group) string {
 	switch saved := g.GetSaved(); {
 	case g.GetSaving().GetId() == q.save:
@@ -70,26 +70,25 @@ func (q *quick) phase(g *pb.Group) string {
 	return ""
 }
 
-// ended is how a move came to its end.
-func (q *quick) ended(g *pb.Group, owner string) (result, reason string) {
+// outcome returns the result of a finished migration and the reason for a failure.
+func (q *quick) outcome(g *pb.Group, owner string) (result, reason string) {
 	switch {
 	case g == nil:
-		return "failed", "it was removed in the meantime"
+		return "failed", "the VM was removed in the meantime"
 	case g.Saved.GetFault() != "":
-		return "failed", fmt.Sprintf("it is saved on %s, but its state cannot be restored: %s", owner, g.Saved.Fault)
+		return "failed", fmt.Sprintf("the VM is saved on %s, but its state cannot be restored: %s", owner, g.Saved.Fault)
 	case g.Saved != nil:
-		return "failed", fmt.Sprintf("it is saved on %s: it was stopped in the meantime", owner)
+		return "failed", fmt.Sprintf("the VM is saved on %s, because it was stopped in the meantime", owner)
 	case g.NotSaved != "":
 		return "failed", fmt.Sprintf("%s; it is on %s", g.NotSaved, owner)
 	case g.Owner == q.to:
 		return "completed", ""
 	}
-	return "failed", fmt.Sprintf("it is on %s: see `clusterctl events`", owner)
+	return "failed", fmt.Sprintf("the VM is on %s: see `clusterctl events`", owner)
 }
 
-// follow keeps how a move from here stands for whoever lists moves, until it has ended.
-// path is the state's file.
-func (v *moves) follow(q *quick, path string) {
+// followQuick publishes the status of an outgoing quick migration until it ends. path is the state file.
+func (v *moves) followQuick(q *quick, path string) {
 	for {
 		up := q.Look()
 		if size := v.a.World.Machines.StateSize(path); size > 0 && up.Phase == QuickSave {
@@ -105,5 +104,5 @@ func (v *moves) follow(q *quick, path string) {
 	}
 }
 
-// ProgressInterval is how often it is looked how a move stands.
+// ProgressInterval is the interval at which the status of a migration is polled.
 const ProgressInterval = 200 * time.Millisecond

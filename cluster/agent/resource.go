@@ -29,10 +29,10 @@ var (
 	_ Runner = filesystem.Filesystem{}
 	_ Runner = name.Name{}
 	_ Runner = share.Share{}
-	_ Runner = held{}
+	_ Runner = addressRunner{}
 	_ Runner = OwnLUN{}
-	_ Runner = kept{}
-	_ Runner = impossible{}
+	_ Runner = internalName{}
+	_ Runner = unsupportedRunner{}
 )
 
 // Runner implements Services.
@@ -40,20 +40,20 @@ func (r *roles) Runner(group string, res *pb.Resource, all []*pb.Resource, nodeE
 	set := res.Settings
 	switch {
 	case res.Type == resources.TypeAddress:
-		return held{a: r.a, ip: set["ip"], nodeEpoch: nodeEpoch}
+		return addressRunner{a: r.a, ip: set["ip"], nodeEpoch: nodeEpoch}
 	case res.Type == resources.TypeName && set["server"] == "":
-		return kept{a: r.a, addresses: cluster.AddressesOf(res, all)}
+		return internalName{a: r.a, addresses: cluster.AddressesOf(res, all)}
 	case res.Type == resources.TypeName:
-		return registered(res, cluster.AddressesOf(res, all))
+		return dnsName(res, cluster.AddressesOf(res, all))
 	case res.Type == resources.TypeDisk && set["lun"] != "":
 		return OwnLUN{A: r.a, Group: group, Res: res, NodeEpoch: nodeEpoch}
 	case res.Type == resources.TypeDisk:
 		return filesystem.Filesystem{Image: r.a.ImageOf(group, res), Mount: set["mount"]}
 	case res.Type == resources.TypeShare:
-		clients, _ := resources.ShareClients(set["clients"]) // checked when it was set
+		clients, _ := resources.ShareClients(set["clients"]) // validated when it was set
 		return share.Share{Server: share.Local(), Path: set["path"], Clients: clients, Options: cmp.Or(set["options"], resources.ShareOptions)}
 	case r.Err != nil:
-		return impossible{r.Err}
+		return unsupportedRunner{r.Err}
 	case res.Type == resources.TypeService && set["unit"] != "":
 		return service.Unit{Host: r.Host, Group: group, Resource: res.Name, Name: set["unit"], CheckWith: set["check"]}
 	case res.Type == resources.TypeService:
@@ -61,26 +61,27 @@ func (r *roles) Runner(group string, res *pb.Resource, all []*pb.Resource, nodeE
 	case res.Type == resources.TypeOCF:
 		return OcfAgent(r.Host, group, res)
 	}
-	return impossible{fmt.Errorf("this version of Quorate does not support resources of type %s", res.Type)}
+	return unsupportedRunner{fmt.Errorf("this version of Quorate does not support resources of type %s", res.Type)}
 }
 
-// registered is a name in DNS for these addresses.
-func registered(res *pb.Resource, addresses []string) name.Name {
+// dnsName returns the runner that registers these addresses in DNS.
+func dnsName(res *pb.Resource, addresses []string) name.Name {
 	out := name.Name{Host: res.Settings["host"], Zone: res.Settings["zone"], Server: res.Settings["server"], Key: res.Settings["key"]}
 	for _, text := range addresses {
-		if a, err := netip.ParseAddr(text); err == nil { // checked when it was set
+		if a, err := netip.ParseAddr(text); err == nil { // validated when it was set
 			out.Addresses = append(out.Addresses, a)
 		}
 	}
 	return out
 }
 
-// ImageOf is where a group's disk lies on its volume.
+// ImageOf returns the path of the image file of a group's disk.
 func (a *Agent) ImageOf(group string, res *pb.Resource) string {
 	return filepath.Join(a.Server.Opt.StorageDir, res.Settings["volume"], group, res.Name+".img")
 }
 
-// OcfAgent is an OCF agent with its parameters: all settings but its name and how thorough it is.
+// OcfAgent returns the runner of an OCF resource. All settings except the agent's name and the check level
+// become parameters.
 func OcfAgent(h service.Host, group string, res *pb.Resource) service.Agent {
 	out := service.Agent{Host: h, Group: group, Resource: res.Name, Name: res.Settings["agent"], Parameters: maps.Clone(res.Settings), CheckLevel: res.Settings[service.CheckLevelSetting]}
 	delete(out.Parameters, "agent")
@@ -88,8 +89,8 @@ func OcfAgent(h service.Host, group string, res *pb.Resource) service.Agent {
 	return out
 }
 
-// recurring tells an OCF agent how often a step is done, where it is one that is done again and again.
-func recurring(it Runner, res *pb.Resource, op resources.Op) Runner {
+// withInterval sets the monitor interval of an OCF agent for a recurring operation.
+func withInterval(it Runner, res *pb.Resource, op resources.Op) Runner {
 	agent, is := it.(service.Agent)
 	if !is {
 		return it
@@ -103,25 +104,25 @@ func recurring(it Runner, res *pb.Resource, op resources.Op) Runner {
 	return agent
 }
 
-// impossible is a resource that cannot run here.
-type impossible struct{ why error }
+// unsupportedRunner stands for a resource that cannot run on this node.
+type unsupportedRunner struct{ why error }
 
-func (i impossible) Start(context.Context) error { return i.why }
+func (i unsupportedRunner) Start(context.Context) error { return i.why }
 
-func (i impossible) Stop(context.Context) error { return nil }
+func (i unsupportedRunner) Stop(context.Context) error { return nil }
 
-func (i impossible) Force(context.Context) error { return nil }
+func (i unsupportedRunner) Force(context.Context) error { return nil }
 
-func (i impossible) Check(context.Context, bool) (bool, error) { return false, nil }
+func (i unsupportedRunner) Check(context.Context, bool) (bool, error) { return false, nil }
 
-// held is an address that noded has on an interface of this node's.
-type held struct {
+// addressRunner runs an IP address resource, which noded configures on an interface of this node.
+type addressRunner struct {
 	a         *Agent
 	ip        string
 	nodeEpoch uint64
 }
 
-func (h held) Start(ctx context.Context) error {
+func (h addressRunner) Start(ctx context.Context) error {
 	var subnet string
 	var silenced []string
 	h.a.DB.View(func(s *pb.State) { subnet, silenced = cluster.SubnetOf(s, h.ip), cluster.SilencedMACs(s) })
@@ -129,15 +130,15 @@ func (h held) Start(ctx context.Context) error {
 	return Plain(err)
 }
 
-func (h held) Stop(ctx context.Context) error {
+func (h addressRunner) Stop(ctx context.Context) error {
 	_, err := h.a.Keeper.DropAddress(ctx, connect.NewRequest(&keeperpb.DropAddressRequest{Address: h.ip}))
 	return Plain(err)
 }
 
-func (h held) Force(ctx context.Context) error { return h.Stop(ctx) }
+func (h addressRunner) Force(ctx context.Context) error { return h.Stop(ctx) }
 
-// Check finds an address that is there and that no other node reaches not to work.
-func (h held) Check(ctx context.Context, _ bool) (bool, error) {
+// Check reports a failure if the address is configured but no other node can reach it.
+func (h addressRunner) Check(ctx context.Context, _ bool) (bool, error) {
 	st, err := h.a.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 	if err != nil {
 		return true, Plain(err)
@@ -153,7 +154,7 @@ func (h held) Check(ctx context.Context, _ bool) (bool, error) {
 	return true, nil
 }
 
-// Plain is what noded said, without the words of the protocol.
+// Plain returns noded's error message without the RPC error code.
 func Plain(err error) error {
 	var said *connect.Error
 	if errors.As(err, &said) {
@@ -162,22 +163,22 @@ func Plain(err error) error {
 	return err
 }
 
-// kept is a name that the cluster alone knows, by its database: it is wherever one of its
-// addresses is, and there is nothing to do for it.
-type kept struct {
+// internalName is a name resource that exists only in the cluster's database. It runs wherever one of its
+// addresses does, and needs no action.
+type internalName struct {
 	a         *Agent
 	addresses []string
 }
 
-func (k kept) Start(context.Context) error { return nil }
+func (k internalName) Start(context.Context) error { return nil }
 
-func (k kept) Stop(context.Context) error { return nil }
+func (k internalName) Stop(context.Context) error { return nil }
 
-func (k kept) Force(context.Context) error { return nil }
+func (k internalName) Force(context.Context) error { return nil }
 
-func (k kept) Check(ctx context.Context, quick bool) (bool, error) {
+func (k internalName) Check(ctx context.Context, quick bool) (bool, error) {
 	for _, ip := range k.addresses {
-		if is, _ := (held{a: k.a, ip: ip}).Check(ctx, quick); is { // how that does is told of the address
+		if is, _ := (addressRunner{a: k.a, ip: ip}).Check(ctx, quick); is { // the address resource reports its own health
 			return true, nil
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"quorate/resources/service"
 )
 
-// holdingKeeper has addresses, and answers nothing else.
+// holdingKeeper is a fake noded that only reports its addresses.
 type holdingKeeper struct {
 	keepertest.Silent
 	addresses []string
@@ -27,8 +27,8 @@ func (k *holdingKeeper) Status(context.Context, *connect.Request[keeperpb.Status
 	return connect.NewResponse(&keeperpb.StatusResponse{Addresses: k.addresses}), nil
 }
 
-// TestNameWithoutAServerIsWhereItsAddressIs: it runs here while one of its addresses is here,
-// and needs nothing to be done for it.
+// TestNameWithoutAServerIsWhereItsAddressIs checks that a name without a DNS server runs on the node that has
+// one of its addresses, and needs no action.
 func TestNameWithoutAServerIsWhereItsAddressIs(t *testing.T) {
 	k := &holdingKeeper{addresses: []string{"192.0.2.1"}}
 	r := &roles{a: &Agent{Config: Config{ID: &trust.Identity{NodeID: 1}, DB: replica.New()}, Keeper: k}}
@@ -53,9 +53,9 @@ func TestNameWithoutAServerIsWhereItsAddressIs(t *testing.T) {
 	is(true)
 }
 
-// TestOCFAgentIsToldHowOftenItIsChecked, and how thoroughly where that is set; the setting is no
-// parameter of the agent's.
-func TestOCFAgentIsToldHowOftenItIsChecked(t *testing.T) {
+// TestOCFAgentGetsMonitorInterval checks that an OCF agent gets its monitor interval and check level, and
+// that the check level is not passed as a parameter.
+func TestOCFAgentGetsMonitorInterval(t *testing.T) {
 	res := &pb.Resource{
 		Name: "db", Type: resources.TypeOCF, Settings: map[string]string{"agent": "heartbeat:pgsql", "pgport": "5433", "OCF_CHECK_LEVEL": "10"},
 		Policy: &pb.ResourcePolicy{IsAliveMs: 90_000},
@@ -63,9 +63,9 @@ func TestOCFAgentIsToldHowOftenItIsChecked(t *testing.T) {
 	for op, want := range map[resources.Op]time.Duration{
 		resources.Probe: 0, resources.Start: 0, resources.Stop: 0, resources.Force: 0, resources.LooksAlive: cluster.LooksAlive, resources.IsAlive: 90 * time.Second,
 	} {
-		agent := recurring((&roles{}).Runner("shop", res, nil, 1), res, op).(service.Agent)
+		agent := withInterval((&roles{}).Runner("shop", res, nil, 1), res, op).(service.Agent)
 		if agent.Interval != want || agent.CheckLevel != "10" || len(agent.Parameters) != 1 || agent.Parameters["pgport"] != "5433" {
-			t.Errorf("%s: %+v", op, agent)
+			t.Errorf("OCF agent for %s = %+v, want interval %v, check level 10 and only the parameter pgport", op, agent, want)
 		}
 	}
 }

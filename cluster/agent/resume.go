@@ -9,31 +9,31 @@ import (
 	"quorate/cluster/replica"
 )
 
-// A machine that QEMU has paused since its disk failed is let run again when its volume answers.
-// Where the disk fails again at once, the machine stays paused for the database: it would else come
-// and go in the events several times a second.
+// A VM that QEMU paused because of a disk error is resumed when its volume responds. If the disk fails again
+// immediately, the database keeps showing the VM as paused. Otherwise the VM would cause several events per
+// second.
 const (
-	// resumeWatch is for how long a machine must run until its disk counts as well.
+	// resumeWatch is how long a VM must run before its disk is considered healthy.
 	resumeWatch = time.Second
-	resumeLook  = 100 * time.Millisecond
-	// resumeFirst is how long a machine whose disk has failed again stays paused. It is doubled
-	// each time, up to resumeLast.
+	resumePoll  = 100 * time.Millisecond
+	// resumeFirst is how long a VM stays paused after its disk has failed again. The delay doubles each time,
+	// up to resumeLast.
 	resumeFirst, resumeLast = 2 * time.Second, time.Minute
 )
 
-// retry is when something that has failed is tried again.
+// retry holds the time and the back-off of the next attempt.
 type retry struct {
 	at   time.Time
 	wait time.Duration
 }
 
-// failed is the next attempt after one that failed.
+// failed schedules the next attempt after a failure.
 func (r retry) failed(now time.Time) retry {
 	wait := min(max(2*r.wait, resumeFirst), resumeLast)
 	return retry{now.Add(wait), wait}
 }
 
-// resume lets a machine run on whose disk failed.
+// resume resumes a VM that was paused by a disk error.
 func (a *Agent) resume(ctx context.Context, name string) error {
 	mc := a.Machine(name)
 	a.mu.Lock()
@@ -42,9 +42,9 @@ func (a *Agent) resume(ctx context.Context, name string) error {
 	if mc == nil || a.now().Before(last.at) {
 		return &replica.RefusedError{Result: &pb.Result{Message: name + " stays paused for now, because its disk has just failed again"}}
 	}
-	err := a.runsOn(ctx, mc)
+	err := a.resumeAndWatch(ctx, mc)
 	if err == nil {
-		a.guests.clockStood(mc)
+		a.guests.markClockLate(mc)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -54,13 +54,13 @@ func (a *Agent) resume(ctx context.Context, name string) error {
 	return err
 }
 
-// runsOn lets a machine run, and returns an error where it does not for resumeWatch.
-func (a *Agent) runsOn(ctx context.Context, mc Machine) error {
+// resumeAndWatch resumes a VM, and returns an error unless it keeps running for resumeWatch.
+func (a *Agent) resumeAndWatch(ctx context.Context, mc Machine) error {
 	if err := mc.Cont(ctx); err != nil {
 		return err
 	}
 	for until := a.now().Add(resumeWatch); a.now().Before(until); {
-		if err := a.sleep(ctx, resumeLook); err != nil {
+		if err := a.sleep(ctx, resumePoll); err != nil {
 			return err
 		}
 		st, err := mc.Status(ctx)

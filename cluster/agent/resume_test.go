@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestMachineWhoseDiskFailsStaysPausedForLonger: each attempt that fails doubles the wait, up to a
-// bound.
+// TestMachineWhoseDiskFailsStaysPausedForLonger checks that each failed resume doubles the delay, up to a
+// limit.
 func TestMachineWhoseDiskFailsStaysPausedForLonger(t *testing.T) {
 	now := time.Unix(0, 0)
 	var r retry
@@ -19,6 +19,6 @@ func TestMachineWhoseDiskFailsStaysPausedForLonger(t *testing.T) {
 		r = r.failed(now)
 	}
 	if r.wait != resumeLast {
-		t.Fatalf("%+v", r)
+		t.Fatalf("retry after 10 more failures = %+v, want a delay of %v", r, resumeLast)
 	}
 }

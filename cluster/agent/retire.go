@@ -22,6 +22,6 @@ func (a *Agent) Retire(ctx context.Context) error {
 	if !shutsDown() || !a.Current() || !shutsDown() {
 		return nil
 	}
-	a.retired.Store(true) // or the node would come up again as soon as it is down
-	return a.reportStopped(ctx, epoch, "it shuts down, and stopped everything")
+	a.retired.Store(true) // otherwise the node would come up again as soon as it is down
+	return a.reportStopped(ctx, epoch, "it is shutting down, and stopped everything")
 }

@@ -19,25 +19,25 @@ import (
 	"quorate/resources/service"
 )
 
-// roles are the groups of resources on this node. What is done with them is decided by
-// resources.Role; here it is carried out, and said what came of it.
+// roles runs the resource groups on this node. resources.Role decides the steps; this type executes them and
+// reports the results.
 type roles struct {
 	a    *Agent
 	Host service.Host
-	Err  error // why no services run here
+	Err  error // why this node cannot run services
 
 	mu  sync.Mutex
 	all map[string]*role // by the group's name
 }
 
-// role is one that this node owns.
+// role is a resource group that this node owns.
 type role struct {
 	name      string
 	machine   *resources.Role
 	resources []*pb.Resource
-	// NodeEpoch is the node's by which it was told to run.
+	// nodeEpoch is the node's epoch in which the group's start was committed.
 	nodeEpoch uint64
-	// cancel gives up the starts that are under way, by resource.
+	// cancel cancels the steps in progress, by resource.
 	cancel map[string]context.CancelFunc
 }
 
@@ -49,9 +49,9 @@ func (r *roles) Populated() ([]string, error) { return r.Host.Populated() }
 // End implements Services.
 func (r *roles) End(ctx context.Context, group string) error { return r.Host.End(ctx, group) }
 
-// look goes on with the roles that the node owns, and says how they stand. Of a role in
-// unknown it is not known yet what runs. Without a lease nothing is begun.
-func (r *roles) look(l cluster.Local) (seen map[string]cluster.LocalMachine, unknown []string) {
+// poll advances the groups that the node owns, and returns their status. unknown lists the groups whose
+// status is not known yet. No step starts without a lease.
+func (r *roles) poll(l cluster.Local) (seen map[string]cluster.LocalMachine, unknown []string) {
 	var owned []*pb.Group
 	elsewhere := map[string]bool{}
 	r.a.DB.Read(func(d *cluster.Database) {
@@ -69,11 +69,11 @@ func (r *roles) look(l cluster.Local) (seen map[string]cluster.LocalMachine, unk
 	mine := map[string]bool{}
 	for _, g := range owned {
 		mine[g.Name] = true
-		one := r.known(g, l.Node)
+		one := r.syncGroup(g, l.Node)
 		one.machine.Elsewhere(elsewhere[g.Name])
 		if l.Lease {
 			for _, s := range one.machine.Next(now) {
-				r.begin(one, s)
+				r.startStep(one, s)
 			}
 		}
 		if !one.machine.State(now).Known {
@@ -85,7 +85,7 @@ func (r *roles) look(l cluster.Local) (seen map[string]cluster.LocalMachine, unk
 			continue
 		}
 		if st := g.Status; local.Ended != "" && st.GetState() == pb.GroupState_GROUP_STATE_FAILED && st.Epoch == g.Epoch && st.Node == l.Node {
-			delete(r.all, g.Name) // it was said: what is next begins anew
+			delete(r.all, g.Name) // the failure is committed, so the next attempt starts from scratch
 			continue
 		}
 		seen[g.Name] = cluster.LocalMachine{Running: true, Role: local}
@@ -103,8 +103,8 @@ func (r *roles) look(l cluster.Local) (seen map[string]cluster.LocalMachine, unk
 	return seen, unknown
 }
 
-// suspect has disks that have failed looked at at once.
-func (r *roles) suspect(disks []*keeperpb.DiskStatus) {
+// checkFailedDisks triggers an immediate health check of the disks for which noded reports a fault.
+func (r *roles) checkFailedDisks(disks []*keeperpb.DiskStatus) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, d := range disks {
@@ -115,8 +115,8 @@ func (r *roles) suspect(disks []*keeperpb.DiskStatus) {
 	}
 }
 
-// known is a role with its resources as they are now; mu is held.
-func (r *roles) known(g *pb.Group, node uint64) *role {
+// syncGroup returns the state of a group, updated with its current resources. The caller holds mu.
+func (r *roles) syncGroup(g *pb.Group, node uint64) *role {
 	one := r.all[g.Name]
 	isNew := one == nil
 	if isNew {
@@ -141,25 +141,26 @@ func (r *roles) known(g *pb.Group, node uint64) *role {
 	return one
 }
 
-// begin carries a step out, and says what came of it when it is over; mu is held.
-func (r *roles) begin(one *role, s resources.Step) {
+// startStep executes a step in the background, and reports its result to the state machine. The caller holds
+// mu.
+func (r *roles) startStep(one *role, s resources.Step) {
 	if s.Op == resources.Cancel {
 		one.cancel[s.Resource]()
 		return
 	}
 	i := slices.IndexFunc(one.resources, func(res *pb.Resource) bool { return res.Name == s.Resource })
 	res, nodeEpoch := one.resources[i], one.nodeEpoch
-	it := recurring(r.a.World.Services.Runner(one.name, res, one.resources, nodeEpoch), res, s.Op)
+	it := withInterval(r.a.World.Services.Runner(one.name, res, one.resources, nodeEpoch), res, s.Op)
 	ctx, cancel := r.a.within(r.a.Ctx, cluster.TimeoutOf(res))
 	one.cancel[s.Resource] = cancel
-	r.a.beside(func() { // nobody waits for it: it may wait for a disk that does not answer
+	r.a.spawn(func() { // not waited for, because the step may block on an unresponsive disk
 		defer cancel()
-		runs, err := r.carryOut(ctx, s.Op, it, nodeEpoch)
+		runs, err := r.execute(ctx, s.Op, it, nodeEpoch)
 		if r.a.Ctx.Err() != nil {
-			return // the next clusterd looks
+			return // the next clusterd checks the resource
 		}
 		if err != nil {
-			r.a.Log.Warn("not so", zap.String("group", one.name), zap.String("resource", s.Resource), zap.String("op", string(s.Op)), zap.Error(err))
+			r.a.Log.Warn("resource operation failed", zap.String("group", one.name), zap.String("resource", s.Resource), zap.String("op", string(s.Op)), zap.Error(err))
 		}
 		r.mu.Lock()
 		one.machine.Done(s, runs, err, r.a.now())
@@ -170,8 +171,8 @@ func (r *roles) begin(one *role, s resources.Step) {
 	})
 }
 
-// carryOut does one thing with a resource.
-func (r *roles) carryOut(ctx context.Context, op resources.Op, it Runner, nodeEpoch uint64) (runs bool, err error) {
+// execute performs one operation on a resource.
+func (r *roles) execute(ctx context.Context, op resources.Op, it Runner, nodeEpoch uint64) (runs bool, err error) {
 	switch op {
 	case resources.Start:
 		return true, r.start(ctx, it, nodeEpoch)
@@ -183,10 +184,10 @@ func (r *roles) carryOut(ctx context.Context, op resources.Op, it Runner, nodeEp
 	return it.Check(ctx, op == resources.LooksAlive)
 }
 
-// start starts a resource while noded keeps the node's epoch; it is ended again where that
-// was over before it ran.
+// start starts a resource while noded holds the node's epoch. If the epoch ends during the start, the
+// resource is killed.
 func (r *roles) start(ctx context.Context, it Runner, nodeEpoch uint64) error {
-	defer r.a.starting.begin(nodeEpoch, func() {})() // forget cancels it
+	defer r.a.starting.begin(nodeEpoch, func() {})() // forget cancels the start
 	if err := r.a.keeps(ctx, nodeEpoch); err != nil {
 		return err
 	}
@@ -199,17 +200,17 @@ func (r *roles) start(ctx context.Context, it Runner, nodeEpoch uint64) error {
 	return nil
 }
 
-// run tells a role to run, as was committed by this epoch of the node.
+// run starts a group whose start was committed in the given epoch of the node.
 func (r *roles) run(name string, nodeEpoch uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if one := r.all[name]; one != nil { // else it is another node's by now
+	if one := r.all[name]; one != nil { // otherwise the group has moved to another node
 		one.nodeEpoch = nodeEpoch
 		one.machine.Want(true)
 	}
 }
 
-// stop tells a role to stop; it is seen when it has. It returns false where there is none.
+// stop asks a group to stop; a later poll sees the result. It returns false if this node has no such group.
 func (r *roles) stop(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -220,7 +221,7 @@ func (r *roles) stop(name string) bool {
 	return one != nil
 }
 
-// forget gives up whatever is under way: noded has ended it all, or is about to.
+// forget cancels all steps in progress and drops all groups, because noded has stopped them or is about to.
 func (r *roles) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -233,14 +234,14 @@ func (r *roles) forget() {
 	}
 }
 
-// IsRole tells whether a group is one of resources.
+// IsRole reports whether a group is a resource group rather than a VM.
 func (a *Agent) IsRole(group string) (is bool) {
 	a.DB.View(func(s *pb.State) { is = s.Groups[group].GetType() == cluster.TypeRole })
 	return is
 }
 
-// startRole commits that a role runs here, which is what authorises it, and tells it to. One
-// that was found running when clusterd started stays what it is to everybody.
+// startRole commits that a group runs on this node, which authorizes the start, and starts the group. A group
+// that was already online when clusterd started keeps its reported status.
 func (a *Agent) startRole(ctx context.Context, act cluster.StartMachine) error {
 	cmd := a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_STARTING, "")
 	a.DB.View(func(s *pb.State) {

@@ -21,7 +21,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// auditEvery is how often the machines that run here are compared with their files and their claimed identities.
+// auditEvery is the interval at which running VMs are compared with their files and their claimed identities.
 const auditEvery = 2 * time.Second
 
 func identityOf(s vm.Settings) *pb.MachineIdentity {
@@ -35,8 +35,8 @@ func identityOf(s vm.Settings) *pb.MachineIdentity {
 	return id
 }
 
-// ClaimIdentity makes the UUID and the MAC addresses in some settings those of a machine of this node. It
-// fails while another machine runs with one of them. A start calls it after it was committed.
+// ClaimIdentity claims the UUID and the MAC addresses in s for a VM on this node. It fails while another VM
+// runs with one of them. It is called after a start has been committed.
 func (a *Agent) ClaimIdentity(ctx context.Context, name string, s vm.Settings) error {
 	claim := &pb.GroupIdentify{Name: name, Identity: identityOf(s)}
 	a.DB.View(func(s *pb.State) {
@@ -49,32 +49,33 @@ func (a *Agent) ClaimIdentity(ctx context.Context, name string, s vm.Settings) e
 	}
 	_, err := a.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupIdentify{GroupIdentify: claim}})
 	if replica.IsRefused(err) {
-		return errors.New(err.Error()) // it is a failure of the start, unlike other refusals
+		return errors.New(err.Error()) // unlike other refusals, this one fails the start
 	}
 	return err
 }
 
-// RunsWithIdentityOf returns a machine other than name that runs with the UUID or a MAC address in some
-// settings, and which of these.
+// RunsWithIdentityOf returns another running VM that has the UUID or a MAC address in settings, and the
+// shared value.
 func (a *Agent) RunsWithIdentityOf(name string, settings vm.Settings) (other, shared string) {
 	a.DB.View(func(s *pb.State) { other, shared = cluster.IdentityUser(s, name, identityOf(settings)) })
 	return other, shared
 }
 
-// audit is what is remembered of a machine between two polls.
+// audit holds the state of a VM's audit between two polls.
 type audit struct {
-	// busy is held by the one goroutine that examines the machine, which may hang with its volume. It guards the rest.
+	// busy is held by the goroutine that examines the VM, which may hang on the volume. It guards the other
+	// fields.
 	busy sync.Mutex
 	pid  int
-	// open are the disks that the process was seen to have open, by their paths.
+	// open holds the disks that the process was seen to have open, by path.
 	open map[string]os.FileInfo
-	// suspected are the files that were lost at the last poll. A merge or a storage move may replace a file
-	// during one poll, so only what two polls have seen is reported.
+	// suspected holds the files that were missing at the last poll. A merge or a storage move may replace a
+	// file during a poll, so only files missing at two polls are reported.
 	suspected []string
 }
 
-// auditMachines reports deleted files of the machines that run here, and keeps their identities current,
-// until the agent ends.
+// auditMachines reports deleted files of the running VMs, and keeps their identities current, until the agent
+// stops.
 func (a *Agent) auditMachines() {
 	audits := map[string]*audit{}
 	for a.sleep(a.Ctx, auditEvery) == nil {
@@ -115,7 +116,7 @@ func (a *Agent) auditMachine(g *pb.Group, au *audit) error {
 		}
 		folder := a.Folder(g.Volume, g.Folder)
 		now := au.lostFiles(mc.PID(), mc.Settings(), folder)
-		if len(now) > 0 { // the record may have a disk that QEMU has released, or has not got yet
+		if len(now) > 0 { // the recorded settings may list a disk that QEMU has released or not opened yet
 			ctx, cancel := a.within(a.Ctx, qmpTimeout)
 			defer cancel()
 			if s, err := mc.Now(ctx); err == nil {
@@ -134,7 +135,7 @@ func (a *Agent) auditMachine(g *pb.Group, au *audit) error {
 	return err
 }
 
-// runsUndisturbed reports whether a machine runs on a volume that answers, and nothing changes its files.
+// runsUndisturbed reports whether a VM runs on a responsive volume and no action is changing its files.
 func (a *Agent) runsUndisturbed(name string) (is bool) {
 	if a.Busy.Has(cluster.StartMachine{Group: name}.Lane()) || a.Busy.Has(cluster.TendCheckpoints{Group: name}.Lane()) {
 		return false
@@ -162,8 +163,8 @@ func (a *Agent) refreshIdentity(name string, running vm.Settings) error {
 	return a.ClaimIdentity(a.Ctx, name, running)
 }
 
-// lostFiles returns the paths that do not lead to the files of a running machine any more: only that of
-// its directory if all of it is gone.
+// lostFiles returns the paths that no longer refer to the files of a running VM. If the whole directory is
+// gone, it returns only the directory.
 func (au *audit) lostFiles(pid int, s vm.Settings, folder string) (lost []string) {
 	if au.pid != pid {
 		au.pid, au.open = pid, map[string]os.FileInfo{}
@@ -190,7 +191,7 @@ func (au *audit) lostFiles(pid int, s vm.Settings, folder string) (lost []string
 	return lost
 }
 
-// hasOpen reports whether the process has the file that a path leads to now, or whether that is unknown.
+// hasOpen reports whether the process has the file at path open. It also returns true if that is unknown.
 func (au *audit) hasOpen(path string, file os.FileInfo) bool {
 	if os.SameFile(au.open[path], file) {
 		return true

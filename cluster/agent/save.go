@@ -24,12 +24,12 @@ import (
 	"quorate/resources/vm/overlay"
 )
 
-// StateTimeout is how long saving a machine, or loading its state, may take.
+// StateTimeout is the timeout for saving or loading a VM's state.
 const StateTimeout = 30 * time.Minute
 
-// save writes a machine's state to its volume and commits that, in this order: the
-// machine stands still; the file is durable; the commit; the end of the process. Where
-// the commit's outcome is not known the process stands still until it is (RecoverMachine).
+// save writes a VM's state to its volume. The order is: pause the VM, make the file durable, commit, kill the
+// process. If the outcome of the commit is unknown, the process stays paused until RecoverMachine resolves
+// it.
 func (a *Agent) save(ctx context.Context, act cluster.SaveMachine) error {
 	ctx, cancel := a.within(ctx, StateTimeout)
 	defer cancel()
@@ -42,7 +42,7 @@ func (a *Agent) save(ctx context.Context, act cluster.SaveMachine) error {
 		return err
 	}
 	if g.Saving.GetId() != act.Save || g.Epoch != act.Epoch || g.Owner != a.ID.NodeID {
-		return nil // this replica was behind
+		return nil // the local replica was stale
 	}
 	if _, err := a.Storage.settle(ctx, act.Group); err != nil {
 		return err
@@ -52,26 +52,25 @@ func (a *Agent) save(ctx context.Context, act cluster.SaveMachine) error {
 	began := a.now()
 	if g.Saving.To != 0 {
 		q := a.NewQuick(act.Group, act.Save, a.ID.NodeID, g.Saving.To)
-		a.beside(func() { a.Moves.follow(q, path) })
+		a.spawn(func() { a.Moves.followQuick(q, path) })
 	}
-	cmd, err := a.write(ctx, mc, act, g.Saving.To, folder, path)
+	cmd, err := a.writeState(ctx, mc, act, g.Saving.To, folder, path)
 	if err != nil {
-		return a.runOn(ctx, mc, act, err)
+		return a.abortSave(ctx, mc, act, err)
 	}
 	_, err = a.Propose(ctx, cmd)
 	switch {
 	case replica.IsRefused(err):
-		return a.runOn(ctx, mc, act, errors.Join(err, a.World.Machines.RemoveState(path)))
+		return a.abortSave(ctx, mc, act, errors.Join(err, a.World.Machines.RemoveState(path)))
 	case err != nil:
 		return fmt.Errorf("save %s: %w", act.Group, err)
 	}
-	a.Log.Info("machine saved", zap.String("name", act.Group), zap.Uint64("save", act.Save), zap.Int64("bytes", cmd.GetGroupSaved().Size), zap.Duration("took", a.since(began)))
+	a.Log.Info("VM saved", zap.String("name", act.Group), zap.Uint64("save", act.Save), zap.Int64("bytes", cmd.GetGroupSaved().Size), zap.Duration("took", a.since(began)))
 	return mc.Kill(ctx)
 }
 
-// write makes a state's file, and the command that says that it is there. Where it fails
-// there is none.
-func (a *Agent) write(ctx context.Context, mc Machine, act cluster.SaveMachine, to uint64, folder, path string) (*pb.Command, error) {
+// writeState writes a state file, and returns the command that records it. On failure no file remains.
+func (a *Agent) writeState(ctx context.Context, mc Machine, act cluster.SaveMachine, to uint64, folder, path string) (*pb.Command, error) {
 	a.clearStates(folder, act.Group)
 	settings, err := mc.Now(ctx)
 	if err != nil {
@@ -90,19 +89,19 @@ func (a *Agent) write(ctx context.Context, mc Machine, act cluster.SaveMachine, 
 			return nil, errors.New(strings.Join(bad, "; "))
 		}
 	}
-	if err := a.roomFor(folder, act.Volume, settings.MemoryMiB); err != nil {
+	if err := a.checkStateSpace(folder, act.Volume, settings.MemoryMiB); err != nil {
 		return nil, err
 	}
 	wctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	a.beside(func() { a.watchSave(wctx, cancel, act) })
+	a.spawn(func() { a.watchSave(wctx, cancel, act) })
 	hold.At(wctx, "save", act.Group)
 	info, err := mc.Save(wctx, path)
 	switch {
 	case wctx.Err() != nil && ctx.Err() == nil:
 		return nil, context.Cause(wctx)
 	case errors.Is(err, unix.ENOSPC):
-		return nil, fmt.Errorf("%s became full: the memory needs up to %d MiB, and the volume is used by others too: %w", act.Volume, settings.MemoryMiB, err)
+		return nil, fmt.Errorf("%s ran out of space: the VM's memory needs up to %d MiB, and the volume has other users too: %w", act.Volume, settings.MemoryMiB, err)
 	case err != nil:
 		return nil, err
 	}
@@ -111,7 +110,7 @@ func (a *Agent) write(ctx context.Context, mc Machine, act cluster.SaveMachine, 
 	}}}, nil
 }
 
-// watchSave ends a save that is not wanted any more.
+// watchSave aborts a save that has been cancelled in the database.
 func (a *Agent) watchSave(ctx context.Context, cancel context.CancelCauseFunc, act cluster.SaveMachine) {
 	for {
 		next := a.DB.Next()
@@ -131,13 +130,13 @@ func (a *Agent) watchSave(ctx context.Context, cancel context.CancelCauseFunc, a
 	}
 }
 
-// roomFor tells whether a state surely finds room beside a machine: it is as large as the
-// memory that the guest has used, which nobody knows before, and must not take from the
-// machines' disks what they are about to use.
-func (a *Agent) roomFor(folder, volume string, memoryMiB int64) error {
+// checkStateSpace checks that a VM's volume has space for its whole memory. The state is as large as the
+// memory that the guest has used, which is not known in advance, and it must not take space that the VMs'
+// disks are about to need.
+func (a *Agent) checkStateSpace(folder, volume string, memoryMiB int64) error {
 	free, err := a.World.Machines.Room(folder)
 	if err != nil {
-		return fmt.Errorf("find out how much space there is for its state: %w", err)
+		return fmt.Errorf("determine the free space for the VM's state: %w", err)
 	}
 	if free < memoryMiB {
 		return fmt.Errorf("%s has too little space: the state can be as large as the memory, %d MiB, and %d MiB are free", volume, memoryMiB, free)
@@ -145,14 +144,13 @@ func (a *Agent) roomFor(folder, volume string, memoryMiB int64) error {
 	return nil
 }
 
-// runOn calls a save off that came to nothing, and lets the machine run on. Where it does
-// not succeed RecoverMachine does.
-func (a *Agent) runOn(ctx context.Context, mc Machine, act cluster.SaveMachine, why error) error {
+// abortSave commits the end of a failed save, and resumes the VM. If that fails, RecoverMachine takes over.
+func (a *Agent) abortSave(ctx context.Context, mc Machine, act cluster.SaveMachine, why error) error {
 	ctx = context.WithoutCancel(ctx)
 	if _, err := a.Propose(ctx, cluster.EndSave(act.Group, act.Save, why.Error())); err != nil && !replica.IsRefused(err) {
 		return errors.Join(why, err)
 	}
-	// It is over, and so nothing can come of it any more; unless something has.
+	// The save can no longer be committed, but it may have been committed already.
 	g, err := a.GroupNow(ctx, act.Group)
 	if err != nil {
 		return errors.Join(why, err)
@@ -163,10 +161,9 @@ func (a *Agent) runOn(ctx context.Context, mc Machine, act cluster.SaveMachine, 
 	return errors.Join(fmt.Errorf("save %s: %w", act.Group, why), mc.Cont(ctx))
 }
 
-// restore makes a machine's process from its saved state and lets it run: it is loaded
-// and stands still; the commit that uses the state up; the file is removed; it runs. The
-// file goes first, so that no other incarnation of the cluster, which may not have the
-// commit, can go on from it when the disk has gone on.
+// restore resumes a VM from its saved state. The order is: load the state paused, commit that the state is
+// consumed, remove the file, run. The file is removed first so that another incarnation of the cluster, which
+// may lack the commit, cannot resume from the state after the disk has changed.
 func (a *Agent) restore(ctx context.Context, folder string, act cluster.StartMachine, attempt uint64) (Machine, error) {
 	var saved *pb.SavedState
 	var volume string
@@ -194,11 +191,11 @@ func (a *Agent) restore(ctx context.Context, folder string, act cluster.StartMac
 	defer end()
 	mc, err := a.World.Machines.Restore(loading, folder, path, vm.StateInfo{Size: saved.Size, CRC32C: saved.Crc32C})
 	if err != nil {
-		return nil, because(loading, err)
+		return nil, causeOr(loading, err)
 	}
 	err = a.keeps(ctx, act.NodeEpoch)
 	if err == nil {
-		err = a.useUp(ctx, act, attempt)
+		err = a.commitResume(ctx, act, attempt)
 	}
 	if err == nil {
 		err = a.World.Machines.UseUp(path)
@@ -209,20 +206,20 @@ func (a *Agent) restore(ctx context.Context, folder string, act cluster.StartMac
 	if err != nil {
 		return nil, errors.Join(err, mc.Kill(a.Ctx))
 	}
-	a.guests.clockStood(mc)
+	a.guests.markClockLate(mc)
 	if err := mc.Announce(ctx); err != nil {
-		a.Log.Warn("cannot announce the machine's new location to the network", zap.String("machine", act.Group), zap.Error(err))
+		a.Log.Warn("cannot announce the VM's new location to the network", zap.String("machine", act.Group), zap.Error(err))
 	}
 	return mc, nil
 }
 
-// errStartCancelled ends the loading of a saved state. The state is kept.
+// errStartCancelled aborts the loading of a saved state. The state is kept.
 var errStartCancelled = errors.New("its start was cancelled")
 
 // whileStartWanted returns a context that ends when a VM is no longer to be started.
 func (a *Agent) whileStartWanted(ctx context.Context, name string) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	a.beside(func() {
+	a.spawn(func() {
 		for ctx.Err() == nil {
 			next := a.DB.Next()
 			a.DB.View(func(s *pb.State) {
@@ -236,7 +233,7 @@ func (a *Agent) whileStartWanted(ctx context.Context, name string) (context.Cont
 	return ctx, func() { cancel(nil) }
 }
 
-// Unsuited says what stands against a saved machine's going on at a node.
+// Unsuited lists why a node cannot resume a saved VM.
 func (a *Agent) Unsuited(ctx context.Context, name, volume string, by *pb.SavedBy, node uint64) ([]string, error) {
 	var memory uint64
 	a.DB.View(func(s *pb.State) { memory = s.Groups[name].GetMemoryMib() })
@@ -256,7 +253,7 @@ func factsOfSave(by *pb.SavedBy) migration.NodeFacts {
 	})
 }
 
-// FactsAt are what a node is to a machine with such cards and processor.
+// FactsAt returns a node's migration facts for a VM with the given networks and CPU model.
 func (a *Agent) FactsAt(ctx context.Context, node uint64, ask *apipb.MigrationFactsRequest) (*apipb.MigrationFactsResponse, error) {
 	if node == a.ID.NodeID {
 		return a.MigrationFacts(ctx, ask)
@@ -275,8 +272,8 @@ func (a *Agent) FactsAt(ctx context.Context, node uint64, ask *apipb.MigrationFa
 	return there.Msg, nil
 }
 
-// useUp commits that a state is used up. It ends when the database has answered.
-func (a *Agent) useUp(ctx context.Context, act cluster.StartMachine, attempt uint64) error {
+// commitResume commits that a saved state is consumed. It retries until the outcome is known.
+func (a *Agent) commitResume(ctx context.Context, act cluster.StartMachine, attempt uint64) error {
 	cmd := &pb.Command{Kind: &pb.Command_GroupResume{GroupResume: &pb.GroupResume{
 		Name: act.Group, Id: act.Saved, Epoch: act.Epoch, NodeEpoch: act.NodeEpoch, Attempt: attempt,
 	}}}
@@ -287,13 +284,13 @@ func (a *Agent) useUp(ctx context.Context, act cluster.StartMachine, attempt uin
 	return err
 }
 
-// clearStates removes what crashed saves of a machine have left.
+// clearStates removes the files left by crashed saves of a VM.
 func (a *Agent) clearStates(folder, name string) {
 	a.ReportJob("removing old saved states of "+name, name, a.SweepStates(folder, name))
 }
 
-// SweepStates removes a machine's states but the one that the database has. What this
-// replica does not know yet it leaves.
+// SweepStates removes a VM's state files except the one recorded in the database. Files newer than the local
+// replica are kept.
 func (a *Agent) SweepStates(folder, name string) error {
 	var keep, last uint64
 	a.DB.View(func(s *pb.State) {

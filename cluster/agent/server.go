@@ -11,30 +11,30 @@ import (
 	"quorate/disk/san"
 )
 
-// Server is the server that clusterd runs on, whether that is in a cluster or not.
+// Server is the server that clusterd runs on, whether or not it is in a cluster.
 type Server struct {
 	Opt options.Node
 	SAN *san.San
 	Log *zap.Logger
-	// Replace, where it is set, puts something else in place of parts of the world that the agent has
-	// on a server. Tests run machines without QEMU by it.
+	// Replace, if set, replaces parts of the agent's default World. Tests use it to run VMs without QEMU.
 	Replace func(*World)
-	// current is the agent while this server is a member, else nil.
+	// current returns the agent while this server is a member, and nil otherwise.
 	current func() *Agent
 
-	cpu   processors
+	cpu   cpuCache
 	noded struct {
 		sync.Once
 		client keeperpbconnect.KeeperServiceClient
 	}
 }
 
-// NewServer makes one; current says which agent there is, or nil.
+// NewServer creates a Server. current returns the running agent, or nil.
 func NewServer(opt options.Node, s *san.San, current func() *Agent) *Server {
 	return &Server{Opt: opt, SAN: s, Log: opt.Log, current: current}
 }
 
-// Keeper is noded's API on this node. All share one client: each keeps connections open.
+// Keeper returns the client for the local noded. All callers share one client, because each client keeps
+// connections open.
 func (s *Server) Keeper() keeperpbconnect.KeeperServiceClient {
 	s.noded.Do(func() {
 		s.noded.client = keeperpbconnect.NewKeeperServiceClient(keeperHTTP(s.Opt.KeeperSocket()), "http://noded")
@@ -42,7 +42,7 @@ func (s *Server) Keeper() keeperpbconnect.KeeperServiceClient {
 	return s.noded.client
 }
 
-// Targets lists the targets that this node keeps, or a device of its kernel's.
+// Targets lists this node's configured SAN targets or, if device is set, that kernel block device.
 func (s *Server) Targets(ctx context.Context, device string) ([]san.Target, error) {
 	if device == "" {
 		return s.SAN.List(ctx)

@@ -8,8 +8,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// shutDowns are the machines whose last process here ended because the guest had shut down. It is called
-// before remember, which closes the handles of those that have ended.
+// shutDowns returns the VMs whose last process on this node exited because the guest shut down. Call it
+// before updateHandles, which closes the handles of exited processes.
 func (a *Agent) shutDowns(found []Machine) map[string]bool {
 	a.mu.Lock()
 	ended := maps.Clone(a.machines)
@@ -27,8 +27,8 @@ func (a *Agent) shutDowns(found []Machine) map[string]bool {
 	return maps.Clone(a.byGuest)
 }
 
-// reportShutdown says that the guest of a machine has shut down, and whether the machine stays off then.
+// reportShutdown commits that a guest has shut down, and whether its VM should stay off.
 func (a *Agent) reportShutdown(ctx context.Context, act cluster.ReportShutdown) error {
 	stays := a.settingsNow(ctx, act.Group).OnShutdown == vm.StayOff
-	return a.insist(ctx, cluster.GuestShutDown(act.Group, a.ID.NodeID, act.Epoch, stays))
+	return a.proposeUntilDecided(ctx, cluster.GuestShutDown(act.Group, a.ID.NodeID, act.Epoch, stays))
 }

@@ -12,21 +12,21 @@ import (
 	"quorate/resources/vm"
 )
 
-// sizesEvery is how often is looked whether the settings of this node's machines were changed.
+// sizesEvery is the interval for checking whether the settings of this node's VMs have changed.
 const sizesEvery = 5 * time.Second
 
-// sizes are what the settings of this node's machines say, as they were last read. Each volume is read by
-// itself: one that hangs keeps no other from it.
+// sizes caches the sizes from the settings files of this node's VMs. Each volume is read in its own
+// goroutine, so a hung volume delays no other.
 type sizes struct {
 	a  *Agent
 	mu sync.Mutex
 	// Guarded by mu.
-	all     map[string]readSize
-	looked  time.Time
-	reading map[string]bool // by volume
+	all       map[string]readSize
+	refreshed time.Time
+	reading   map[string]bool // by volume
 }
 
-// readSize is one machine's, with the file that it was read from.
+// readSize is the size of one VM, with the file that it was read from.
 type readSize struct {
 	size   *pb.MachineSize
 	folder string
@@ -37,18 +37,18 @@ func newSizes(a *Agent) *sizes {
 	return &sizes{a: a, all: map[string]readSize{}, reading: map[string]bool{}}
 }
 
-// machineSize is what a machine of these settings asks of a node.
+// machineSize returns the resources that a VM with these settings needs on a node.
 func machineSize(s vm.Settings) *pb.MachineSize {
 	return &pb.MachineSize{MemoryMib: uint64(s.MemoryMiB), Cpus: uint32(s.CPUs), Cards: CardsOf(s)}
 }
 
-// known is what was read, and has it read anew when that is due.
+// known returns the cached sizes, and starts a refresh if one is due.
 func (z *sizes) known() map[string]*pb.MachineSize {
 	z.mu.Lock()
 	defer z.mu.Unlock()
-	if now := time.Now(); now.Sub(z.looked) >= sizesEvery {
-		z.looked = now
-		z.read()
+	if now := time.Now(); now.Sub(z.refreshed) >= sizesEvery {
+		z.refreshed = now
+		z.refresh()
 	}
 	out := make(map[string]*pb.MachineSize, len(z.all))
 	for name, one := range z.all {
@@ -57,9 +57,9 @@ func (z *sizes) known() map[string]*pb.MachineSize {
 	return out
 }
 
-// read has the settings of this node's machines read. It is called with mu held.
-func (z *sizes) read() {
-	volumes := map[string]map[string]string{} // the folders of the machines on each
+// refresh starts reading the settings of this node's VMs. The caller holds mu.
+func (z *sizes) refresh() {
+	volumes := map[string]map[string]string{} // the VM directories on each volume
 	mine := map[string]bool{}
 	z.a.DB.View(func(s *pb.State) {
 		for name, g := range s.Groups {
@@ -92,8 +92,8 @@ func (z *sizes) read() {
 	}
 }
 
-// readOne reads the settings of a machine, where they were changed since. Those that are not in order
-// change nothing: the machine would not start with them.
+// readOne rereads the settings of a VM if they have changed. Invalid settings are ignored, because the VM
+// would not start with them.
 func (z *sizes) readOne(name, folder string) {
 	if z.a.Ctx.Err() != nil {
 		return
@@ -114,7 +114,7 @@ func (z *sizes) readOne(name, folder string) {
 	z.all[name] = readSize{machineSize(s), folder, file}
 }
 
-// SizeNow is what the settings of a machine say at this moment; nil where they cannot be read.
+// SizeNow returns a VM's size from its current settings file, or nil if the file cannot be read.
 func (a *Agent) SizeNow(ctx context.Context, name string) *pb.MachineSize {
 	ctx, cancel := context.WithTimeout(ctx, SettingsRead)
 	defer cancel()

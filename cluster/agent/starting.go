@@ -9,19 +9,19 @@ import (
 	"quorate/internal/mutant"
 )
 
-// starts are the machines and resources that are being started.
+// starts tracks the VMs and resources that are being started.
 type starts struct {
 	mu   sync.Mutex
 	all  []*start
-	none chan struct{} // closed when the last has ended, while somebody waits
+	none chan struct{} // closed when the last start ends; nil unless a caller is waiting
 }
 
 type start struct {
-	nodeEpoch uint64 // which authorised it
+	nodeEpoch uint64 // the epoch that authorized the start
 	cancel    func()
 }
 
-// begin records a start, until end.
+// begin registers a start until end is called.
 func (s *starts) begin(nodeEpoch uint64, cancel func()) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -38,9 +38,9 @@ func (s *starts) begin(nodeEpoch uint64, cancel func()) (end func()) {
 	}
 }
 
-// cancelBefore cancels the starts of earlier epochs of the node. A start can hang for longer than
-// anybody waits for it. In the new epoch it would find its volume again, and run a machine that
-// belongs to another node by then.
+// cancelBefore cancels the starts from earlier epochs of the node. A start can hang for longer than any
+// caller waits. In the new epoch it would regain access to its volume, and run a VM that by then belongs to
+// another node.
 func (s *starts) cancelBefore(nodeEpoch uint64) {
 	s.mu.Lock()
 	all := slices.Clone(s.all)
@@ -52,7 +52,7 @@ func (s *starts) cancelBefore(nodeEpoch uint64) {
 	}
 }
 
-// wait returns nil when there is none. until waits for a channel.
+// wait blocks until no start is in progress. until is the function that waits for a channel.
 func (s *starts) wait(ctx context.Context, until func(context.Context, <-chan struct{}) error) error {
 	s.mu.Lock()
 	if len(s.all) == 0 || mutant.On("epoch ignored") {
@@ -65,7 +65,7 @@ func (s *starts) wait(ctx context.Context, until func(context.Context, <-chan st
 	none := s.none
 	s.mu.Unlock()
 	if err := until(ctx, none); err != nil {
-		return fmt.Errorf("a machine is still being started: %w", err)
+		return fmt.Errorf("a VM is still being started: %w", err)
 	}
 	return nil
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestStopWaitsForStarts: who stops everything on a node waits for machines that
-// are being started, as long as it may.
+// TestStopWaitsForStarts checks that stopping a node waits, until its timeout, for VMs that are being
+// started.
 func TestStopWaitsForStarts(t *testing.T) {
 	until := (&Agent{}).until
 	var s starts

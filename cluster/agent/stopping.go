@@ -15,36 +15,36 @@ import (
 )
 
 const (
-	// StopMargin is for how long a machine may take to be off when its guest's time is over.
+	// StopMargin is the extra time that a VM may take to stop after the guest's shutdown timeout.
 	StopMargin = 90 * time.Second
-	// endingSaid is for how long a node tries to say how a machine ended.
-	endingSaid = 30 * time.Second
-	// SettingsRead is for how long settings are read that say how long a guest may take.
+	// stopReportTimeout is how long a node retries reporting how a VM stopped.
+	stopReportTimeout = 30 * time.Second
+	// SettingsRead is the timeout for reading a VM's settings file.
 	SettingsRead = 3 * time.Second
 )
 
-// StopTime is for how long the guest of a machine may shut down, as its settings say now.
+// StopTime returns the guest's shutdown timeout from the VM's current settings.
 func (a *Agent) StopTime(ctx context.Context, name string) time.Duration {
 	return a.settingsNow(ctx, name).StopTime()
 }
 
-// settingsNow are those of a machine's file, or those that it runs with where that cannot be read.
+// settingsNow returns the settings from a VM's file, or the running settings if the file cannot be read.
 func (a *Agent) settingsNow(ctx context.Context, name string) vm.Settings {
 	ctx, cancel := context.WithTimeout(ctx, SettingsRead)
 	defer cancel()
 	folder := a.HomeOf(name)
 	s, err := Awaited(ctx, func() (vm.Settings, error) { return vm.Load(folder) })
 	if mc := a.Machine(name); err != nil && mc != nil {
-		s = mc.Settings() // the file hangs, or is being written
+		s = mc.Settings() // the read hangs, or the file is being written
 	}
 	return s
 }
 
-// LongestStop is for how long the guests of a volume's machines may shut down.
+// LongestStop returns the longest shutdown timeout of the VMs on a volume.
 func (a *Agent) LongestStop(ctx context.Context, volume string) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, SettingsRead)
 	defer cancel()
-	places, _ := Awaited(ctx, func() ([]vm.Place, error) { return a.placesOn(volume) }) // they stop, or hang, all the same
+	places, _ := Awaited(ctx, func() ([]vm.Place, error) { return a.placesOn(volume) }) // on error the default applies; the VMs stop or hang regardless
 	longest := vm.DefaultStopTime
 	for _, p := range places {
 		longest = max(longest, p.StopTime())
@@ -52,7 +52,7 @@ func (a *Agent) LongestStop(ctx context.Context, volume string) time.Duration {
 	return longest
 }
 
-// stop ends a machine: its guest shuts down, or its power is cut. The cluster is told which.
+// stop stops a VM by a guest shutdown or a power-off, and reports which of the two happened.
 func (a *Agent) stop(ctx context.Context, act cluster.StopMachine) error {
 	if a.Roles.stop(act.Group) {
 		return nil
@@ -72,11 +72,11 @@ func (a *Agent) stop(ctx context.Context, act cluster.StopMachine) error {
 	if err != nil || ending == pb.Ending_ENDING_UNKNOWN {
 		return err
 	}
-	return a.sayEnding(ctx, act.Group, ending, detail)
+	return a.reportEnding(ctx, act.Group, ending, detail)
 }
 
-// shutDown asks a guest to shut down, and cuts its power when that takes too long. How long it may take
-// can change meanwhile, and somebody may want it to be off at once.
+// shutDown asks a guest to shut down, and powers the VM off after the timeout. Meanwhile the timeout may be
+// extended, or a user may request an immediate power-off.
 func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, detail string, err error) {
 	settled, began := a.World.Machines.StopTime(ctx, mc.Name()), a.now()
 	var epoch uint64
@@ -94,14 +94,14 @@ func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, det
 			return pb.Ending_ENDING_ASKED, "it was powered off", mc.Quit(ctx)
 		}
 		if left <= 0 && wanted {
-			return 0, "", nil // it runs on, if its guest does
+			return 0, "", nil // the VM keeps running unless the guest shuts down
 		}
 		if left <= 0 {
 			detail = fmt.Sprintf("it was powered off, because its guest had not shut down after %v", may)
 			break
 		}
-		if a.ended(ctx, mc, left, next) {
-			return a.byItself(ctx, epoch), "", mc.Kill(ctx) // which clears up
+		if a.awaitExit(ctx, mc, left, next) {
+			return a.classifyExit(ctx, epoch), "", mc.Kill(ctx) // Kill cleans up after the process
 		}
 		if ctx.Err() != nil {
 			return 0, "", context.Cause(ctx)
@@ -111,26 +111,27 @@ func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, det
 		if ctx.Err() != nil {
 			return 0, "", context.Cause(ctx)
 		}
-		detail = "it was powered off, because QEMU did not answer"
+		detail = "it was powered off, because QEMU did not respond"
 	}
-	a.Log.Warn("powering off a machine", zap.String("machine", mc.Name()), zap.String("why", detail), zap.Error(asked))
+	a.Log.Warn("powering off a VM", zap.String("machine", mc.Name()), zap.String("why", detail), zap.Error(asked))
 	return pb.Ending_ENDING_LATE, detail, mc.Kill(ctx)
 }
 
-// byItself says how a machine ended that nobody here has ended. noded kills all when it loses the lease:
-// then it is not known whether the guest was done.
-func (a *Agent) byItself(ctx context.Context, nodeEpoch uint64) pb.Ending {
+// classifyExit classifies the exit of a VM that the agent did not kill. noded kills all VMs when it loses the
+// lease; in that case it is unknown whether the guest had finished shutting down.
+func (a *Agent) classifyExit(ctx context.Context, nodeEpoch uint64) pb.Ending {
 	if err := a.keeps(ctx, nodeEpoch); err != nil {
 		return pb.Ending_ENDING_UNKNOWN
 	}
 	return pb.Ending_ENDING_GUEST
 }
 
-// ended waits for a machine's process, for so long at most, and until next is closed.
-func (a *Agent) ended(ctx context.Context, mc Machine, limit time.Duration, next <-chan struct{}) bool {
+// awaitExit waits for a VM's process to exit, at most for limit or until next is closed. It reports whether
+// the process exited.
+func (a *Agent) awaitExit(ctx context.Context, mc Machine, limit time.Duration, next <-chan struct{}) bool {
 	ctx, cancel := a.within(ctx, limit)
 	defer cancel()
-	a.beside(func() {
+	a.spawn(func() {
 		if a.until(ctx, next) == nil {
 			cancel()
 		}
@@ -138,19 +139,19 @@ func (a *Agent) ended(ctx context.Context, mc Machine, limit time.Duration, next
 	return mc.Wait(ctx) == nil
 }
 
-// sayEnding reports how a machine came to be off, before anything else says that it is.
-func (a *Agent) sayEnding(ctx context.Context, name string, ending pb.Ending, detail string) error {
+// reportEnding reports how a VM stopped, before a poll can report it as merely off.
+func (a *Agent) reportEnding(ctx context.Context, name string, ending pb.Ending, detail string) error {
 	var epoch uint64
 	a.DB.View(func(s *pb.State) { epoch = s.Groups[name].GetEpoch() })
 	cmd := a.groupReport(name, epoch, pb.GroupState_GROUP_STATE_OFFLINE, detail)
 	cmd.GetGroupReport().Status.Ending = ending
-	return a.insist(ctx, cmd)
+	return a.proposeUntilDecided(ctx, cmd)
 }
 
-// insist proposes a command until it is known what came of it: committed late, it would speak of a process
-// that has been started since.
-func (a *Agent) insist(ctx context.Context, cmd *pb.Command) error {
-	ctx, cancel := a.within(ctx, endingSaid)
+// proposeUntilDecided retries a command until its outcome is known. If it were committed late, it would be
+// applied to a process started since.
+func (a *Agent) proposeUntilDecided(ctx context.Context, cmd *pb.Command) error {
+	ctx, cancel := a.within(ctx, stopReportTimeout)
 	defer cancel()
 	_, err := a.Propose(ctx, cmd)
 	for err != nil && !replica.IsRefused(err) && ctx.Err() == nil {

@@ -21,7 +21,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// stopRig is a node with a machine that no power button ends: nothing is installed in it.
+// stopRig returns a node with a VM that ignores the power button, because it has no operating system.
 func stopRig(t *testing.T) (a *Agent, folder string, group *pb.Group) {
 	t.Helper()
 	host, settings, root := smallMachine(t)
@@ -55,7 +55,7 @@ func stopRig(t *testing.T) (a *Agent, folder string, group *pb.Group) {
 	return a, folder, group
 }
 
-// stopsWithin has the settings say for how long the guest may shut down.
+// stopsWithin sets the guest's shutdown timeout in the settings file.
 func stopsWithin(t *testing.T, folder, limit string) {
 	t.Helper()
 	f, err := os.OpenFile(vm.SettingsPath(folder), os.O_APPEND|os.O_WRONLY, 0)
@@ -68,7 +68,7 @@ func stopsWithin(t *testing.T, folder, limit string) {
 	}
 }
 
-// committed changes the replica as a command does, for those who wait.
+// committed changes the replica and wakes its watchers, as a command would.
 func committed(t *testing.T, a *Agent, change func(*pb.State)) {
 	t.Helper()
 	s := a.DB.Clone()
@@ -82,25 +82,26 @@ func committed(t *testing.T, a *Agent, change func(*pb.State)) {
 	}
 }
 
-// TestGuestHasTheTimeThatItsSettingsSay, as they are now, and then its power is cut, which is said.
-func TestGuestHasTheTimeThatItsSettingsSay(t *testing.T) {
+// TestShutdownTimeoutComesFromSettings checks that a guest gets the timeout in its current settings, and that
+// the power-off after it is reported.
+func TestShutdownTimeoutComesFromSettings(t *testing.T) {
 	a, folder, _ := stopRig(t)
 	stopsWithin(t, folder, "1s500ms")
 	mc, began := a.Machine("web"), time.Now()
 	ending, detail, err := a.shutDown(t.Context(), mc)
 	if err != nil || ending != pb.Ending_ENDING_LATE || !strings.Contains(detail, "after 1.5s") || !mc.Gone() {
-		t.Errorf("%v, %q, %v", ending, detail, err)
+		t.Errorf("shutDown = %v, %q, %v; want ENDING_LATE after 1.5s and the process gone", ending, detail, err)
 	}
 	if took := time.Since(began); took < 1500*time.Millisecond || took > 40*time.Second {
 		t.Errorf("it took %v", took)
 	}
 }
 
-// TestPowerIsCutWhenSomebodyWantsThat, though the guest has time yet.
-func TestPowerIsCutWhenSomebodyWantsThat(t *testing.T) {
+// TestPowerOffInterruptsShutdown checks that a requested power-off does not wait for the shutdown timeout.
+func TestPowerOffInterruptsShutdown(t *testing.T) {
 	a, folder, group := stopRig(t)
 	stopsWithin(t, folder, "1s")
-	group.StopTimeoutMs = time.Hour.Milliseconds() // more than its settings say
+	group.StopTimeoutMs = time.Hour.Milliseconds() // longer than the timeout in the settings
 	mc, done := a.Machine("web"), make(chan pb.Ending, 1)
 	go func() {
 		ending, _, err := a.shutDown(t.Context(), mc)
@@ -112,15 +113,15 @@ func TestPowerIsCutWhenSomebodyWantsThat(t *testing.T) {
 	select {
 	case <-done:
 		t.Fatal("it had an hour")
-	case <-time.After(1500 * time.Millisecond): // past what its settings say
+	case <-time.After(1500 * time.Millisecond): // past the timeout in the settings
 	}
 	committed(t, a, func(s *pb.State) { s.Groups["web"].HardStop = true })
 	if ending := <-done; ending != pb.Ending_ENDING_ASKED || !mc.Gone() {
-		t.Errorf("%v", ending)
+		t.Errorf("shutDown after a power-off request = %v, want ENDING_ASKED and the process gone", ending)
 	}
 }
 
-// leased is a noded that has a lease, or has lost it.
+// leased is a fake noded with a valid or a lost lease.
 type leased struct {
 	keeperpbconnect.KeeperServiceClient
 	epoch uint64
@@ -131,18 +132,19 @@ func (k leased) Status(context.Context, *connect.Request[keeperpb.StatusRequest]
 	return connect.NewResponse(&keeperpb.StatusResponse{NodeEpoch: k.epoch, Lease: &keeperpb.LeaseStatus{Valid: k.valid}}), nil
 }
 
-// TestMachineThatNodedKilledHasNotShutDown: that its guest was asked to is no proof.
+// TestMachineThatNodedKilledHasNotShutDown checks that an exit after a lost lease is not reported as a guest
+// shutdown, even if one was requested.
 func TestMachineThatNodedKilledHasNotShutDown(t *testing.T) {
 	for noded, want := range map[leased]pb.Ending{
 		{epoch: 3, valid: true}: pb.Ending_ENDING_GUEST, {epoch: 3}: pb.Ending_ENDING_UNKNOWN, {epoch: 4, valid: true}: pb.Ending_ENDING_UNKNOWN,
 	} {
-		if got := (&Agent{Keeper: noded}).byItself(t.Context(), 3); got != want {
+		if got := (&Agent{Keeper: noded}).classifyExit(t.Context(), 3); got != want {
 			t.Errorf("with noded at epoch %d, lease %v: %v", noded.epoch, noded.valid, got)
 		}
 	}
 }
 
-// TestChangedSettingsAreRead again, and as they are.
+// TestChangedSettingsAreRead checks that the size cache picks up a changed settings file.
 func TestChangedSettingsAreRead(t *testing.T) {
 	root := t.TempDir()
 	if _, err := vm.Create(t.Context(), root, vm.Spec{Name: "web", MemoryMiB: 128, CPUs: 1, DiskSize: 1 << 20}); err != nil {
@@ -164,7 +166,7 @@ func TestChangedSettingsAreRead(t *testing.T) {
 				t.Fatalf("%v, want %d MiB", z.known(), memory)
 			}
 			z.mu.Lock()
-			z.looked = time.Time{}
+			z.refreshed = time.Time{}
 			z.mu.Unlock()
 			time.Sleep(5 * time.Millisecond)
 		}
@@ -180,6 +182,6 @@ func TestChangedSettingsAreRead(t *testing.T) {
 	}
 	until(1024)
 	if size := a.SizeNow(t.Context(), "web"); size.GetMemoryMib() != 1024 || size.GetCpus() != 1 {
-		t.Errorf("%v", size)
+		t.Errorf("SizeNow = %v, want 1024 MiB and 1 vCPU", size)
 	}
 }

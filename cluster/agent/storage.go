@@ -21,29 +21,28 @@ import (
 )
 
 const (
-	// storageInterval is how often is looked how a mirror stands.
+	// storageInterval is the interval at which a mirror's progress is polled.
 	storageInterval = 200 * time.Millisecond
-	// switchRetry is how long is waited before a switch whose outcome is not known is
-	// proposed again.
+	// switchRetry is the delay before a switch with an unknown outcome is proposed again.
 	switchRetry = 100 * time.Millisecond
 	// removeTimeout is how long a move waits for the removal of the unused copy, before it leaves that for later.
 	removeTimeout = 20 * time.Second
 )
 
-// storageMoves are the moves of machines between volumes that this node makes, one after
-// the other: what one copies the others would wait for.
+// storageMoves runs this node's storage moves one at a time, because concurrent copies would only slow each
+// other down.
 type storageMoves struct {
 	a *Agent
-	// turn is closed when the move that is under way has ended; nil where there is none.
+	// turn is closed when the move in progress ends. It is nil if no move is in progress.
 	turn chan struct{}
 
 	mu     sync.Mutex
-	copies map[string]*copied // by machine
-	// holding are the machines whose disks are held: nothing else is done with them.
+	copies map[string]*copied // by VM
+	// holding contains the VMs whose disk I/O is blocked for a switch. No other action touches them.
 	holding map[string]bool
 }
 
-// copied is how far a copy is, in bytes.
+// copied is the progress of a copy, in bytes.
 type copied struct {
 	move        uint64
 	done, total int64
@@ -53,7 +52,7 @@ func newStorageMoves(a *Agent) *storageMoves {
 	return &storageMoves{a: a, copies: map[string]*copied{}, holding: map[string]bool{}}
 }
 
-// held names the machines whose disks are held.
+// held returns the VMs whose disk I/O is blocked for a switch.
 func (v *storageMoves) held() []string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -64,7 +63,7 @@ func (v *storageMoves) held() []string {
 	return out
 }
 
-// Progress is how far the copy of a move is; zero where it is not made here.
+// Progress returns the progress of a storage move, or zeros if this node is not copying it.
 func (v *storageMoves) Progress(name string, move uint64) (done, total int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -74,7 +73,7 @@ func (v *storageMoves) Progress(name string, move uint64) (done, total int64) {
 	return 0, 0
 }
 
-func (v *storageMoves) copiedIs(name string, change func(*copied)) {
+func (v *storageMoves) updateProgress(name string, change func(*copied)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if c := v.copies[name]; c != nil {
@@ -82,7 +81,7 @@ func (v *storageMoves) copiedIs(name string, change func(*copied)) {
 	}
 }
 
-// queue waits for its turn, which lasts until done is called.
+// queue waits until no other move is in progress. The caller must call done when its move ends.
 func (v *storageMoves) queue(ctx context.Context) (done func(), err error) {
 	for {
 		v.mu.Lock()
@@ -105,9 +104,9 @@ func (v *storageMoves) queue(ctx context.Context) (done func(), err error) {
 	}
 }
 
-// move carries a machine's folder to another volume: what of it fails is undone.
+// move moves a VM's directory to another volume. A failed move is rolled back.
 func (v *storageMoves) move(ctx context.Context, act cluster.MoveStorage) error {
-	wanted, end := v.wanted(ctx, act)
+	wanted, end := v.whileWanted(ctx, act)
 	defer end()
 	done, err := v.queue(wanted) // a move that is cancelled while it waits must free the VM's lane
 	if err != nil {
@@ -126,20 +125,20 @@ func (v *storageMoves) move(ctx context.Context, act cluster.MoveStorage) error 
 		v.mu.Unlock()
 	}()
 	began := v.a.now()
-	err = v.carry(ctx, wanted, act)
-	v.a.Log.Info("move between volumes ended", zap.String("machine", act.Group), zap.String("from", act.From), zap.String("to", act.To),
+	err = v.copyAndSwitch(ctx, wanted, act)
+	v.a.Log.Info("storage move ended", zap.String("machine", act.Group), zap.String("from", act.From), zap.String("to", act.To),
 		zap.Duration("took", v.a.since(began)), zap.Error(err))
 	if err == nil || ctx.Err() != nil {
-		return err // who comes next finds it begun
+		return err // after a cancellation, the next clusterd finds the move in progress
 	}
 	_, err = v.a.Propose(ctx, cluster.StorageFailed(act.Group, act.Move, err.Error()))
 	return err
 }
 
-// wanted is a context that ends when the move is given up.
-func (v *storageMoves) wanted(ctx context.Context, act cluster.MoveStorage) (context.Context, func()) {
+// whileWanted returns a context that ends when the move is cancelled.
+func (v *storageMoves) whileWanted(ctx context.Context, act cluster.MoveStorage) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	v.a.beside(func() {
+	v.a.spawn(func() {
 		for ctx.Err() == nil {
 			next := v.a.DB.Next()
 			v.a.DB.View(func(s *pb.State) {
@@ -153,29 +152,29 @@ func (v *storageMoves) wanted(ctx context.Context, act cluster.MoveStorage) (con
 	return ctx, func() { cancel(nil) }
 }
 
-func (v *storageMoves) carry(ctx, wanted context.Context, act cluster.MoveStorage) error {
+func (v *storageMoves) copyAndSwitch(ctx, wanted context.Context, act cluster.MoveStorage) error {
 	if err := v.awaitBackupEnd(wanted, act.Group); err != nil {
-		return because(wanted, err)
+		return causeOr(wanted, err)
 	}
 	from, to := v.home(act.From, act.Folder), v.home(act.To, act.Folder)
 	mc := v.a.Machine(act.Group)
-	home, err := v.a.World.Machines.NewHome(wanted, from, to, act, mc, func(n int64) { v.copiedIs(act.Group, func(c *copied) { c.done += n }) })
+	home, err := v.a.World.Machines.NewHome(wanted, from, to, act, mc, func(n int64) { v.updateProgress(act.Group, func(c *copied) { c.done += n }) })
 	if err != nil {
 		return err
 	}
 	if h, can := home.(interface{ DataSize() (int64, error) }); can && mc == nil {
 		size, _ := h.DataSize() // Make reports the error
-		v.copiedIs(act.Group, func(c *copied) { c.total = size })
+		v.updateProgress(act.Group, func(c *copied) { c.total = size })
 	}
 	if mc == nil {
-		v.share(wanted, act)
+		v.allowBackups(wanted, act)
 	}
 	if err := home.Make(wanted, mc != nil); err != nil {
-		return because(wanted, err)
+		return causeOr(wanted, err)
 	}
 	if mc == nil {
 		if err := v.finish(wanted, act, home); err != nil {
-			return because(wanted, err)
+			return causeOr(wanted, err)
 		}
 		return v.commit(ctx, act)
 	}
@@ -186,18 +185,18 @@ func (v *storageMoves) carry(ctx, wanted context.Context, act cluster.MoveStorag
 	switch {
 	case err == nil:
 	case mc.Gone():
-		return errors.New("its process ended")
+		return errors.New("the VM's process exited")
 	case v.a.hasTasks() && (errors.Is(err, qmp.ErrClosed) || errors.Is(err, syscall.ECONNREFUSED)):
-		return errors.New("its process ended") // a moment before Gone knows it
+		return errors.New("the VM's process exited") // the monitor closes just before Gone reports the exit
 	case v.a.hasTasks():
-		return because(wanted, err) // the cleanup ends the mirror, when a backup beside it has ended
+		return causeOr(wanted, err) // the cleanup stops the mirror, after any concurrent backup has ended
 	default:
-		return errors.Join(because(wanted, err), v.endMirror(ctx, mc, act.Move, ""))
+		return errors.Join(causeOr(wanted, err), v.endMirror(ctx, mc, act.Move, ""))
 	}
-	return v.goOver(ctx, act, mc, to)
+	return v.switchOver(ctx, act, mc, to)
 }
 
-// awaitBackupEnd waits until nothing is left of a backup that the beginning of a move has interrupted.
+// awaitBackupEnd waits until a backup that the start of the move interrupted has been cleaned up.
 func (v *storageMoves) awaitBackupEnd(ctx context.Context, name string) error {
 	for {
 		next, open := v.a.DB.Next(), false
@@ -210,8 +209,9 @@ func (v *storageMoves) awaitBackupEnd(ctx context.Context, name string) error {
 	}
 }
 
-// share lets backups run beside a move, which may take days. If that is not committed, they wait.
-func (v *storageMoves) share(ctx context.Context, act cluster.MoveStorage) {
+// allowBackups lets backups run concurrently with a move, which may take days. If the command is not
+// committed, backups wait.
+func (v *storageMoves) allowBackups(ctx context.Context, act cluster.MoveStorage) {
 	if v.a.hasTasks() {
 		_, _ = v.a.Propose(ctx, cluster.StorageShared(act.Group, act.Move))
 	}
@@ -227,8 +227,8 @@ func (a *Agent) backsUpByFilter(ctx context.Context) bool {
 	return err == nil && build.SnapshotFilter
 }
 
-// finish completes the new folder. It waits for a change of the VM's settings that is in progress, keeps further ones away until
-// the switch, and copies the settings as they are then. A backup beside the move is interrupted first.
+// finish completes the new directory. It waits for any change of the VM's settings in progress, blocks
+// further changes until the switch, and copies the settings. A concurrent backup is interrupted first.
 func (v *storageMoves) finish(ctx context.Context, act cluster.MoveStorage, home Home) error {
 	hold.At(ctx, "storage-move", act.Group)
 	for v.a.hasTasks() {
@@ -239,7 +239,7 @@ func (v *storageMoves) finish(ctx context.Context, act cluster.MoveStorage, home
 			break
 		}
 		if err == nil {
-			next = v.a.DB.Next() // not the change by this command
+			next = v.a.DB.Next() // skip the change made by this command
 		}
 		if err := v.a.clock().Wait(ctx, storageInterval, next, nil); err != nil {
 			return err
@@ -259,8 +259,8 @@ func (a *Agent) hasTasks() (has bool) {
 	return has
 }
 
-// because is why a context ended, where that is why something failed.
-func because(ctx context.Context, err error) error {
+// causeOr returns the cause of ctx if ctx has ended, and err otherwise.
+func causeOr(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -271,29 +271,29 @@ func (v *storageMoves) home(volume, folder string) string {
 	return filepath.Join(v.a.Server.Opt.StorageDir, volume, folder)
 }
 
-// mirror copies a running machine's disks until both sides are equal.
+// mirror copies a running VM's disks until both copies are in sync.
 func (v *storageMoves) mirror(ctx context.Context, act cluster.MoveStorage, mc Machine, to string) error {
 	if err := mc.Mirror(ctx, to, act.Move, int64(act.Bandwidth)); err != nil {
 		return err
 	}
 	if v.a.backsUpByFilter(ctx) {
-		v.share(ctx, act)
+		v.allowBackups(ctx, act)
 	}
 	for {
 		done, total, equal, err := mc.Mirrored(ctx)
 		if err != nil || equal {
 			return err
 		}
-		v.copiedIs(act.Group, func(c *copied) { c.done, c.total = done, total })
+		v.updateProgress(act.Group, func(c *copied) { c.done, c.total = done, total })
 		if err := v.a.sleep(ctx, storageInterval); err != nil {
 			return err
 		}
 	}
 }
 
-// goOver has a running machine live on the other volume: its disks are held, the
-// database is told, and then the machine.
-func (v *storageMoves) goOver(ctx context.Context, act cluster.MoveStorage, mc Machine, to string) error {
+// switchOver switches a running VM to the new volume: it blocks disk I/O, commits the switch, and then makes
+// QEMU use the new copy.
+func (v *storageMoves) switchOver(ctx context.Context, act cluster.MoveStorage, mc Machine, to string) error {
 	v.hold(act.Group, true)
 	defer v.hold(act.Group, false)
 	err := mc.HoldMirror(ctx)
@@ -304,7 +304,7 @@ func (v *storageMoves) goOver(ctx context.Context, act cluster.MoveStorage, mc M
 	case err == nil:
 		return v.endMirror(ctx, mc, act.Move, to)
 	case ctx.Err() != nil:
-		return err // it is not known what holds
+		return err // the outcome of the commit is unknown
 	}
 	return errors.Join(err, v.endMirror(ctx, mc, act.Move, ""))
 }
@@ -319,13 +319,13 @@ func (v *storageMoves) hold(name string, on bool) {
 	}
 }
 
-// commit has the machine live on the other volume. It proposes until it is known whether
-// that holds: an error other than that of ctx says that it does not.
+// commit commits that the VM is on the new volume, and retries until the outcome is known. An error other
+// than the context's means that the switch was not committed.
 func (v *storageMoves) commit(ctx context.Context, act cluster.MoveStorage) error {
 	cmd := &pb.Command{Kind: &pb.Command_StorageMoveSwitch{StorageMoveSwitch: &pb.StorageMoveSwitch{Group: act.Group, Id: act.Move, Epoch: act.Epoch}}}
 	_, err := v.a.Propose(ctx, cmd)
 	for err != nil && !replica.IsRefused(err) && ctx.Err() == nil {
-		v.a.Log.Warn("it is not yet known on which volume the machine is", zap.String("machine", act.Group), zap.Error(err))
+		v.a.Log.Warn("it is not yet known which volume the VM is on", zap.String("machine", act.Group), zap.Error(err))
 		_ = v.a.sleep(ctx, switchRetry)
 		_, err = v.a.ProposeAgain(ctx, cmd)
 	}
@@ -335,7 +335,7 @@ func (v *storageMoves) commit(ctx context.Context, act cluster.MoveStorage) erro
 	return err
 }
 
-// switched finds out whether a switch that was refused had been committed before.
+// switched checks whether a refused switch had already been committed.
 func (v *storageMoves) switched(ctx context.Context, act cluster.MoveStorage, refusal error) error {
 	for {
 		g, err := v.a.GroupNow(ctx, act.Group)
@@ -351,28 +351,27 @@ func (v *storageMoves) switched(ctx context.Context, act cluster.MoveStorage, re
 	}
 }
 
-// endMirror has a machine go on. One that cannot is ended, and started again where it
-// lives.
+// endMirror stops mirroring and continues the VM on one copy. If that is impossible the VM is killed, and
+// restarts from its committed volume.
 func (v *storageMoves) endMirror(ctx context.Context, mc Machine, move uint64, lives string) error {
 	err := mc.EndMirror(ctx, move, lives)
 	switch {
 	case mc.Gone():
-		return nil // it starts where it lives
+		return nil // the VM restarts from its committed volume
 	case !errors.Is(err, vm.ErrSplit):
 		return err
 	}
-	v.a.Moves.TellEvent(cluster.Error, "storage-move-split", mc.Name(), fmt.Sprintf("%s was ended and starts again, because not all of its disks were moved: %v", mc.Name(), err))
+	v.a.Moves.TellEvent(cluster.Error, "storage-move-split", mc.Name(), fmt.Sprintf("%s was killed and will restart, because not all of its disks were moved: %v", mc.Name(), err))
 	return mc.Kill(ctx)
 }
 
-// settle tells a machine's process on this node how its last move between volumes ended,
-// where a clusterd of before may not have. It returns whether something of that move is
-// left on the other volume, and nil with an error.
+// settle applies the outcome of a VM's last storage move to its local process, in case a previous clusterd
+// did not. It returns the move if files remain on the other volume, and nil otherwise or on error.
 func (v *storageMoves) settle(ctx context.Context, name string) (*pb.StorageMove, error) {
 	left := false
 	v.a.DB.View(func(s *pb.State) { left = cluster.StorageLeft(s.Groups[name]) })
 	if !left {
-		return nil, nil // a move that is over for this replica is over
+		return nil, nil // a move that has ended in the local replica has really ended
 	}
 	g, err := v.a.GroupNow(ctx, name)
 	if err != nil {
@@ -396,8 +395,7 @@ func (v *storageMoves) settle(ctx context.Context, name string) (*pb.StorageMove
 	return mv, nil
 }
 
-// clean ends what a move has left: in the machine's process, and on the volume that the
-// machine does not live on.
+// clean removes what a storage move has left in the VM's process and on the volume that the VM does not use.
 func (v *storageMoves) clean(ctx context.Context, act cluster.CleanStorage) error {
 	mv, err := v.settle(ctx, act.Group)
 	if err != nil || mv.GetId() != act.Move {
@@ -417,11 +415,11 @@ func (v *storageMoves) clean(ctx context.Context, act cluster.CleanStorage) erro
 	return err
 }
 
-// remove removes the folder that a move has left. It does not wait long for a volume that hangs.
+// remove removes the directory that a move has left behind. It waits at most removeTimeout for a hung volume.
 func (v *storageMoves) remove(ctx context.Context, folder string, move uint64) error {
 	var err error
 	done := make(chan struct{})
-	v.a.beside(func() {
+	v.a.spawn(func() {
 		defer close(done)
 		err = v.a.World.Machines.RemoveHome(folder, move)
 	})

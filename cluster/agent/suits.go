@@ -26,20 +26,20 @@ import (
 	"quorate/resources/vm"
 )
 
-// FactsTimeout is how long a node may take to say what it is to a machine.
+// FactsTimeout is the timeout for fetching a node's migration facts.
 const FactsTimeout = 10 * time.Second
 
-// machineTypes are those that this node's QEMU knows; asked for once in the life of
-// clusterd, and again after it failed.
+// machineTypes caches the machine types of this node's QEMU. They are queried once per clusterd process, and
+// again after a failure.
 type machineTypes struct {
 	mu    sync.Mutex
 	known []string
-	// q35 is the one that its QEMU's q35 stands for.
+	// q35 is the versioned type for which q35 is an alias.
 	q35 string
 }
 
-// ForNew is the type of a new machine: vm.DefaultMachineType, or what comes next to it with a QEMU that
-// has types of its own, as Red Hat's. Where QEMU does not say, the machine's start does.
+// ForNew returns the machine type for a new VM: vm.DefaultMachineType, or the q35 alias of a QEMU with
+// vendor-specific types, such as Red Hat's. If QEMU cannot be queried, the VM's start reports the error.
 func (t *machineTypes) ForNew(ctx context.Context, qemu string) string {
 	known, err := t.list(ctx, qemu)
 	if err != nil || slices.Contains(known, vm.DefaultMachineType) {
@@ -71,7 +71,7 @@ func (t *machineTypes) list(ctx context.Context, qemu string) ([]string, error) 
 	return t.known, nil
 }
 
-// MigrationFacts are what this node is to a machine with such cards and processor.
+// MigrationFacts returns this node's migration facts for a VM with the given networks and CPU model.
 func (a *Agent) MigrationFacts(ctx context.Context, r *apipb.MigrationFactsRequest) (*apipb.MigrationFactsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, FactsTimeout)
 	defer cancel()
@@ -110,15 +110,15 @@ func (a *Agent) MigrationFacts(ctx context.Context, r *apipb.MigrationFactsReque
 	f.Files = map[string]int64{}
 	for _, path := range r.Files {
 		if f.Files[path], err = Awaited(ctx, func() (int64, error) { return sizeOf(path) }); err != nil {
-			return nil, fmt.Errorf("look for %s: %w", path, err)
+			return nil, fmt.Errorf("check for the file %s: %w", path, err)
 		}
 	}
 	err = survey.MigrationFacts(ctx, a.Host.Program(), f)
-	f.FreeMemoryMib = max(0, f.FreeMemoryMib-a.Moves.promised())
+	f.FreeMemoryMib = max(0, f.FreeMemoryMib-a.Moves.pendingMemory())
 	return f, err
 }
 
-// sizeOf is how large a file is, in bytes, and -1 where there is none.
+// sizeOf returns the size of a file in bytes, or -1 if it does not exist.
 func sizeOf(path string) (int64, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -130,8 +130,7 @@ func sizeOf(path string) (int64, error) {
 	return info.Size(), nil
 }
 
-// Awaited does what may hang with a file system, which keeps nobody waiting for longer than
-// ctx lets it.
+// Awaited runs a function that may hang on a file system, and returns early when ctx ends.
 func Awaited[T any](ctx context.Context, do func() (T, error)) (T, error) {
 	type answer struct {
 		value T
@@ -147,11 +146,11 @@ func Awaited[T any](ctx context.Context, do func() (T, error)) (T, error) {
 		return a.value, a.err
 	case <-ctx.Done():
 		var none T
-		return none, fmt.Errorf("its file system does not answer: %w", ctx.Err())
+		return none, fmt.Errorf("the file system does not respond: %w", ctx.Err())
 	}
 }
 
-// factsOf are what package migration goes by.
+// factsOf converts a node's response into the type that package migration uses.
 func factsOf(f *apipb.MigrationFactsResponse) migration.NodeFacts {
 	out := migration.NodeFacts{
 		Name: f.Name, CPUVendor: f.CpuVendor, CPUFamily: int(f.CpuFamily), CPUModelNumber: int(f.CpuModelNumber), KVM: f.Kvm,
@@ -168,8 +167,7 @@ func factsOf(f *apipb.MigrationFactsResponse) migration.NodeFacts {
 	return out
 }
 
-// Suits says what stands against a machine's move to another node: what both nodes say
-// of themselves, compared.
+// Suits compares the facts of this node and the target, and returns the obstacles to migrating a VM.
 func (a *Agent) Suits(ctx context.Context, s vm.Settings, volume string, to uint64) ([]migration.Finding, error) {
 	needs := migration.Needs{Name: s.Name, MemoryMiB: s.MemoryMiB, CPUModel: s.CPUModel, MachineType: s.MachineType, Volume: volume, Networks: NetworksOf(s), Files: s.FilesBeside(), Medium: s.ISO}
 	ask := &apipb.MigrationFactsRequest{Networks: needs.Networks, CpuModel: needs.CPUModel, Files: needs.Files}
@@ -199,7 +197,7 @@ func (a *Agent) Suits(ctx context.Context, s vm.Settings, volume string, to uint
 	return migration.Check(needs, factsOf(here), factsOf(there.Msg)), nil
 }
 
-// faults are the texts of those that end a move.
+// faults returns the texts of the findings that prevent a migration.
 func faults(found []migration.Finding) (out []string) {
 	for _, f := range found {
 		if f.Severity == migration.Fault {

@@ -10,8 +10,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestFileIsAsLargeAsItIs, and -1 bytes where there is none.
-func TestFileIsAsLargeAsItIs(t *testing.T) {
+// TestSizeOf checks that sizeOf returns a file's size, and -1 for a missing file.
+func TestSizeOf(t *testing.T) {
 	there := filepath.Join(t.TempDir(), "install.iso")
 	if err := os.WriteFile(there, []byte("medium"), 0o600); err != nil {
 		t.Fatal(err)
@@ -26,18 +26,18 @@ func TestFileIsAsLargeAsItIs(t *testing.T) {
 	}
 }
 
-// TestLookAtAFileEnds though its file system does not answer.
-func TestLookAtAFileEnds(t *testing.T) {
+// TestAwaitedReturnsOnCancel checks that Awaited returns although the file system hangs.
+func TestAwaitedReturnsOnCancel(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	release := make(chan struct{})
 	defer close(release)
 	if _, err := Awaited(ctx, func() (int64, error) { <-release; return 0, nil }); !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
+		t.Errorf("Awaited with a cancelled context = %v, want context.Canceled", err)
 	}
 }
 
-// TestTypeOfNewMachines is one that the node's QEMU has.
+// TestTypeOfNewMachines checks that a new VM gets a machine type that the node's QEMU supports.
 func TestTypeOfNewMachines(t *testing.T) {
 	for said, want := range map[string]string{
 		"q35                  Standard PC (Q35 + ICH9, 2009) (alias of pc-q35-9.2)\npc-q35-7.2           Standard PC (Q35 + ICH9, 2009)": vm.DefaultMachineType,

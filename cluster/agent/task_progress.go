@@ -15,7 +15,7 @@ import (
 // every node can name it in a refusal.
 const taskProgressInterval = 500 * time.Millisecond
 
-// reportTaskProgress commits how far the tasks of this node are, until the member ends.
+// reportTaskProgress commits the progress of this node's tasks until the member stops.
 func (a *Agent) reportTaskProgress() {
 	for a.sleep(a.Ctx, taskProgressInterval) == nil {
 		var tasks []*pb.Task
@@ -36,12 +36,12 @@ func (a *Agent) reportTaskProgress() {
 			}
 		}
 		if len(report.Tasks) > 0 {
-			_, _ = a.Propose(a.Ctx, &pb.Command{Kind: &pb.Command_TaskProgress{TaskProgress: report}}) // the next round repeats it
+			_, _ = a.Propose(a.Ctx, &pb.Command{Kind: &pb.Command_TaskProgress{TaskProgress: report}}) // the next round retries
 		}
 	}
 }
 
-// taskBytes returns how far a task of this node is. total is 0 if that is not known.
+// taskBytes returns the progress of a task on this node. total is 0 if unknown.
 func (a *Agent) taskBytes(t *pb.Task) (done, total int64) {
 	switch t.Operation {
 	case pb.Operation_OPERATION_MIGRATION:

@@ -21,12 +21,12 @@ const (
 	// trashRescan is how often a trash is read although its directory seems unchanged: a client of NFS
 	// caches the attributes of a directory for up to a minute (nfs(5), acdirmax).
 	trashRescan = time.Minute
-	// trashSettle is for how long a trash is read again after its directory has changed: an entry gets its
-	// content after its name.
+	// trashSettle is how long a trash keeps being reread after its directory has changed, because an entry is
+	// created before its content.
 	trashSettle = 3 * time.Second
-	// trashStandIn is for how long a volume must be full before a node deletes entries although another node
-	// looks after its trash. The clusterd of that node may not run.
-	trashStandIn = 3 * time.Second
+	// trashTakeoverDelay is how long a volume must be full before a node deletes entries from a trash that
+	// another node manages. That node's clusterd may not be running.
+	trashTakeoverDelay = 3 * time.Second
 )
 
 // Bin returns the trash of a volume.
@@ -34,14 +34,14 @@ func (a *Agent) Bin(volume string) trash.Bin {
 	return trash.Bin{Volume: filepath.Join(a.Server.Opt.StorageDir, volume)}
 }
 
-// TrashKeep returns how long the trash keeps an entry; 0: it is off.
+// TrashKeep returns how long the trash keeps an entry. 0 means that the trash is disabled.
 func (a *Agent) TrashKeep() (keep time.Duration) {
 	a.DB.View(func(s *pb.State) { keep = cluster.TrashKeep(s) })
 	return keep
 }
 
-// PrepareTrash refuses a command whose data the trash of a volume could not take. A full volume is no
-// reason: deleting must always be a way to get space.
+// PrepareTrash returns an error if a volume's trash cannot accept entries. A full volume is not an error,
+// because deleting must always be a way to free space.
 func (a *Agent) PrepareTrash(volume string) error {
 	if a.TrashKeep() == 0 {
 		return nil
@@ -52,31 +52,31 @@ func (a *Agent) PrepareTrash(volume string) error {
 	return nil
 }
 
-// Discard puts something into the trash of a volume, as trash.Bin.Put does. Without an ID and an error, the
-// trash is off or the volume has no space even for the description: then the caller deletes it.
+// Discard moves an entry to a volume's trash, like trash.Bin.Put. An empty ID without an error means that the
+// trash is disabled or the volume has no space even for the description; the caller then deletes the data.
 func (a *Agent) Discard(volume string, e trash.Entry, fill func(content string) error) (id string, err error) {
 	if a.TrashKeep() == 0 {
 		return "", nil
 	}
 	e.Time = time.UnixMilli(a.wallMS()).UTC()
 	if id, err = a.Bin(volume).Put(e, fill); id == "" && durable.IsFull(err) {
-		a.tendTrash(volume)
+		a.cleanTrash(volume)
 		id, err = a.Bin(volume).Put(e, fill)
 	}
 	if id == "" && durable.IsFull(err) {
-		a.noteTrash(cluster.Warning, "trash-evicted", volume, "%s is full, so %s is deleted for good instead of going to the trash", volume, e)
+		a.noteTrash(cluster.Warning, "trash-evicted", volume, "%s is full, so %s is deleted permanently instead of going to the trash", volume, e)
 		return "", nil
 	}
 	return id, err
 }
 
-// KeptInTrash frees space at once if a volume is short of it, for a caller who has just discarded the entry id
-// and may write next. It returns id if the trash still has that entry.
+// KeptInTrash frees space immediately if a volume is low on it, for a caller that has just discarded the
+// entry id and may write next. It returns id if the trash still has that entry.
 func (a *Agent) KeptInTrash(volume, id string) string {
 	if id == "" {
 		return ""
 	}
-	if a.tendTrash(volume); !a.Bin(volume).Has(id) {
+	if a.cleanTrash(volume); !a.Bin(volume).Has(id) {
 		return ""
 	}
 	return id
@@ -86,12 +86,12 @@ func (a *Agent) KeptInTrash(volume, id string) string {
 func (a *Agent) noteTrash(level, kind, volume, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	a.Log.Info(text)
-	a.beside(func() { a.Moves.TellEvent(level, kind, volume, text) })
+	a.spawn(func() { a.Moves.TellEvent(level, kind, volume, text) })
 }
 
-// tendTrash deletes the entries of a volume's trash that have expired or must give way. It returns the
-// entries that stay.
-func (a *Agent) tendTrash(volume string) []trash.Entry {
+// cleanTrash deletes the entries of a volume's trash that have expired or whose space is needed. It returns
+// the remaining entries.
+func (a *Agent) cleanTrash(volume string) []trash.Entry {
 	t := a.trash.of(volume)
 	t.tending.Lock()
 	defer t.tending.Unlock()
@@ -103,7 +103,7 @@ func (a *Agent) tendTrash(volume string) []trash.Entry {
 		entries, err = a.deleteDue(volume, entries)
 		fault = errors.Join(fault, err)
 	}
-	// Only a volume that answers has a broken trash. The loss of a volume has events of its own.
+	// Report a broken trash only if the volume responds. The loss of a volume has its own events.
 	if _, _, away := bin.Space(); away == nil {
 		a.ReportJob("cleaning up the trash of "+volume, volume, fault)
 	}
@@ -128,10 +128,10 @@ func (a *Agent) deleteDue(volume string, entries []trash.Entry) (stay []trash.En
 		case err != nil:
 			fault = errors.Join(fault, err)
 		case i < expired:
-			a.noteTrash(cluster.Info, "trash-expired", volume, "%s has expired in the trash of %s, and is deleted for good (%s)", e, volume, e.ID)
+			a.noteTrash(cluster.Info, "trash-expired", volume, "%s has expired in the trash of %s, and is deleted permanently (%s)", e, volume, e.ID)
 		default:
 			a.noteTrash(cluster.Warning, "trash-evicted", volume,
-				"%s is short of space, so %s is deleted from its trash for good (%s, %d MiB)", volume, e, e.ID, e.Bytes>>20)
+				"%s is low on space, so %s is deleted permanently from its trash (%s, %d MiB)", volume, e, e.ID, e.Bytes>>20)
 		}
 	}
 	return entries[expired+evicted:], fault
@@ -145,14 +145,14 @@ func forPolicy(entries []trash.Entry, ago time.Duration) (out []cluster.TrashEnt
 	return out
 }
 
-// trashes is what this node knows of the trash of each volume.
+// trashes holds this node's state of each volume's trash.
 type trashes struct {
 	mu  sync.Mutex
 	all map[string]*volumeTrash // guarded by mu
 }
 
 type volumeTrash struct {
-	// polling is held by the one goroutine that polls the volume, which may hang with it.
+	// polling is held by the goroutine that polls the volume, and which may hang on it.
 	polling sync.Mutex
 	// Guarded by polling.
 	entries       []trash.Entry
@@ -166,7 +166,8 @@ type volumeTrash struct {
 	tending sync.Mutex
 	ages    trash.Ages // guarded by tending
 
-	// available is the free space with that of the trash, in bytes; 0: the volume has no trash. Guarded by trashes.mu.
+	// available is the free space plus the size of the trash, in bytes, or 0 if the volume has no trash.
+	// Guarded by trashes.mu.
 	available int64
 }
 
@@ -182,7 +183,8 @@ func (t *trashes) of(volume string) *volumeTrash {
 	return t.all[volume]
 }
 
-// countAsFree makes the space of each trash count as free in what the node reports: the trash causes no warnings.
+// countAsFree counts the space used by each trash as free in the node's report, so that the trash causes no
+// warnings.
 func (t *trashes) countAsFree(volumes map[string]cluster.LocalVolume) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -195,11 +197,11 @@ func (t *trashes) countAsFree(volumes map[string]cluster.LocalVolume) {
 	}
 }
 
-// watchTrash looks after the trash of the volumes until the agent ends.
+// watchTrash maintains the trash of the volumes until the agent stops.
 func (a *Agent) watchTrash() {
 	a.catchUp()
 	for round := 0; a.sleep(a.Ctx, trashPoll) == nil; round++ {
-		tends := map[string]bool{} // by the volumes that answer here
+		tends := map[string]bool{} // for each responsive volume: whether this node manages its trash
 		a.DB.View(func(s *pb.State) {
 			for name, v := range s.Volumes {
 				if state := v.Status[a.ID.NodeID].GetState(); cluster.FormatOf(s) >= cluster.TrashFormat && (state == "direct" || state == "redirected") {
@@ -229,8 +231,8 @@ func (a *Agent) watchTrash() {
 	}
 }
 
-// pollTrash tends a trash if that is due. Otherwise it opens no file: one on a volume that hangs would
-// keep this process from starting programs.
+// pollTrash cleans a trash if that is due. Otherwise it opens no file, because an open file on a hung volume
+// would prevent this process from starting programs.
 func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
 	bin, now := a.Bin(volume), a.now()
 	info, err := os.Lstat(bin.Path())
@@ -251,8 +253,8 @@ func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
 		t.fullSince = now
 	}
 	if !mine {
-		if t.entries, t.read = nil, (time.Time{}); !t.fullSince.IsZero() && now.Sub(t.fullSince) >= trashStandIn {
-			a.tendTrash(volume)
+		if t.entries, t.read = nil, (time.Time{}); !t.fullSince.IsZero() && now.Sub(t.fullSince) >= trashTakeoverDelay {
+			a.cleanTrash(volume)
 		}
 		return
 	}
@@ -266,7 +268,7 @@ func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
 		due = due || expired+evicted > 0 || missing > 0 && now.Sub(t.read) >= time.Second
 	})
 	if due {
-		t.entries, t.read = a.tendTrash(volume), now
+		t.entries, t.read = a.cleanTrash(volume), now
 		if _, free, err = bin.Space(); err != nil {
 			return
 		}
@@ -274,9 +276,10 @@ func (a *Agent) pollTrash(volume string, t *volumeTrash, mine bool) {
 	a.recordAvailable(t, free)
 }
 
-// recordAvailable records the free space with that of the trash. The node reports no less until the next poll,
-// because the trash may have got an entry meanwhile. While it has entries, the previous measurement is valid
-// too: an entry that another node deletes is in neither the trash nor the free space for a moment.
+// recordAvailable records the free space plus the size of the trash. The node reports at least that much
+// until the next poll, because the trash may gain an entry meanwhile. While the trash has entries, the
+// previous measurement stays valid too: an entry that another node is deleting briefly counts neither as
+// trash nor as free space.
 func (a *Agent) recordAvailable(t *volumeTrash, free int64) {
 	available := free
 	for _, e := range t.entries {

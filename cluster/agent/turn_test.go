@@ -11,9 +11,9 @@ import (
 	"quorate/cluster/replica"
 )
 
-// TestTurn: a copy whose target is ready waits until the database has it begin, and ends
-// where that gives the migration up. Only then has it a share of what may leave the node.
-func TestTurn(t *testing.T) {
+// TestAwaitTurn checks that a migration with a ready target waits until the database starts it, and fails if
+// the database cancels it. Only a started copy gets a share of the node's bandwidth.
+func TestAwaitTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &Agent{Config: Config{DB: replica.New()}, Ctx: t.Context()}
 		state := func(groups ...*pb.Group) {
@@ -29,13 +29,13 @@ func TestTurn(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		v := &moves{a: a, parted: make(chan struct{}, 1), sources: map[string]*sending{"sql": {}, "web": {}}, coming: map[string]int64{"old": 2048, "new": 512}}
+		v := &moves{a: a, sourcesChanged: make(chan struct{}, 1), sources: map[string]*outgoingMigration{"sql": {}, "web": {}}, coming: map[string]int64{"old": 2048, "new": 512}}
 		state(&pb.Group{Name: "sql", Migration: &pb.Migration{Id: 1}}, &pb.Group{Name: "web", Migration: &pb.Migration{Id: 2}})
 		turns := make(map[string]chan error)
 		for name, id := range map[string]uint64{"sql": 1, "web": 2} {
 			over := make(chan error, 1)
 			turns[name] = over
-			go func() { over <- v.turn(t.Context(), cluster.MoveMachine{Group: name, Migration: id}) }()
+			go func() { over <- v.awaitTurn(t.Context(), cluster.MoveMachine{Group: name, Migration: id}) }()
 		}
 		synctest.Wait()
 		if len(turns["sql"])+len(turns["web"]) != 0 {
@@ -48,7 +48,7 @@ func TestTurn(t *testing.T) {
 		if err := <-turns["web"]; err == nil || v.sources["web"].copies {
 			t.Errorf("another migration has taken its place: %v, %+v", err, v.sources["web"])
 		}
-		if got := v.promised(); got != 2560 {
+		if got := v.pendingMemory(); got != 2560 {
 			t.Errorf("%d MiB are promised to machines without a process yet", got)
 		}
 	})

@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// unitsInterval is how often is looked which units groups may have here.
+	// unitsInterval is the interval for checking which systemd units belong to groups.
 	unitsInterval = 5 * time.Second
-	// unitsTimeout is for how long systemd may take to be told, and to stop what must not run.
+	// unitsTimeout is the timeout for configuring systemd and stopping the units that must not run.
 	unitsTimeout = 2 * time.Minute
-	// UnitTimeout is for how long a node may take to say whether it has a unit.
+	// UnitTimeout is the timeout for asking a node whether it has a unit.
 	UnitTimeout = 10 * time.Second
 )
 
-// guardUnits keeps the node's systemd from starting the units of groups by itself, whoever has
-// the group, until the member ends.
+// guardUnits prevents the node's systemd from starting the units of any group on its own, until the member
+// stops.
 func (a *Agent) guardUnits() {
 	ticker := time.NewTicker(unitsInterval)
 	defer ticker.Stop()

@@ -20,22 +20,21 @@ import (
 	"quorate/internal/child"
 )
 
-// commandLook is how often it is looked whether an update's command has ended, and
-// commandGrace how long one that took too long has to end.
+// commandPoll is the interval for checking whether an update's command has exited. commandGrace is how long a
+// timed-out command gets to exit.
 const (
-	commandLook  = 200 * time.Millisecond
+	commandPoll  = 200 * time.Millisecond
 	commandGrace = 10 * time.Second
 )
 
-// A command of an update runs in a session of its own, for clusterd may be what it
-// upgrades. What is known of it lies in a folder that outlives a restart of the node:
-// its output, and its exit status once it has ended. Whether it runs is told by the lock
-// on a file that its shell alone has open.
+// An update's command runs in its own session, because it may upgrade clusterd. Its output and exit status
+// are stored in a directory that survives a reboot. A lock on a file that only its shell has open shows
+// whether it is still running.
 const (
 	commandLock   = "lock"
 	commandOutput = "output"
 	commandStatus = "status"
-	// commandShell runs $2 and then writes its exit status, whole or not at all, into $1.
+	// commandShell runs $2 and then writes its exit status atomically into the directory $1.
 	commandShell = `cd / && sh -c "$2" 3>&-
 status=$?
 cd "$1" && echo $status >status.new && sync status.new && mv status.new status && sync .`
@@ -52,34 +51,34 @@ func (a *Agent) runUpdate(ctx context.Context, act cluster.RunUpdate) error {
 		}
 		act.BootID = boot
 		if err := a.World.Commands.Start(act.ID, act.Run, act.Command); err != nil {
-			return a.ran(ctx, act, 0, fmt.Sprintf("the command was not started: %v", err))
+			return a.reportCommandResult(ctx, act, 0, fmt.Sprintf("the command was not started: %v", err))
 		}
 	}
 	if err := a.World.Commands.Wait(ctx, act.ID, act.Run, act.Limit); errors.Is(err, ErrTooLong) {
-		return a.ran(ctx, act, 0, fmt.Sprintf("the command took longer than %v, and was ended", act.Limit))
+		return a.reportCommandResult(ctx, act, 0, fmt.Sprintf("the command took longer than %v, and was killed", act.Limit))
 	} else if err != nil {
 		return err
 	}
 	exit, err := a.World.Commands.Exit(act.ID, act.Run)
 	switch {
 	case err == nil:
-		return a.ran(ctx, act, exit, "")
+		return a.reportCommandResult(ctx, act, exit, "")
 	case act.BootID != boot && act.Restarts:
-		return a.ran(ctx, act, 0, "")
+		return a.reportCommandResult(ctx, act, 0, "")
 	case act.BootID != boot:
-		return a.ran(ctx, act, 0, "the node restarted before the command ended (--restarts says that it is to)")
+		return a.reportCommandResult(ctx, act, 0, "the node restarted before the command finished (use --restarts if that is expected)")
 	}
-	return a.ran(ctx, act, 0, fmt.Sprintf("it is not known how the command ended: %v", err))
+	return a.reportCommandResult(ctx, act, 0, fmt.Sprintf("the command's exit status is unknown: %v", err))
 }
 
-// ran commits how the command ended.
-func (a *Agent) ran(ctx context.Context, act cluster.RunUpdate, exit int32, fault string) error {
+// reportCommandResult commits the result of an update's command.
+func (a *Agent) reportCommandResult(ctx context.Context, act cluster.RunUpdate, exit int32, fault string) error {
 	ran := &pb.UpdateRan{Id: act.ID, Node: a.ID.NodeID, Run: act.Run, Exit: exit, Output: a.World.Commands.Output(act.ID, act.Run), Fault: fault}
 	_, err := a.Propose(ctx, &pb.Command{Kind: &pb.Command_UpdateRan{UpdateRan: ran}})
 	return err
 }
 
-// commands are those of updates on a server, each with a folder of its own in this one.
+// commands implements Commands on a real server. The value is a directory with one subdirectory per command.
 type commands string
 
 var _ Commands = commands("")
@@ -108,7 +107,7 @@ func (c commands) Exit(update uint64, run uint32) (int32, error) {
 
 // Output implements Commands.
 func (c commands) Output(update uint64, run uint32) string {
-	return endOf(filepath.Join(c.dir(update, run), commandOutput), cluster.MaxUpdateOutput)
+	return fileTail(filepath.Join(c.dir(update, run), commandOutput), cluster.MaxUpdateOutput)
 }
 
 func bootID() string {
@@ -116,9 +115,9 @@ func bootID() string {
 	return strings.TrimSpace(string(id))
 }
 
-// startCommand begins a command, which is not waited for.
+// startCommand starts a command without waiting for it.
 func startCommand(dir, command string) error {
-	if err := os.RemoveAll(dir); err != nil { // of a cluster before, whose updates had the same numbers
+	if err := os.RemoveAll(dir); err != nil { // left by a previous cluster whose updates had the same numbers
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -143,17 +142,16 @@ func startCommand(dir, command string) error {
 	if err := child.Start(cmd); err != nil {
 		return err
 	}
-	go func() { _ = cmd.Wait() }() // so that it does not stay as a zombie
+	go func() { _ = cmd.Wait() }() // reap the process
 	return os.WriteFile(filepath.Join(dir, "pid"), []byte(strconv.Itoa(cmd.Process.Pid)), 0o600)
 }
 
-// ErrTooLong says that a command of an update was ended, for it took longer than it may.
-var ErrTooLong = errors.New("it takes too long")
+// ErrTooLong means that an update's command was killed because it exceeded its time limit.
+var ErrTooLong = errors.New("the command timed out")
 
-// waitCommand waits until a command does not run any more. One that has run for longer than
-// the limit is ended.
+// waitCommand waits until a command exits, and kills it if it runs longer than limit.
 func waitCommand(ctx context.Context, dir string, limit time.Duration) error {
-	ticker := time.NewTicker(commandLook)
+	ticker := time.NewTicker(commandPoll)
 	defer ticker.Stop()
 	for {
 		runs, since, err := commandRuns(dir)
@@ -165,13 +163,13 @@ func waitCommand(ctx context.Context, dir string, limit time.Duration) error {
 		}
 		select {
 		case <-ctx.Done():
-			return ctx.Err() // it goes on
+			return ctx.Err() // the command keeps running
 		case <-ticker.C:
 		}
 	}
 }
 
-// commandRuns tells whether a command runs, and since when.
+// commandRuns reports whether a command is running, and since when.
 func commandRuns(dir string) (runs bool, since time.Time, err error) {
 	lock, err := os.Open(filepath.Join(dir, commandLock))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -192,8 +190,8 @@ func commandRuns(dir string) (runs bool, since time.Time, err error) {
 	return false, info.ModTime(), err
 }
 
-// endCommand ends a command with all that it has begun in its session's group: the shell
-// that has the lock leads that, so the number is no other's.
+// endCommand kills a command's whole process group. The shell that holds the lock is the group leader, so the
+// PID cannot have been reused.
 func endCommand(ctx context.Context, dir string) error {
 	text, err := os.ReadFile(filepath.Join(dir, "pid"))
 	if err != nil {
@@ -201,7 +199,7 @@ func endCommand(ctx context.Context, dir string) error {
 	}
 	pid, err := strconv.Atoi(string(text))
 	if err != nil || pid < 2 {
-		return fmt.Errorf("%q is not a process", text)
+		return fmt.Errorf("%q is not a valid PID", text)
 	}
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		if err := syscall.Kill(-pid, signal); err != nil && !errors.Is(err, syscall.ESRCH) {
@@ -216,7 +214,7 @@ func endCommand(ctx context.Context, dir string) error {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
-			case <-time.After(commandLook):
+			case <-time.After(commandPoll):
 			}
 		}
 	}
@@ -232,8 +230,8 @@ func exitStatus(dir string) (int32, error) {
 	return int32(n), err
 }
 
-// endOf is the end of a file, as text.
-func endOf(path string, most int) string {
+// fileTail returns the last bytes of a file as valid UTF-8.
+func fileTail(path string, most int) string {
 	f, err := os.Open(path)
 	if err != nil {
 		return ""

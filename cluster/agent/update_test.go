@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestCommandOfAnUpdateIsFoundAgain: what is asked is asked of the folder alone, as a
-// clusterd does that was restarted while the command ran.
+// TestCommandOfAnUpdateIsFoundAgain checks that a command's status can be read from its directory alone, as
+// after a restart of clusterd.
 func TestCommandOfAnUpdateIsFoundAgain(t *testing.T) {
 	for name, c := range map[string]struct {
 		command, output string
@@ -38,7 +38,7 @@ func TestCommandOfAnUpdateIsFoundAgain(t *testing.T) {
 			if exit, err := exitStatus(dir); c.err == nil && (err != nil || exit != c.exit) {
 				t.Errorf("the exit status is %d (%v), want %d", exit, err, c.exit)
 			}
-			if got := endOf(filepath.Join(dir, commandOutput), 100); c.output != "" && got != c.output {
+			if got := fileTail(filepath.Join(dir, commandOutput), 100); c.output != "" && got != c.output {
 				t.Errorf("the output is %q, want %q", got, c.output)
 			}
 		})

@@ -14,7 +14,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// NetworkAt is cluster.NetworkAt of this node, as it is now.
+// NetworkAt calls cluster.NetworkAt with this node's current bridges.
 func (a *Agent) NetworkAt(network string) (there bool, why string, err error) {
 	have, err := a.Server.Opt.Bridges()
 	if err != nil {
@@ -24,7 +24,7 @@ func (a *Agent) NetworkAt(network string) (there bool, why string, err error) {
 	return there, why, nil
 }
 
-// bridge is this node's for a network of machines.
+// bridge returns this node's bridge for a VM network.
 func (a *Agent) bridge(network string) (bridge string, err error) {
 	there, why, err := a.NetworkAt(network)
 	if err != nil {
@@ -34,7 +34,7 @@ func (a *Agent) bridge(network string) (bridge string, err error) {
 		return "", errors.New(why)
 	}
 	if why != "" {
-		a.Log.Warn("the network of a machine has a problem", zap.String("why", why))
+		a.Log.Warn("the network of a VM has a problem", zap.String("why", why))
 	}
 	a.DB.View(func(s *pb.State) {
 		bridge = cluster.BridgeFor(s, a.ID.NodeID, &pb.Bridges{Networks: a.Server.Opt.Networks}, network)
@@ -58,12 +58,12 @@ func (a *Agent) Replug() {
 	})
 	done, err := a.Host.Replug(a.Ctx, bridges)
 	for _, d := range done {
-		a.Log.Info("a running machine's network card was reconnected", zap.String("card", d))
+		a.Log.Info("reconnected a running VM's NIC", zap.String("card", d))
 	}
 	a.complain("to connect NICs to their bridges and VLANs", err)
 }
 
-// NetworksOf are what a machine's cards are plugged into.
+// NetworksOf returns the networks that a VM's NICs are connected to.
 func NetworksOf(s vm.Settings) (out []string) {
 	for _, n := range s.Networks {
 		out = append(out, n.Name)
@@ -71,7 +71,7 @@ func NetworksOf(s vm.Settings) (out []string) {
 	return out
 }
 
-// bridgesBefore are they of a node that is no member yet.
+// bridgesBefore converts the bridges of a node that is not a member yet.
 func bridgesBefore(b *apipb.Bridges) *pb.Bridges {
 	if b == nil {
 		return nil
@@ -83,7 +83,7 @@ func bridgesBefore(b *apipb.Bridges) *pb.Bridges {
 	return out
 }
 
-// NotDirect refuses a volume that this node does not reach by itself.
+// NotDirect returns an error unless this node has direct access to a volume.
 func NotDirect(volume, state string) error {
 	if state == "direct" {
 		return nil
@@ -91,7 +91,7 @@ func NotDirect(volume, state string) error {
 	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is %s on this node now: see `clusterctl csv list`, and run this command on another node", volume, cmp.Or(state, "not mounted")))
 }
 
-// CardsOf is what a machine with these settings needs of its node beside memory and processors.
+// CardsOf returns the networks and emulated hardware that a VM with these settings needs on its node.
 func CardsOf(s vm.Settings) *pb.Cards {
 	return &pb.Cards{Networks: NetworksOf(s), Hardware: s.Emulated()}
 }

@@ -18,8 +18,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// onServer gives the agent the world of the server that it runs on.
-func (a *Agent) onServer() (err error) {
+// useServerWorld sets up the agent's World for a real server.
+func (a *Agent) useServerWorld() (err error) {
 	opt := a.Server.Opt
 	a.Meter, a.Keeper, a.luns = meter.New("/proc"), a.Server.Keeper(), newLUNPaths(a)
 	a.sizes = newSizes(a)
@@ -30,7 +30,7 @@ func (a *Agent) onServer() (err error) {
 	if err != nil {
 		return err
 	}
-	a.accepts, err = migrator.NewServer(migrator.ServerConfig{
+	a.migrationServer, err = migrator.NewServer(migrator.ServerConfig{
 		Prepare: func(ctx context.Context, o *migrationpb.Offer) (migrator.QEMU, error) {
 			mc, err := a.Moves.Prepare(ctx, o)
 			if err != nil {
@@ -41,7 +41,7 @@ func (a *Agent) onServer() (err error) {
 		Owner: a.Moves.Owner, Renounce: a.Moves.Renounce, Finished: a.Moves.Finished, Log: a.Log.Named("migration"),
 	})
 	a.World = World{
-		Clock: wall{}, Services: a.Roles, Guest: a.guests.look, Machines: machines{a}, Transfers: transfers{a.Moves}, Commands: commands(opt.UpdatesDir()),
+		Clock: wallClock{}, Services: a.Roles, Guest: a.guests.observe, Machines: machines{a}, Transfers: transfers{a.Moves}, Commands: commands(opt.UpdatesDir()),
 		Power: func(p *pb.PowerSwitch) PowerSwitch { return SwitchOf(p) }, Backups: a.backupData(),
 	}
 	if a.Server.Replace != nil {
@@ -50,7 +50,7 @@ func (a *Agent) onServer() (err error) {
 	return err
 }
 
-// machines are those of this server's QEMU, in folders on the volumes.
+// machines implements Machines with this server's QEMU and the VM directories on the volumes.
 type machines struct{ a *Agent }
 
 var (
@@ -58,7 +58,7 @@ var (
 	_ Machine  = (*vm.Machine)(nil)
 )
 
-// orNone keeps a pointer to nothing from being taken for a machine.
+// orNone avoids wrapping a nil pointer in a non-nil Machine interface.
 func orNone(mc *vm.Machine, err error) (Machine, error) {
 	if mc == nil || err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (m machines) Start(ctx context.Context, folder string) (Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	return orNone(m.a.Host.Start(ctx, m.a.furnished(ctx, m.a.withMediumHere(settings, folder)), folder))
+	return orNone(m.a.Host.Start(ctx, m.a.effectiveSettings(ctx, m.a.withoutUnreachableISO(settings, folder)), folder))
 }
 
 // StartIncoming implements Machines.
@@ -101,7 +101,7 @@ func (m machines) StartIncoming(ctx context.Context, s vm.Settings, folder strin
 
 // Restore implements Machines.
 func (m machines) Restore(ctx context.Context, folder, path string, want vm.StateInfo) (Machine, error) {
-	if then, err := vm.StateSettings(path); err == nil { // otherwise Restore says what is wrong with the file
+	if then, err := vm.StateSettings(path); err == nil { // otherwise Restore reports the problem with the file
 		if err := m.a.ClaimIdentity(ctx, filepath.Base(folder), then); err != nil {
 			return nil, fmt.Errorf("%w: %w", vm.ErrState, err)
 		}

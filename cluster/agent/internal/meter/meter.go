@@ -1,4 +1,5 @@
-// Package meter reads from proc(5) what CPUs and memory a server has, and how much of them the server and its VMs use.
+// Package meter reads a server's CPUs and memory from proc(5), and measures how much of them the server and
+// its VMs use.
 package meter
 
 import (
@@ -21,8 +22,8 @@ import (
 // ticksPerSecond is the unit in which the kernel reports CPU time (proc(5)).
 const ticksPerSecond = 100
 
-// Meter measures what a node and its machines use, and averages that. It has the numbers
-// of the kernel: what a container is shown of them (lxcfs) is what it measures there.
+// Meter measures and averages the resource usage of a node and its VMs. It uses the kernel's numbers; in a
+// container it sees the values that lxcfs presents.
 type Meter struct {
 	proc string // where proc(5) is mounted
 
@@ -31,16 +32,16 @@ type Meter struct {
 	busy     cpuTicks
 	used     usage
 	machines map[string]usage
-	stalled  [3]int64 // processors, memory, input and output; thousandths of the time
+	stalled  [3]int64 // CPU, memory and I/O pressure, in thousandths of the time
 }
 
-// cpuTicks are those that all processors had since boot, and in which they did something.
+// cpuTicks holds the total and the busy ticks of all CPUs since boot, and the number of CPUs.
 type cpuTicks struct{ all, busy, cpus float64 }
 
-// usage is an average, with what it goes on from.
+// usage is a moving average, with the last sample needed to update it.
 type usage struct {
-	cpu, memory float64 // thousandths of a processor, MiB
-	ticks       float64 // of a process, since its start
+	cpu, memory float64 // thousandths of a CPU, MiB
+	ticks       float64 // CPU time of a process since its start
 	pid         int
 	known       bool
 }
@@ -48,10 +49,10 @@ type usage struct {
 // New returns a meter that reads the proc(5) file system at this path.
 func New(proc string) *Meter { return &Meter{proc: proc, machines: map[string]usage{}} }
 
-// Measure takes a sample. pids are the processes of the machines.
+// Measure takes a sample. pids holds the process of each VM.
 func (t *Meter) Measure(now time.Time, pids map[string]int) error {
-	ticks, err := t.processors()
-	memory, err2 := t.memory()
+	ticks, err := t.readCPUTicks()
+	memory, err2 := t.usedMemory()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	passed := now.Sub(t.at)
@@ -66,9 +67,9 @@ func (t *Meter) Measure(now time.Time, pids map[string]int) error {
 	seen := map[string]usage{}
 	for name, pid := range pids {
 		was := t.machines[name]
-		is, rss, err := t.process(pid)
+		is, rss, err := t.processUsage(pid)
 		if err != nil {
-			continue // it has ended
+			continue // the process has exited
 		}
 		next := usage{}
 		if was.pid == pid {
@@ -84,7 +85,7 @@ func (t *Meter) Measure(now time.Time, pids map[string]int) error {
 	return nil
 }
 
-// average takes a measurement in.
+// average returns u updated with a new sample.
 func (u usage) average(cpu, memory float64, passed time.Duration) usage {
 	if !u.known {
 		passed = 0
@@ -98,7 +99,7 @@ func (u usage) load() resources.Load {
 	return resources.Load{CPUMilli: int64(u.cpu), MemoryMiB: int64(u.memory)}
 }
 
-// Load is what was measured; false until there is enough of it.
+// Load returns the measured load. It returns false until there are enough samples.
 func (t *Meter) Load() (cluster.NodeLoad, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -111,8 +112,8 @@ func (t *Meter) Load() (cluster.NodeLoad, bool) {
 	return out, t.used.known
 }
 
-// processors reads the first lines of /proc/stat: all processors, and each.
-func (t *Meter) processors() (out cpuTicks, err error) {
+// readCPUTicks reads the CPU lines of /proc/stat: the total, and one line per CPU.
+func (t *Meter) readCPUTicks() (out cpuTicks, err error) {
 	err = procfs.Fields(filepath.Join(t.proc, "stat"), " ", func(key, value string) bool {
 		if !strings.HasPrefix(key, "cpu") {
 			return false
@@ -121,23 +122,23 @@ func (t *Meter) processors() (out cpuTicks, err error) {
 			out.cpus++
 			return true
 		}
-		for i, f := range strings.Fields(value)[:8] { // what follows is contained in these
+		for i, f := range strings.Fields(value)[:8] { // the later fields are included in these
 			n, _ := strconv.ParseFloat(f, 64)
 			out.all += n
-			if i != 3 && i != 4 { // idle, and idle while something is read or written
+			if i != 3 && i != 4 { // idle and iowait
 				out.busy += n
 			}
 		}
 		return true
 	})
 	if err == nil && out.cpus == 0 {
-		err = fmt.Errorf("%s/stat names no processor", t.proc)
+		err = fmt.Errorf("%s/stat lists no CPU", t.proc)
 	}
 	return out, err
 }
 
-// memory is what cannot be had without swapping, in MiB.
-func (t *Meter) memory() (float64, error) {
+// usedMemory returns the memory that is not available without swapping, in MiB.
+func (t *Meter) usedMemory() (float64, error) {
 	var total, available float64
 	err := procfs.Fields(filepath.Join(t.proc, "meminfo"), ":", func(key, value string) bool {
 		kib, _ := strconv.ParseFloat(strings.TrimSuffix(value, " kB"), 64)
@@ -152,13 +153,13 @@ func (t *Meter) memory() (float64, error) {
 	return total - available, err
 }
 
-// process is what a process had of the processors, in ticks, and has of the memory, in MiB.
-func (t *Meter) process(pid int) (ticks, memory float64, err error) {
+// processUsage returns a process's CPU time in ticks and its resident memory in MiB.
+func (t *Meter) processUsage(pid int) (ticks, memory float64, err error) {
 	text, err := os.ReadFile(filepath.Join(t.proc, strconv.Itoa(pid), "stat"))
 	if err != nil {
 		return 0, 0, err
 	}
-	// Its name comes first, in parentheses, and may contain any character.
+	// The process name comes first, in parentheses, and may contain any character.
 	f := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
 	if len(f) < 22 {
 		return 0, 0, fmt.Errorf("/proc has too few fields for process %d", pid)
@@ -169,8 +170,8 @@ func (t *Meter) process(pid int) (ticks, memory float64, err error) {
 	return user + system, pages * float64(os.Getpagesize()) / (1 << 20), nil
 }
 
-// pressure is for which share of the last minute something waited, in thousandths (PSI). A
-// kernel without it says nothing, which counts as none.
+// pressure returns the share of the last minute in which some task was stalled, in thousandths (PSI). It
+// returns 0 on a kernel without PSI.
 func (t *Meter) pressure(what string) (out int64) {
 	_ = procfs.Fields(filepath.Join(t.proc, "pressure", what), " ", func(key, value string) bool {
 		for _, f := range strings.Fields(value) {
@@ -184,7 +185,7 @@ func (t *Meter) pressure(what string) (out int64) {
 	return out
 }
 
-// Capacity sets the CPUs and the memory of this server in its facts.
+// Capacity fills in the CPUs and the memory of this server.
 func Capacity(f *pb.NodeFacts) {
 	cpuFacts(f)
 	f.MemoryMib = memoryMiB()

@@ -10,8 +10,8 @@ import (
 	"quorate/resources"
 )
 
-// writeProc lays down what the kernel shows of a node with two processors: busy and idle
-// ticks since its start, and those of a machine's process.
+// writeProc writes a fake /proc for a node with two CPUs: busy and idle ticks since boot, and the ticks of a
+// VM's process.
 func writeProc(t *testing.T, dir string, busy, idle, machine int) {
 	t.Helper()
 	for name, text := range map[string]string{
@@ -31,8 +31,8 @@ func writeProc(t *testing.T, dir string, busy, idle, machine int) {
 	}
 }
 
-// TestNodeMeasuresItsLoad reads what the kernel shows, twice, ten seconds apart: in which
-// both processors together were busy for fifteen, and the machine for eight.
+// TestNodeMeasuresItsLoad checks two samples ten seconds apart, in which the two CPUs were busy for 15 s in
+// total and the VM for 8 s.
 func TestNodeMeasuresItsLoad(t *testing.T) {
 	dir, now := t.TempDir(), time.UnixMilli(1_800_000_000_000)
 	m := New(dir)
@@ -55,7 +55,7 @@ func TestNodeMeasuresItsLoad(t *testing.T) {
 	if want := (resources.Load{CPUMilli: 800, MemoryMiB: 512}); len(l.Machines) != 1 || l.Machines["web"] != want {
 		t.Errorf("the machines' is %+v, want %+v of web alone", l.Machines, want)
 	}
-	// A peak of ten seconds counts little.
+	// A peak of ten seconds has little weight.
 	writeProc(t, dir, 4500, 5500, 900)
 	if err := m.Measure(now.Add(20*time.Second), pids); err != nil {
 		t.Fatal(err)
