@@ -32,10 +32,10 @@ func newCrashing(dev Device, r *rand.Rand) *Crashing {
 	return &Crashing{dev: dev, rand: r, dirty: map[int64][][]byte{}}
 }
 
-// Info is the wrapped device's.
+// Info returns the Info of the wrapped device.
 func (c *Crashing) Info() Info { return c.dev.Info() }
 
-// ReadAt reads what was written last, flushed or not.
+// ReadAt reads the most recently written data, flushed or not.
 func (c *Crashing) ReadAt(ctx context.Context, p []byte, off int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,11 +93,10 @@ func (c *Crashing) Flush(ctx context.Context) error {
 	return c.dev.Flush(ctx)
 }
 
-// Crash ends this device, whose every later operation fails with ErrPathLost,
-// and returns the device as it is found after the power is back. Each block
-// that was written since the last flush holds, by the seed, what it held then
-// or any of the versions written since: lost, torn and reordered writes. One
-// crash in four loses everything that was not flushed, one in four nothing.
+// Crash simulates a power loss. All later operations on c fail with ErrPathLost, and the result is the device
+// after power is restored. Depending on the seed, each block written since the last flush holds its flushed
+// content or any later version, which models lost, torn and reordered writes. One crash in four loses all
+// unflushed data, and one in four loses none.
 func (c *Crashing) Crash(ctx context.Context) (*Crashing, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,7 +129,7 @@ func (c *Crashing) Crash(ctx context.Context) (*Crashing, error) {
 	return newCrashing(c.dev, c.rand), nil
 }
 
-// Close closes the wrapped device; what was not flushed is lost.
+// Close closes the wrapped device. Unflushed data is lost.
 func (c *Crashing) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -141,7 +140,7 @@ func (c *Crashing) Close() error {
 	return c.dev.Close()
 }
 
-// blocksLocked lists the dirty blocks in order, so that a seed repeats.
+// blocksLocked lists the dirty blocks in order, so that runs are reproducible.
 func (c *Crashing) blocksLocked() []int64 {
 	blocks := make([]int64, 0, len(c.dirty))
 	for b := range c.dirty {

@@ -1,17 +1,16 @@
-// Package disk defines how Quorate uses a LUN: reading, writing, flushing, and the persistent
-// reservations with which nodes keep each other from writing.
+// Package disk defines how Quorate uses a LUN: reading, writing, flushing, and the persistent reservations
+// with which nodes keep each other from writing.
 //
-// It has the interfaces and the errors, the gate that every node has in front of its own writes
-// (Guard), the fence that stops another node's writes (Fence), and replacements for a LUN in tests:
-// Memory, Faulty and Crashing. The devices are in subdirectories: disk/iscsi over the network,
-// disk/block and disk/nvme for kernel devices, disk/file for plain files, and disk/journal, an atomic log of
-// records on any of them.
+// It provides the interfaces and errors, the gate in front of a node's own writes (Guard), the fence that
+// stops another node's writes (Fence), and fake LUNs for tests: Memory, Faulty and Crashing. The devices are
+// in subpackages: disk/iscsi over the network, disk/block and disk/nvme for kernel devices, and disk/file for
+// plain files. disk/journal is an atomic log of records on any of them.
 //
-// Everything that stores state on a LUN calls it: the witness, the volumes, the validation. It
-// never opens a device by itself, and knows nothing of clusters.
+// The witness, the volumes and the validation call it. It never opens a device itself, and knows nothing
+// about clusters.
 //
-// Traps: an answered PREEMPT does not mean that the victim's writes have ended (see Fence), and a
-// target that has restarted may have lost every key.
+// Caveats: a completed PREEMPT does not mean that the victim's writes have finished (see Fence), and a target
+// that has restarted may have lost every key.
 package disk
 
 import (
@@ -34,21 +33,20 @@ type Device interface {
 	// WriteAt writes p at off. After nil the data is visible to every
 	// reader, and durable once Flush has returned nil.
 	WriteAt(ctx context.Context, p []byte, off int64) error
-	// Flush makes every write that was answered before it durable.
+	// Flush makes all previously completed writes durable.
 	Flush(ctx context.Context) error
-	// Close ends the use of the device, and operations in progress fail.
+	// Close releases the device. Operations in progress fail.
 	Close() error
 }
 
 // Reserver is the part of a LUN for persistent reservations (SPC-4 5.13) and resets.
 type Reserver interface {
-	// Reservations reads keys and reservation (PERSISTENT RESERVE IN, READ
-	// KEYS and READ RESERVATION) with the generation that both were seen at.
+	// Reservations reads the keys and the reservation (PERSISTENT RESERVE IN, READ KEYS and READ
+	// RESERVATION), both at the same generation.
 	Reservations(ctx context.Context) (Reservations, error)
 	// Reserve carries out one PERSISTENT RESERVE OUT command.
 	Reserve(ctx context.Context, r ReserveOut) error
-	// ResetUnit sends LOGICAL UNIT RESET and returns nil only when the
-	// target has answered that the function is complete.
+	// ResetUnit sends LOGICAL UNIT RESET, and returns nil only if the target responds with Function Complete.
 	ResetUnit(ctx context.Context) error
 	// Capabilities asks the target what it supports.
 	Capabilities(ctx context.Context) (Capabilities, error)
@@ -57,7 +55,8 @@ type Reserver interface {
 // SessionEnder is a Reserver that can make the target end the sessions of the nodes that are
 // registered with a key. They can log in again.
 type SessionEnder interface {
-	// EndSessions wraps ErrUnsupported if the target does not report whose sessions they are.
+	// EndSessions returns an error that wraps ErrUnsupported if the target does not report which initiators
+	// hold a key.
 	EndSessions(ctx context.Context, victim Key) error
 }
 
@@ -96,13 +95,12 @@ type Type uint8
 
 // The types that Quorate uses.
 const (
-	// WriteExclusive (1): only the holder may write. For the witness.
+	// WriteExclusive (1): only the holder may write. It is used for the witness.
 	WriteExclusive Type = 1
-	// WriteExclusiveRegistrantsOnly (5): whoever is registered may write. For
-	// volumes. It ends when its holder unregisters; the others then reserve
-	// anew. Type 7 would not end, but a common target (tgt 1.0.85) frees the
-	// registration that it keeps as its holder when that is preempted by key,
-	// and from then on refuses reads or crashes.
+	// WriteExclusiveRegistrantsOnly (5): any registered node may write. It is used for volumes. The
+	// reservation is released when its holder unregisters; another node then reserves again. Type 7 would
+	// avoid that, but when the registration that tgt 1.0.85 treats as the holder is preempted by key, tgt
+	// frees it, and then rejects reads or crashes.
 	WriteExclusiveRegistrantsOnly Type = 5
 )
 
@@ -134,7 +132,7 @@ type ReserveOut struct {
 	Persist bool
 }
 
-// Reservations is what a LUN holds at one generation.
+// Reservations is the reservation state of a LUN at one generation.
 type Reservations struct {
 	// Generation is PRGENERATION: raised by each register, clear and
 	// preempt, zero after the target has restarted.
@@ -148,7 +146,7 @@ type Reservations struct {
 	Type Type
 }
 
-// Has tells whether k is registered.
+// Has reports whether k is registered.
 func (r Reservations) Has(k Key) bool {
 	for _, have := range r.Keys {
 		if have == k {
@@ -158,26 +156,25 @@ func (r Reservations) Has(k Key) bool {
 	return false
 }
 
-// Capabilities are what a target reports, and shows, to support.
+// Capabilities are the features that a target reports, or was observed, to support.
 type Capabilities struct {
-	// Reservations: PERSISTENT RESERVE IN and OUT answer.
+	// Reservations: PERSISTENT RESERVE IN and OUT are supported.
 	Reservations bool
 	// Persist: keys survive the target's restart (APTPL).
 	Persist bool
 	// PreemptAbort: PREEMPT AND ABORT is supported.
 	PreemptAbort bool
-	// Types are the reservation types that the target says it supports; all
-	// of SPC-4's where it does not say.
+	// Types lists the reservation types that the target reports, or all SPC-4 types if it reports none.
 	Types []Type
 	// WriteCache: the unit has a volatile write cache, so Flush is needed.
 	WriteCache bool
-	// CacheReported: the unit says whether it has one. Otherwise WriteCache is set, to be safe.
+	// CacheReported: the unit reports whether it has a write cache. Otherwise WriteCache is set, to be safe.
 	CacheReported bool
 	// FUA: WRITE with FUA is accepted (DPOFUA).
 	FUA bool
-	// TaskAborted: if another node's reset ends a node's commands, they are answered with TASK
-	// ABORTED (TAS in the control mode page). Otherwise there is no answer, and a node needs one or
-	// two seconds to notice (Unanswered).
+	// TaskAborted: commands that another node's reset aborts complete with TASK ABORTED (TAS in the control
+	// mode page). Otherwise they get no response, which takes a node one or two seconds to detect
+	// (Unanswered).
 	TaskAborted bool
 }
 
@@ -190,8 +187,8 @@ var (
 	// ErrPathLost means that the session or the device is gone. Writes in progress may or may not
 	// have taken effect.
 	ErrPathLost = errors.New("no path to the LUN")
-	// ErrNotReady is an ErrPathLost after which the command was certainly not executed: the unit
-	// answers, but cannot be used on this path for now.
+	// ErrNotReady is an ErrPathLost that guarantees that the command was not executed: the unit responds, but
+	// is temporarily unusable on this path.
 	ErrNotReady = fmt.Errorf("the unit cannot be used on this path: %w", ErrPathLost)
 	// ErrNoUnit is an ErrNotReady with which the target reports that it has no such LUN for this
 	// node: it was deleted, or is not mapped to the node (any more).
@@ -208,8 +205,8 @@ var (
 	ErrWithdrawn = errors.New("this node has withdrawn from the LUN")
 )
 
-// Uncertain tells whether a write that ended with err may have taken effect, or still may: there
-// was no answer, and no proof that it was refused.
+// Uncertain reports whether a write that failed with err may have taken effect, or still may: there was no
+// response, and no proof that the write was rejected.
 func Uncertain(err error) bool {
 	var sense *SenseError
 	var attention *AttentionError
@@ -226,8 +223,8 @@ func (e *AttentionError) Error() string {
 	return fmt.Sprintf("unit attention %02x/%02x", e.ASC, e.ASCQ)
 }
 
-// Reservation tells whether the attention may mean that keys or reservation
-// changed (29/xx after a reset or restart, 2a/03 to 2a/05).
+// Reservation reports whether the unit attention may mean that the keys or the reservation changed (29/xx
+// after a reset or restart, 2a/03 to 2a/05).
 func (e *AttentionError) Reservation() bool {
 	return e.ASC == 0x29 || (e.ASC == 0x2a && e.ASCQ >= 0x03 && e.ASCQ <= 0x05)
 }
@@ -235,7 +232,7 @@ func (e *AttentionError) Reservation() bool {
 // SenseError is any other CHECK CONDITION (SPC-4 4.5).
 type SenseError struct{ Key, ASC, ASCQ byte }
 
-// Unmapped tells whether the target has no such LUN for this initiator (LOGICAL UNIT NOT SUPPORTED).
+// Unmapped reports whether the target has no such LUN for this initiator (LOGICAL UNIT NOT SUPPORTED).
 func (e *SenseError) Unmapped() bool { return e.Key == 5 && e.ASC == 0x25 }
 
 func (e *SenseError) Error() string {

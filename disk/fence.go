@@ -9,22 +9,23 @@ import (
 	"quorate/internal/mutant"
 )
 
-// ErrNotFenced means that a fence is not proven: the victim may still be able to write, and nothing
-// that it owned may be taken over.
+// ErrNotFenced means that a fence is not proven: the victim may still be able to write, and none of its
+// resources may be taken over.
 var ErrNotFenced = errors.New("not fenced")
 
-// FenceRequest names whom to fence on one LUN.
+// FenceRequest specifies the key to fence on one LUN.
 type FenceRequest struct {
 	// Own is the fencer's key, registered on the LUN through the nexus that
 	// Fence is given.
 	Own Key
 	// Victim is the key to remove.
 	Victim Key
-	// Type is the reservation that the LUN is under, or is put under.
+	// Type is the reservation type that the LUN has, or is given if it has no reservation.
 	Type Type
 }
 
-// Proof proves that a victim cannot write to a LUN, and that nothing that it sent is still in progress there.
+// Proof certifies that a victim cannot write to a LUN, and that none of its commands is still in progress
+// there.
 type Proof struct {
 	// LUN is the unit's identity (Info.ID), Victim the key that is gone.
 	LUN    string
@@ -35,28 +36,28 @@ type Proof struct {
 
 // Bounds of a fence.
 const (
-	fenceRounds     = 5  // times that the whole sequence is begun
+	fenceRounds     = 5  // attempts at the whole sequence
 	fenceResets     = 3  // LOGICAL UNIT RESETs sent in one round
-	fenceAttentions = 16 // unit attentions cleared before one answer
-	// endLimit is for the victim's sessions to be ended.
-	endLimit = 5 * time.Second
+	fenceAttentions = 16 // unit attentions cleared per command
+	// endSessionsTimeout is the timeout for terminating the victim's sessions.
+	endSessionsTimeout = 5 * time.Second
 )
 
-// Fence stops the victim's writes: it ends the victim's sessions if possible, then sends PREEMPT,
-// then LOGICAL UNIT RESET until that is answered, and then reads keys and reservation again.
-// PREEMPT alone is not sufficient, because writes in progress may take effect after its answer.
-// Only an answered reset, on the same session on which the keys are then read, makes a Proof.
+// Fence stops the victim's writes. It terminates the victim's sessions if possible, sends PREEMPT, sends
+// LOGICAL UNIT RESET until the target acknowledges it, and then reads the keys and the reservation back.
+// PREEMPT alone is not sufficient, because writes in progress may take effect after its response. A Proof
+// requires an acknowledged reset on the same session on which the keys are then read.
 //
-// It may be repeated after any failure, even if the key has disappeared meanwhile. Only one node
-// may fence on a LUN at a time: if tgt gets two resets at once, it never answers the first one. The
-// caller's own I/O on this nexus may be aborted. Every nexus gets a unit attention; this one's is
-// handled here. Errors wrap ErrNotFenced.
+// Fence may be retried after any failure, even if the key has disappeared meanwhile. Only one node may fence
+// on a LUN at a time: if tgt gets two resets at once, it never responds to the first. The caller's own I/O on
+// this nexus may be aborted. Every nexus gets a unit attention; Fence handles the one for the caller's nexus.
+// Errors wrap ErrNotFenced.
 //
-// A Proof applies to the target as it runs now. After a restart, a victim whose key was already
-// gone can return: on a target that has lost its keys, by registering again while its lease allows
-// it (see Guard); on one that keeps keys but lists them only when their initiator has logged in
-// (LIO with ACLs created on demand), by logging in. So a Proof is valid only together with the end
-// of the victim's lease.
+// A Proof holds only until the target restarts. After a restart, a victim whose key was removed can return.
+// If the target has lost its keys, the victim can register again while its lease allows it (see Guard). If
+// the target keeps keys but lists them only once their initiator has logged in (LIO with ACLs created on
+// demand), the victim can return by logging in. A Proof is therefore valid only together with the expiry of
+// the victim's lease.
 func Fence(ctx context.Context, lun LUN, req FenceRequest) (Proof, error) {
 	f := fencer{lun: lun, req: req}
 	if err := req.check(); err != nil {
@@ -100,7 +101,7 @@ func (f *fencer) failed(err error) error {
 	return fmt.Errorf("fence key %s on %s: %w: %w", f.req.Victim, f.lun.Info().URL, ErrNotFenced, err)
 }
 
-// round is one run of the sequence; again tells whether another run may help.
+// round runs the sequence once; again reports whether a retry may help.
 func (f *fencer) round(ctx context.Context) (_ Proof, again bool, _ error) {
 	session := sessionOf(f.lun)
 	ctx = OnSession(ctx, session)
@@ -123,7 +124,7 @@ func (f *fencer) round(ctx context.Context) (_ Proof, again bool, _ error) {
 	case !after.Has(f.req.Own):
 		return Proof{}, false, fmt.Errorf("another node has removed this node's key %s: %w", f.req.Own, ErrConflict)
 	default:
-		err = f.right(after)
+		err = f.checkReservation(after)
 	}
 	if err != nil {
 		return Proof{}, true, err
@@ -162,15 +163,15 @@ func (f *fencer) preempt(ctx context.Context) (Reservations, error) {
 	return r, nil
 }
 
-// endSessions prevents the target from waiting for a victim that does not answer. Otherwise LIO
-// answers no reset while data of a write is missing: for minutes, or forever. It comes before the
-// PREEMPT, because only registered initiators are known by name. It proves nothing, so it may fail.
+// endSessions keeps the target from waiting for an unresponsive victim. Otherwise LIO does not respond to a
+// reset while a write's data is missing, for minutes or forever. It runs before the PREEMPT, because only
+// registered initiators are known by name. The proof does not depend on it, so errors are ignored.
 func (f *fencer) endSessions(ctx context.Context) {
 	e, ok := f.lun.(SessionEnder)
 	if !ok {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, endLimit)
+	ctx, cancel := context.WithTimeout(ctx, endSessionsTimeout)
 	defer cancel()
 	for n := 0; n < fenceAttentions; n++ {
 		if err := e.EndSessions(ctx, f.req.Victim); !attentionOnSession(ctx, f.lun, err) {
@@ -179,7 +180,7 @@ func (f *fencer) endSessions(ctx context.Context) {
 	}
 }
 
-// reset is the only step that proves the end of late writes.
+// reset is the only step that proves that no late write can take effect.
 func (f *fencer) reset(ctx context.Context) error {
 	if mutant.On("fence without reset") {
 		return nil
@@ -191,13 +192,13 @@ func (f *fencer) reset(ctx context.Context) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("LOGICAL UNIT RESET was not answered, so late writes may still take effect: %w", err)
+		return fmt.Errorf("LOGICAL UNIT RESET was not acknowledged, so late writes may still take effect: %w", err)
 	}
 	return nil
 }
 
-// right tells whether the reservation prevents the victim from writing.
-func (f *fencer) right(r Reservations) error {
+// checkReservation returns an error unless the reservation prevents the victim from writing.
+func (f *fencer) checkReservation(r Reservations) error {
 	switch {
 	case r.Type != f.req.Type:
 		return fmt.Errorf("the LUN has a reservation of type %d, not %d", r.Type, f.req.Type)
@@ -207,8 +208,8 @@ func (f *fencer) right(r Reservations) error {
 	return nil
 }
 
-// retriable tells whether the sequence may be repeated after err: after a unit attention, after a
-// lost session, and if a key disappeared at the same moment.
+// retriable reports whether the sequence may be retried after err: after a unit attention, a lost session, or
+// the concurrent removal of a key.
 func retriable(err error) bool {
 	var ua *AttentionError
 	return errors.As(err, &ua) || errors.Is(err, ErrPathLost) || errors.Is(err, ErrConflict)
@@ -221,8 +222,7 @@ func sessionOf(lun LUN) uint64 {
 	return 0
 }
 
-// readReservations reads them past the unit attentions that wait, unless the
-// session itself has changed.
+// readReservations reads the reservations, and retries after unit attentions unless the session has changed.
 func readReservations(ctx context.Context, lun LUN) (Reservations, error) {
 	for n := 0; ; n++ {
 		r, err := lun.Reservations(ctx)
@@ -233,7 +233,7 @@ func readReservations(ctx context.Context, lun LUN) (Reservations, error) {
 	}
 }
 
-// reserve is one PERSISTENT RESERVE OUT, again after unit attentions.
+// reserve sends one PERSISTENT RESERVE OUT, and retries after unit attentions.
 func reserve(ctx context.Context, lun LUN, out ReserveOut) error {
 	for n := 0; ; n++ {
 		err := lun.Reserve(ctx, out)

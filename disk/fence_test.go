@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// fencePair is a LUN under type 5 with a and b registered.
+// fencePair returns a LUN with a type 5 reservation, and a and b registered.
 func fencePair(t *testing.T) *Memory {
 	t.Helper()
 	ctx := context.Background()
@@ -29,7 +29,7 @@ func proved(t *testing.T, m *Memory, p Proof) {
 	}
 }
 
-// TestFenceWaitsForLateWrites: there is no proof while a write is in flight.
+// TestFenceWaitsForLateWrites checks that Fence returns no proof while a write is in flight.
 func TestFenceWaitsForLateWrites(t *testing.T) {
 	ctx := context.Background()
 	m := fencePair(t)
@@ -60,8 +60,7 @@ func TestFenceWaitsForLateWrites(t *testing.T) {
 	proved(t, m, p)
 }
 
-// ender is a LUN that notes whose sessions were to be ended while their keys were there,
-// and refuses to.
+// ender is a LUN that records EndSessions calls for registered keys, and fails them.
 type ender struct {
 	LUN
 	asked []Key
@@ -74,8 +73,8 @@ func (e *ender) EndSessions(ctx context.Context, victim Key) error {
 	return ErrUnsupported
 }
 
-// TestFenceEndsSessions: the victim's sessions are ended before its key is removed, by
-// which it is found, and the fence holds where that cannot be done.
+// TestFenceEndsSessions checks that the victim's sessions are terminated before the key that identifies them
+// is removed, and that the fence succeeds if they cannot be terminated.
 func TestFenceEndsSessions(t *testing.T) {
 	m := fencePair(t)
 	e := &ender{LUN: m.Nexus("a")}
@@ -87,9 +86,8 @@ func TestFenceEndsSessions(t *testing.T) {
 	}
 }
 
-// TestFenceFailures: at each step in turn the operation is lost, or its answer
-// is, once or for good. A proof comes only after an answered reset, and with
-// keys that were read back.
+// TestFenceFailures drops each command or its response in turn, once or permanently. A proof must require an
+// acknowledged reset and keys that were read back.
 func TestFenceFailures(t *testing.T) {
 	ctx := context.Background()
 	for _, fault := range []error{ErrPathLost, &AttentionError{ASC: 0x29}, &AttentionError{ASC: 0x2a, ASCQ: 0x03}, ErrConflict, &SenseError{Key: 4}} {
@@ -117,7 +115,7 @@ func TestFenceFailures(t *testing.T) {
 						p, err := Fence(ctx, f, abFence)
 						if err != nil {
 							if !errors.Is(err, ErrNotFenced) {
-								t.Fatal(err)
+								t.Fatalf("Fence = %v, want nil or ErrNotFenced", err)
 							}
 							return
 						}
@@ -132,8 +130,7 @@ func TestFenceFailures(t *testing.T) {
 	}
 }
 
-// TestFenceRestart: the target restarts before each step; a proof is of what
-// stands after it, or there is none.
+// TestFenceRestart restarts the target before each step. Any proof must describe the state after the restart.
 func TestFenceRestart(t *testing.T) {
 	ctx := context.Background()
 	for _, forget := range []bool{false, true} {
@@ -173,13 +170,13 @@ func TestFenceRefuses(t *testing.T) {
 		"no such nexus": {Own: 0xb, Victim: 0xa, Type: 5},
 	} {
 		if _, err := Fence(ctx, m.Nexus("a"), req); !errors.Is(err, ErrNotFenced) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Fence = %v, want ErrNotFenced", name, err)
 		}
 	}
 	if r := m.table.read(); !r.Has(0xa) || !r.Has(0xb) {
 		t.Errorf("a refused fence removed a key: %+v", r)
 	}
-	// Twice is once: the second proves what the first did.
+	// Fence is idempotent: the second call returns a proof too.
 	for range 2 {
 		p, err := Fence(ctx, m.Nexus("a"), abFence)
 		must(t, err)

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Forcer is a Device that can write past a volatile cache, for tests of a SAN. The cluster itself
-// flushes instead, which every target supports.
+// Forcer is a Device that can bypass a volatile write cache, for SAN validation. The cluster itself flushes
+// instead, which every target supports.
 type Forcer interface {
 	// WriteForced is WriteAt, but the data is durable when it returns nil.
 	WriteForced(ctx context.Context, p []byte, off int64) error

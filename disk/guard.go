@@ -18,17 +18,16 @@ var ErrFenced = errors.New("fenced")
 type GuardOptions struct {
 	// Type is the type of reservation that the LUN must have.
 	Type Type
-	// Permit tells whether this node may write according to everything else, in particular its
-	// lease. It is called before each write, so it must be fast; it must not call the Guard.
+	// Permit returns nil if all other conditions, in particular the node's lease, allow this node to write.
+	// It is called before each write, so it must be fast; it must not call the Guard.
 	Permit func() error
 	// Persist asks the target to keep keys after a restart (APTPL), if Capabilities says that it can.
 	Persist bool
-	// Paths tells that this node's kernel may use several paths to the LUN, each with its own
-	// registration: those of other paths are left alone. It is not for a Multipath.
+	// Paths means that this node's kernel may use several paths to the LUN, each with its own registration.
+	// The registrations of other paths are then kept. Do not set it for a Multipath.
 	Paths bool
-	// StrictFlush makes Flush fail with ErrPathLost, once, if writes were answered on a session
-	// that was lost since then: a target that has restarted may have lost them with its cache. For
-	// logs.
+	// StrictFlush makes Flush fail once with ErrPathLost if writes were acknowledged on a session that has
+	// since been lost: a restarted target may have lost them with its cache. It is meant for logs.
 	StrictFlush bool
 }
 
@@ -55,29 +54,29 @@ func (o GuardOptions) Validate() error {
 type Guard struct {
 	lun LUN
 	o   GuardOptions
-	// multipath: the LUN is a Multipath, so that only the present session may be registered.
+	// multipath means that the LUN is a Multipath, so only the current session may be registered.
 	multipath   bool
 	preemptions atomic.Uint64 // unit attentions that reported the removal of a registration
 
 	verifying chan struct{} // holds one token: only one goroutine verifies at a time
 
 	mu sync.Mutex
-	// All below is guarded by mu.
+	// The fields below are guarded by mu.
 	key        Key
 	open       bool
-	session    uint64 // on which the gate was opened
+	session    uint64 // the session on which the gate was opened
 	generation uint32 // highest PRGENERATION seen since Admit or the target's restart
-	fenced     error  // why the gate is closed for good
+	fenced     error  // why the gate is permanently closed
 	withdrawn  bool   // see Withdraw
 	returning  bool   // a Return is in progress that no Withdraw has cancelled
 	closed     bool
-	unflushed  bool   // a write was answered since the last flush,
-	writtenOn  uint64 // on this session
+	unflushed  bool   // a write was acknowledged since the last flush
+	writtenOn  uint64 // the session of the first unflushed write
 }
 
 var _ Device = (*Guard)(nil)
 
-// guardTries limits how often one operation is repeated after attentions.
+// guardTries limits how often one operation is retried after unit attentions.
 const guardTries = 8
 
 // NewGuard wraps lun. Close closes lun too.
@@ -94,7 +93,7 @@ func NewGuard(lun LUN, o GuardOptions) (*Guard, error) {
 // fencing others.
 func (g *Guard) LUN() LUN { return g.lun }
 
-// Info is the LUN's.
+// Info returns the Info of the underlying LUN.
 func (g *Guard) Info() Info { return g.lun.Info() }
 
 // Key is the key of the last Admit, or zero.
@@ -115,19 +114,18 @@ func (g *Guard) Fenced() error {
 func (g *Guard) ReadAt(ctx context.Context, p []byte, off int64) error {
 	var err error
 	for range guardTries {
-		if err = g.alive(); err != nil {
+		if err = g.checkNotClosed(); err != nil {
 			return err
 		}
-		if err = g.lun.ReadAt(ctx, p, off); !g.attention(err) {
+		if err = g.lun.ReadAt(ctx, p, off); !g.handleAttention(err) {
 			return err
 		}
 	}
 	return err
 }
 
-// WriteAt writes if the gate is open or can be opened. It fails with ErrFenced
-// if not; the write was then not performed. ErrPathLost is uncertain, as for
-// every Device.
+// WriteAt writes if the gate is open or can be opened. Otherwise it fails with ErrFenced, and the write was
+// not executed. After ErrPathLost the outcome is unknown, as for every Device.
 func (g *Guard) WriteAt(ctx context.Context, p []byte, off int64) error {
 	return g.pass(ctx, func(ctx context.Context) error { return g.lun.WriteAt(ctx, p, off) }, true)
 }
@@ -149,7 +147,7 @@ func (g *Guard) Close() error {
 func (g *Guard) pass(ctx context.Context, do func(context.Context) error, write bool) error {
 	var err error
 	for range guardTries {
-		if err = g.alive(); err != nil {
+		if err = g.checkNotClosed(); err != nil {
 			return err
 		}
 		var session uint64
@@ -157,23 +155,24 @@ func (g *Guard) pass(ctx context.Context, do func(context.Context) error, write 
 			return err
 		}
 		if !write {
-			if err = g.strict(session); err != nil {
+			if err = g.checkStrictFlush(session); err != nil {
 				return err
 			}
 		}
 		var again bool
-		if again, err = g.passed(session, write, do(OnSession(ctx, session))); !again {
+		if again, err = g.handleResult(session, write, do(OnSession(ctx, session))); !again {
 			return err
 		}
 	}
 	return fmt.Errorf("%s: the LUN reports one unit attention after another: %w", g.Info().URL, err)
 }
 
-// passed takes in the result of a write or flush, and tells whether to repeat it.
-func (g *Guard) passed(session uint64, write bool, err error) (again bool, _ error) {
+// handleResult updates the gate with the result of a write or flush, and reports whether to retry the
+// operation.
+func (g *Guard) handleResult(session uint64, write bool, err error) (again bool, _ error) {
 	switch {
 	case err == nil:
-		g.done(session, write)
+		g.trackUnflushed(session, write)
 		return false, nil
 	case errors.Is(err, ErrConflict):
 		return false, g.latch(fmt.Errorf("%w: the target refused a write: %w", ErrFenced, err))
@@ -181,10 +180,10 @@ func (g *Guard) passed(session uint64, write bool, err error) (again bool, _ err
 		g.shut(session)
 		return false, err
 	}
-	return g.attention(err), err
+	return g.handleAttention(err), err
 }
 
-func (g *Guard) alive() error {
+func (g *Guard) checkNotClosed() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed {
@@ -193,7 +192,7 @@ func (g *Guard) alive() error {
 	return nil
 }
 
-// permit tells whether this node may write according to everything but the reservation.
+// permit returns nil if all conditions other than the reservation allow this node to write.
 func (g *Guard) permit() error {
 	// A lost key is registered again only while the lease is valid, and if nobody has removed the
 	// key. The mutant omits both conditions, to show what else protects the LUN.
@@ -232,9 +231,9 @@ func (g *Guard) state() (session uint64, open bool, err error) {
 	return g.session, g.open && g.fenced == nil, g.fenced
 }
 
-// attention closes the gate if err is a unit attention about reservations, and tells whether to
-// repeat the operation.
-func (g *Guard) attention(err error) bool {
+// handleAttention closes the gate if err is a unit attention about reservations, and reports whether to retry
+// the operation.
+func (g *Guard) handleAttention(err error) bool {
 	ua, is := errors.AsType[*AttentionError](err)
 	if !is {
 		return false
@@ -273,7 +272,7 @@ func (g *Guard) latch(err error) error {
 	return g.fenced
 }
 
-func (g *Guard) done(session uint64, write bool) {
+func (g *Guard) trackUnflushed(session uint64, write bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if write && !g.unflushed {
@@ -282,7 +281,7 @@ func (g *Guard) done(session uint64, write bool) {
 	g.unflushed = write
 }
 
-func (g *Guard) strict(session uint64) error {
+func (g *Guard) checkStrictFlush(session uint64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.o.StrictFlush || !g.unflushed || g.writtenOn == session {

@@ -6,16 +6,16 @@ import (
 	"slices"
 )
 
-// AdmitAlone is Admit for a LUN that one node at a time uses. It fences all other registered nodes.
-// When it returns nil, nothing that they, or this node, sent earlier is still in progress. The
-// caller guarantees that the LUN belongs to this node now: the permit is valid as long as nobody
-// else can have got the LUN.
+// AdmitAlone is like Admit, for a LUN that one node uses at a time. It fences all other registered nodes.
+// When it returns nil, no earlier command of those nodes or of this node is still in progress. The caller
+// guarantees that this node now owns the LUN: the permit must be valid only as long as no other node can have
+// been given the LUN.
 func (g *Guard) AdmitAlone(ctx context.Context, key Key) error {
 	if err := g.Admit(ctx, key); err != nil {
 		return err
 	}
 	if err := g.removeOthers(ctx, key); err != nil {
-		return fmt.Errorf("take %s for this node alone: %w", g.Info().URL, err)
+		return fmt.Errorf("take exclusive ownership of %s: %w", g.Info().URL, err)
 	}
 	return g.Check(ctx) // after the reset
 }
@@ -25,9 +25,9 @@ func (g *Guard) removeOthers(ctx context.Context, key Key) error {
 	if err != nil {
 		return err
 	}
-	// In this order: all nodes that were registered while the permit was valid came before this
-	// node. A node that got the LUN later, after the permit had expired, must not be fenced. If
-	// that happens now, it first removes this node's key, and the PREEMPT is refused.
+	// Check the permit after reading the keys: all nodes that were registered while the permit was valid are
+	// previous owners. A node that got the LUN after the permit expired must not be fenced. If such a node
+	// takes over now, it first removes this node's key, and the PREEMPT is rejected.
 	if err := g.permit(); err != nil {
 		return fmt.Errorf("%w: not permitted: %w", ErrFenced, err)
 	}
@@ -38,7 +38,7 @@ func (g *Guard) removeOthers(ctx context.Context, key Key) error {
 		}
 	}
 	if len(others) > 0 {
-		return nil // each with a reset
+		return nil // each fence included a reset
 	}
 	return (&fencer{lun: g.lun}).reset(ctx)
 }

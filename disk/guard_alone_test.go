@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// alone opens a gate of nexus name on m, as the only one.
+// alone opens a gate for the named nexus of m with AdmitAlone.
 func alone(m *Memory, name string, key Key, permit func() error) (*Guard, error) {
 	g, err := NewGuard(m.Nexus(name), GuardOptions{Type: WriteExclusiveRegistrantsOnly, Permit: permit})
 	if err == nil {
@@ -17,8 +17,9 @@ func alone(m *Memory, name string, key Key, permit func() error) (*Guard, error)
 	return g, err
 }
 
-// TestWhoIsAloneWaitsForLateWrites of whoever had the LUN before, itself included.
-func TestWhoIsAloneWaitsForLateWrites(t *testing.T) {
+// TestAdmitAloneWaitsForLateWrites checks that AdmitAlone waits for the late writes of any previous owner,
+// including this node.
+func TestAdmitAloneWaitsForLateWrites(t *testing.T) {
 	ctx := context.Background()
 	for _, before := range []string{"a", "b"} {
 		m := NewMemory(64*testBlock, testBlock)
@@ -48,15 +49,15 @@ func TestWhoIsAloneWaitsForLateWrites(t *testing.T) {
 	}
 }
 
-// TestWhoIsLateRemovesNobody: a node whose permit has ended when it sees who is registered may
-// see the one that was given the LUN after it.
-func TestWhoIsLateRemovesNobody(t *testing.T) {
+// TestAdmitAloneWithExpiredPermit checks that a node whose permit has expired by the time it reads the keys
+// fences no node, since it may see its successor's key.
+func TestAdmitAloneWithExpiredPermit(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
 	var g, next *Guard
 	var over error
 	late := NewFaulty(m.Nexus("late"), func(op Op) error {
-		// It hangs when it is admitted, before it sees who else is.
+		// The node stalls after Admit, before it reads the other keys.
 		if _, admitted, _ := g.state(); op.Kind == OpReservations && !op.Done && admitted && next == nil {
 			over = errors.New("lease is over")
 			var err error
@@ -74,6 +75,6 @@ func TestWhoIsLateRemovesNobody(t *testing.T) {
 	}
 	must(t, next.WriteAt(ctx, block('n'), 0))
 	if r := m.table.read(); !r.Has(0xb) {
-		t.Errorf("%+v", r)
+		t.Errorf("reservations = %+v, want key 0xb to be registered", r)
 	}
 }

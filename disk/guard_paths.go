@@ -8,13 +8,12 @@ import (
 	"quorate/internal/mutant"
 )
 
-// Settle ends every write of this node that was given up: after nil, none takes effect any more.
-// reset resets the unit, and returns nil only if that was answered. The caller sends no write
-// meanwhile.
+// Settle terminates all abandoned writes of this node: after it returns nil, none can take effect. reset must
+// reset the unit, and return nil only if the reset was acknowledged. The caller sends no write meanwhile.
 //
-// A reset ends only the commands that the target has received. On a Multipath, a write may still be
-// in a switch or in a controller that hangs, on a session that the target has not ended. So first
-// the gate is verified on the present session, which removes the registrations of all others.
+// A reset aborts only the commands that the target has received. On a Multipath, a write may still be in a
+// switch or a hung controller, on a session that the target has not terminated. So Settle first verifies the
+// gate on the current session, which removes the registrations of all other sessions.
 func (g *Guard) Settle(ctx context.Context, reset func() error) error {
 	if !g.multipath {
 		return reset()
@@ -25,13 +24,13 @@ func (g *Guard) Settle(ctx context.Context, reset func() error) error {
 			return err
 		}
 		if session == sessionOf(g.lun) {
-			if err := reset(); !g.attention(err) && (err != nil || session == sessionOf(g.lun)) {
+			if err := reset(); !g.handleAttention(err) && (err != nil || session == sessionOf(g.lun)) {
 				return err
 			}
 		}
 		g.shut(session)
 	}
-	return fmt.Errorf("reset %s: the session changes again and again: %w", g.Info().URL, ErrPathLost)
+	return fmt.Errorf("reset %s: the session keeps changing: %w", g.Info().URL, ErrPathLost)
 }
 
 // leaveOtherPaths makes this nexus, which is registered, the only one with the key.
@@ -40,7 +39,7 @@ func (g *Guard) leaveOtherPaths(ctx context.Context, key Key) error {
 	if err != nil || count(r.Keys, key) < 2 || mutant.On("old path stays registered") {
 		return err
 	}
-	// A caller that gave up between the two commands would leave the key removed, as by a fence.
+	// Cancellation between the two commands would leave the key removed, as if by a fence.
 	ctx = context.WithoutCancel(ctx)
 	removed := func() error {
 		return g.latch(fmt.Errorf("%w: key %s was removed from %s while the path was changed", ErrFenced, key, g.Info().URL))
@@ -52,16 +51,16 @@ func (g *Guard) leaveOtherPaths(ctx context.Context, key Key) error {
 		return err
 	}
 	for range fenceAttentions {
-		if r, err = g.lun.Reservations(ctx); !g.attention(err) {
+		if r, err = g.lun.Reservations(ctx); !g.handleAttention(err) {
 			break
 		}
 	}
 	if err != nil || r.Has(key) {
 		return err
 	}
-	// A strict target (LIO) has removed this nexus's registration too. If another node had done that,
-	// the target would have reported it (SPC-4 5.13.11.2). A fence that comes just now finds no key:
-	// as after a restart of the target, the permit decides.
+	// A strict target (LIO) has removed this nexus's registration too. If another node had removed it, the
+	// target would have reported that (SPC-4 5.13.11.2). A concurrent fence finds no key; as after a target
+	// restart, the permit then decides.
 	if g.preemptions.Load() != before {
 		return removed()
 	}
@@ -71,7 +70,7 @@ func (g *Guard) leaveOtherPaths(ctx context.Context, key Key) error {
 	return g.register(ctx, key)
 }
 
-// preempted tells whether the attention means that another nexus has removed this one's
+// preempted reports whether the unit attention means that another nexus has removed this nexus's
 // registration: 2a/05, or 2a/03 on tgt.
 func (e *AttentionError) preempted() bool {
 	return e.ASC == 0x2a && (e.ASCQ == 0x03 || e.ASCQ == 0x05)

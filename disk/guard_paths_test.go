@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// twoPaths is a Multipath over two nexuses of a Memory. before is called before each change of
-// the reservations, and after after it.
+// twoPaths is a Multipath over two nexuses of a Memory. The hooks before and after run around each change of
+// the reservations.
 type twoPaths struct {
 	LUN
 	m             *Memory
@@ -26,7 +26,7 @@ func (p *twoPaths) use(nexus string) {
 	p.m.Attend(nexus, 0x29, 0)
 }
 
-// unbound takes the session off a command, because the nexuses number theirs by themselves.
+// unbound removes a command's session binding, because each nexus numbers its own sessions.
 func unbound(ctx context.Context) context.Context {
 	return context.WithValue(ctx, sessionKey{}, uint64(0))
 }
@@ -74,7 +74,8 @@ func refuses(t *testing.T, m *Memory, nexus string) {
 	}
 }
 
-// TestOldPathCannotWriteWhenTheUnitIsReset: the other order would let a write in between.
+// TestOldPathCannotWriteWhenTheUnitIsReset checks that the old path is unregistered before the reset. The
+// opposite order would let a write through in between.
 func TestOldPathCannotWriteWhenTheUnitIsReset(t *testing.T) {
 	ctx := context.Background()
 	for _, strict := range []bool{false, true} {
@@ -110,8 +111,8 @@ func TestResetOnAnotherPathIsRepeated(t *testing.T) {
 	refuses(t, p.m, "first")
 }
 
-// TestFenceWhileThePathChanges: wherever in the change the node is fenced, it writes on neither path.
-// Where a strict target has no key of the node for a moment, its lease stops it.
+// TestFenceWhileThePathChanges fences the node at each step of a path change, and checks that it writes on
+// neither path. While a strict target briefly has no key for the node, the lease stops the writes.
 func TestFenceWhileThePathChanges(t *testing.T) {
 	ctx := context.Background()
 	for _, strict := range []bool{false, true} {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// gate is a Guard of nexus name on m, with a permit that can be taken away.
+// gate returns a Guard for the named nexus of m, with a revocable permit.
 func gate(t *testing.T, m *Memory, name string, key Key, kind Type) (*Guard, *error) {
 	t.Helper()
 	denied := new(error)
@@ -26,8 +26,8 @@ func wantFenced(t *testing.T, err error) {
 	}
 }
 
-// TestGuardIsFenced: a preempted node is out for good, whatever happens to the
-// target, until it is admitted with a new key.
+// TestGuardIsFenced checks that a preempted node stays fenced, whatever happens to the target, until it is
+// admitted with a new key.
 func TestGuardIsFenced(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
@@ -38,7 +38,7 @@ func TestGuardIsFenced(t *testing.T) {
 	_, err := Fence(ctx, a.LUN(), FenceRequest{Own: 0xa, Victim: 0xb, Type: 5})
 	must(t, err)
 	wantFenced(t, b.WriteAt(ctx, block('x'), 0))
-	m.Restart(true) // anyone may write now: the gate's discipline alone is left
+	m.Restart(true) // the target now accepts any write, so only the gate protects the LUN
 	wantFenced(t, b.WriteAt(ctx, block('x'), 0))
 	wantFenced(t, b.Flush(ctx))
 	must(t, b.ReadAt(ctx, block(0), 0))
@@ -51,8 +51,8 @@ func TestGuardIsFenced(t *testing.T) {
 	}
 }
 
-// TestGuardAfterSessionLoss: on both kinds of target a node goes on after its
-// session was made again, and no duplicate key is left.
+// TestGuardAfterSessionLoss checks that a node continues after a new login on both kinds of target, and
+// leaves no duplicate key.
 func TestGuardAfterSessionLoss(t *testing.T) {
 	ctx := context.Background()
 	for _, keep := range []bool{true, false} {
@@ -70,9 +70,9 @@ func TestGuardAfterSessionLoss(t *testing.T) {
 	}
 }
 
-// TestGuardWhoseKeyIsLeftOver: a node's key is there from a nexus that it has no more,
-// and another node holds the reservation.
-func TestGuardWhoseKeyIsLeftOver(t *testing.T) {
+// TestGuardWithLeftoverKey covers a key that is still registered for a node's old nexus while another node
+// holds the reservation.
+func TestGuardWithLeftoverKey(t *testing.T) {
 	ctx := context.Background()
 	for _, strict := range []bool{false, true} {
 		m := NewMemory(64*testBlock, testBlock)
@@ -111,8 +111,8 @@ func TestGuardFencedWhileAway(t *testing.T) {
 	}
 }
 
-// TestGuardFencedBetween: the key is removed just before each step of the
-// verification in turn; the node never writes afterwards and leaves no key.
+// TestGuardFencedBetween removes the key just before each step of the verification in turn. The node must
+// never write afterwards, and must leave no key.
 func TestGuardFencedBetween(t *testing.T) {
 	ctx := context.Background()
 	for _, keep := range []bool{true, false} {
@@ -165,9 +165,9 @@ func TestGuardTargetForgot(t *testing.T) {
 	r, err := a.LUN().Reservations(ctx)
 	must(t, err)
 	if !r.Has(0xa) || r.Has(0xb) || r.Type != 5 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("reservations = %+v, want type 5 with key 0xa and without 0xb", r)
 	}
-	*deniedB = nil // the lease was renewed: nobody has fenced it
+	*deniedB = nil // the lease was renewed, so the node was not fenced
 	must(t, b.WriteAt(ctx, block('b'), 0))
 	*deniedA = errors.New("lease is over")
 	wantFenced(t, a.WriteAt(ctx, block('x'), 0))
@@ -183,7 +183,7 @@ func TestGuardStaleSession(t *testing.T) {
 	once := false
 	f := NewFaulty(m.Nexus("a"), func(op Op) error {
 		if op.Kind == OpWrite && !op.Done && !once {
-			once = true // past the gate: now the target restarts, and another takes the attention
+			once = true // the write has passed the gate: restart the target, and consume the unit attention elsewhere
 			m.Restart(true)
 			wantAttention(t, m.Nexus("a").Flush(ctx), 0x29, 0)
 		}
@@ -226,7 +226,7 @@ func TestGuardStrictFlush(t *testing.T) {
 	must(t, g.Flush(ctx))
 }
 
-// TestGuardWitness: type 1 is one node's alone.
+// TestGuardWitness checks that a type 1 reservation is exclusive to one node.
 func TestGuardWitness(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
@@ -248,8 +248,8 @@ func TestGuardOptions(t *testing.T) {
 	}
 }
 
-// TestGuardHolderLeaves: the node that holds the reservation takes its key back;
-// the others reserve anew and go on.
+// TestGuardHolderLeaves checks that when the reservation's holder unregisters, the other nodes reserve again
+// and continue.
 func TestGuardHolderLeaves(t *testing.T) {
 	ctx := t.Context()
 	m := NewMemory(1<<20, 512)
@@ -263,7 +263,7 @@ func TestGuardHolderLeaves(t *testing.T) {
 	r, err := b.LUN().Reservations(ctx)
 	must(t, err)
 	if r.Type != WriteExclusiveRegistrantsOnly || r.Has(0xa) || !r.Has(0xb) || !r.Has(0xc) {
-		t.Fatalf("%+v", r)
+		t.Fatalf("reservations = %+v, want type 5 with keys 0xb and 0xc and without 0xa", r)
 	}
 	wantConflict(t, m.Nexus("stranger").WriteAt(ctx, make([]byte, 512), 0))
 }

@@ -18,7 +18,7 @@ func (g *Guard) Admit(ctx context.Context, key Key) error {
 	if key == 0 {
 		return fmt.Errorf("admit to %s: a key is needed", g.Info().URL)
 	}
-	if err := g.alive(); err != nil {
+	if err := g.checkNotClosed(); err != nil {
 		return err
 	}
 	select {
@@ -32,14 +32,14 @@ func (g *Guard) Admit(ctx context.Context, key Key) error {
 	g.key, g.open, g.generation, g.fenced = key, false, 0, fmt.Errorf("%w: this node was not admitted yet", ErrFenced)
 	g.withdrawn, g.returning = false, false
 	g.mu.Unlock()
-	if err := g.admitted(ctx, key, old); err != nil {
+	if err := g.admitWithRetry(ctx, key, old); err != nil {
 		return fmt.Errorf("admit key %s to %s: %w", key, g.Info().URL, err)
 	}
 	return nil
 }
 
-// admitted is admit, repeated if that may help. The caller holds verifying.
-func (g *Guard) admitted(ctx context.Context, key, old Key) (err error) {
+// admitWithRetry calls admit, and retries after transient errors. The caller holds verifying.
+func (g *Guard) admitWithRetry(ctx context.Context, key, old Key) (err error) {
 	for range guardTries {
 		if err = g.admit(ctx, key, old); err == nil || !retriable(err) || errors.Is(err, ErrConflict) {
 			break
@@ -90,8 +90,8 @@ func (g *Guard) admit(ctx context.Context, key, old Key) error {
 	return g.confirm(ctx, session, key)
 }
 
-// hold reserves the LUN. If all registered nodes may write, it does not matter who holds the
-// reservation: another node may have been faster.
+// hold reserves the LUN. If all registered nodes may write, any holder will do, so losing the race to another
+// node is not an error.
 func (g *Guard) hold(ctx context.Context, key Key) error {
 	err := g.reserve(ctx, ReserveOut{Action: ReserveAction, Key: key, Type: g.o.Type})
 	if !errors.Is(err, ErrConflict) || g.o.Type == WriteExclusive {
@@ -112,7 +112,7 @@ func (g *Guard) verify(ctx context.Context) (uint64, error) {
 	var err error
 	for range guardTries {
 		session := sessionOf(g.lun)
-		if err = g.examine(OnSession(ctx, session), session); err == nil {
+		if err = g.verifyOnce(OnSession(ctx, session), session); err == nil {
 			return session, nil
 		}
 		var ua *AttentionError
@@ -123,10 +123,10 @@ func (g *Guard) verify(ctx context.Context) (uint64, error) {
 	return 0, err
 }
 
-// examine verifies once whether the key is still registered and this nexus has it. It notices every
-// change between the two checks.
-func (g *Guard) examine(ctx context.Context, session uint64) error {
-	key, seen := g.known()
+// verifyOnce checks that the key is still registered and belongs to this nexus. It detects any change between
+// the two checks.
+func (g *Guard) verifyOnce(ctx context.Context, session uint64) error {
+	key, seen := g.keyAndGeneration()
 	r, err := readReservations(ctx, g.lun)
 	if err != nil {
 		return err
@@ -142,7 +142,7 @@ func (g *Guard) examine(ctx context.Context, session uint64) error {
 		if err = g.permit(); err != nil {
 			return fmt.Errorf("%w: the target has lost its keys, and this node may not register again: %w", ErrFenced, err)
 		}
-		g.forget()
+		g.resetGeneration()
 		err = g.register(ctx, key)
 	default:
 		return g.latch(fmt.Errorf("%w: key %s was removed from %s", ErrFenced, key, g.Info().URL))
@@ -161,9 +161,9 @@ func (g *Guard) examine(ctx context.Context, session uint64) error {
 	return g.confirm(ctx, session, key)
 }
 
-// rebind makes sure that this very nexus is registered. If a target ties keys to the session (tgt),
-// the existing key belongs to the previous session; the key is then registered again and the old
-// registration removed. If the key was removed between the two, it is there only once.
+// rebind ensures that the current nexus is registered. If a target ties keys to the session (tgt), the
+// existing registration belongs to the previous session, so rebind registers the key again and removes the
+// old registration. If the key was removed in between, it is listed only once.
 func (g *Guard) rebind(ctx context.Context, key Key) error {
 	err := g.reserve(ctx, ReserveOut{Action: Register, Key: key, ServiceKey: key})
 	if err == nil || !errors.Is(err, ErrConflict) {
@@ -195,12 +195,12 @@ func (g *Guard) rebind(ctx context.Context, key Key) error {
 	return nil
 }
 
-// dedup removes other registrations of the own key.
+// dedup removes the other registrations of this node's key.
 func (g *Guard) dedup(ctx context.Context, key Key) error {
 	return g.reserve(ctx, ReserveOut{Action: Preempt, Key: key, ServiceKey: key, Type: g.o.Type})
 }
 
-// confirm reads everything once more and opens the gate.
+// confirm rereads and checks the reservations, and opens the gate.
 func (g *Guard) confirm(ctx context.Context, session uint64, key Key) error {
 	r, err := readReservations(ctx, g.lun)
 	if err != nil {
@@ -230,9 +230,9 @@ func (g *Guard) confirm(ctx context.Context, session uint64, key Key) error {
 	return nil
 }
 
-// Check reads the reservations; a node calls it from time to time while it writes nothing. It
-// latches ErrFenced if the key is gone, and remembers the generation, which distinguishes a restart
-// of the target from a fence. After Withdraw it tells whether the LUN answers.
+// Check reads the reservations; an idle node calls it periodically. It latches ErrFenced if the key is gone,
+// and remembers the generation, which distinguishes a target restart from a fence. After Withdraw it only
+// checks that the LUN responds.
 func (g *Guard) Check(ctx context.Context) error {
 	session, open, err := g.state()
 	if errors.Is(err, ErrWithdrawn) {
@@ -252,7 +252,7 @@ func (g *Guard) Check(ctx context.Context) error {
 			}
 			return nil
 		}
-		if err != nil && !g.attention(err) {
+		if err != nil && !g.handleAttention(err) {
 			return err
 		}
 		g.shut(session)
@@ -261,19 +261,19 @@ func (g *Guard) Check(ctx context.Context) error {
 	return err
 }
 
-func (g *Guard) known() (Key, uint32) {
+func (g *Guard) keyAndGeneration() (Key, uint32) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.key, g.generation
 }
 
-func (g *Guard) forget() {
+func (g *Guard) resetGeneration() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.generation = 0
 }
 
-// reserve adds APTPL where it is wanted to the commands that carry it.
+// reserve sends a PERSISTENT RESERVE OUT, and sets APTPL on registrations if Persist is set.
 func (g *Guard) reserve(ctx context.Context, out ReserveOut) error {
 	if out.Action == Register || out.Action == RegisterIgnore {
 		out.Persist = g.o.Persist

@@ -15,19 +15,19 @@ func (g *Guard) Withdraw() {
 	g.withdrawn, g.returning, g.open = true, false, false
 }
 
-// Withdrawn tells whether the gate is closed by Withdraw.
+// Withdrawn reports whether the gate was closed by Withdraw.
 func (g *Guard) Withdrawn() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.withdrawn
 }
 
-// Return registers the key again and opens the gate. It is called when no more writes on this
-// node's behalf, and no removal of the key, are in progress: the node that did both has confirmed
-// it, or can no longer write itself. The key is the previous one, with which this node can be
-// fenced if necessary. After an error the gate is closed as before, and the key may be on the LUN.
+// Return registers the key again and opens the gate. Call it only when no write on this node's behalf and no
+// removal of the key is in progress: the node that issued them has confirmed that, or can no longer write
+// itself. The key is unchanged, so this node can still be fenced by it. After an error the gate stays closed,
+// and the key may be registered.
 func (g *Guard) Return(ctx context.Context) error {
-	if err := g.alive(); err != nil {
+	if err := g.checkNotClosed(); err != nil {
 		return err
 	}
 	select {
@@ -43,13 +43,13 @@ func (g *Guard) Return(ctx context.Context) error {
 	if fenced != nil || !withdrawn {
 		return fenced
 	}
-	if err := g.admitted(ctx, key, key); err != nil {
+	if err := g.admitWithRetry(ctx, key, key); err != nil {
 		return fmt.Errorf("return to %s with key %s: %w", g.Info().URL, key, err)
 	}
 	return nil
 }
 
-// register registers the key whatever is registered, unless this node has withdrawn.
+// register registers the key regardless of any existing registration, unless this node has withdrawn.
 func (g *Guard) register(ctx context.Context, key Key) error {
 	g.mu.Lock()
 	var err error

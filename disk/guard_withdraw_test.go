@@ -13,8 +13,8 @@ func wantWithdrawn(t *testing.T, g *Guard, err error) {
 	}
 }
 
-// TestGuardWithdraws: a node that has left the LUN to another is not fenced when its key
-// goes, writes nothing, and registers nothing until it is let back, whatever the target does.
+// TestGuardWithdraws checks that a withdrawn node is not fenced when its key is removed, and neither writes
+// nor registers until Return, whatever the target does.
 func TestGuardWithdraws(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
@@ -27,19 +27,19 @@ func TestGuardWithdraws(t *testing.T) {
 	b.Withdraw()
 	wantWithdrawn(t, b, b.WriteAt(ctx, block('x'), testBlock))
 	release()
-	must(t, <-wrote) // it was there before
+	must(t, <-wrote) // the write was already in flight
 	for range 2 {
 		_, err := Fence(ctx, a.LUN(), abFence)
 		must(t, err)
 		wantWithdrawn(t, b, b.WriteAt(ctx, block('x'), 0))
 		wantWithdrawn(t, b, b.Flush(ctx))
-		must(t, b.Check(ctx)) // the LUN answers
+		must(t, b.Check(ctx)) // the LUN responds
 		m.Restart(true)
 		must(t, a.WriteAt(ctx, block('a'), 0))
 		wantWithdrawn(t, b, b.WriteAt(ctx, block('x'), 0))
 		must(t, b.Check(ctx))
 		if r := m.table.read(); r.Has(0xb) || !r.Has(0xa) {
-			t.Fatalf("%+v", r)
+			t.Fatalf("reservations = %+v, want key 0xa and not 0xb", r)
 		}
 		*denied = errors.New("lease is over")
 		if err := b.Return(ctx); !errors.Is(err, ErrFenced) || !b.Withdrawn() {
@@ -47,7 +47,7 @@ func TestGuardWithdraws(t *testing.T) {
 		}
 		*denied = nil
 		must(t, b.Return(ctx))
-		must(t, b.Return(ctx)) // twice is once
+		must(t, b.Return(ctx)) // Return is idempotent
 		must(t, b.WriteAt(ctx, block('b'), 0))
 		must(t, a.Check(ctx))
 		b.Withdraw()
@@ -61,8 +61,8 @@ func TestGuardWithdraws(t *testing.T) {
 	wantFenced(t, b.WriteAt(ctx, block('x'), 0))
 }
 
-// TestGuardWithdrawsAnywhere: it withdraws, and its key is removed, before each command of a
-// verification or of a way back in turn. It writes no more, and comes back with one key.
+// TestGuardWithdrawsAnywhere withdraws the node and removes its key before each command of a verification or
+// a Return. The node must stop writing, and return with exactly one key.
 func TestGuardWithdrawsAnywhere(t *testing.T) {
 	ctx := context.Background()
 	for _, back := range []bool{false, true} {
@@ -121,8 +121,8 @@ func TestGuardWithdrawsAnywhere(t *testing.T) {
 	}
 }
 
-// TestGuardOnSeveralPaths: each path has a registration of its own, also on a target that
-// removes the sender's with the others of its key; a fence removes them all.
+// TestGuardOnSeveralPaths checks that each path has its own registration, also on a strict target, and that a
+// fence removes them all.
 func TestGuardOnSeveralPaths(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
@@ -143,6 +143,6 @@ func TestGuardOnSeveralPaths(t *testing.T) {
 	m.Relogin("b", false)
 	wantFenced(t, b.WriteAt(ctx, block('x'), 0))
 	if r := m.table.read(); r.Has(0xb) {
-		t.Fatalf("%+v", r)
+		t.Fatalf("reservations = %+v, want no key 0xb", r)
 	}
 }

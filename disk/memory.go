@@ -6,28 +6,27 @@ import (
 	"sync"
 )
 
-// Memory is a LUN in memory, for tests: its data, its reservations, and the
-// nexuses (initiators' sessions) through which they are reached. It enforces
-// reservations on reads, writes and flushes as SPC-4 5.13 has it, keeps a queue
-// of unit attentions per nexus, and can be restarted, reset and held, so that
-// what a real target does in bad moments can be had on demand.
+// Memory is an in-memory LUN for tests, with data, reservations, and nexuses (initiators' sessions). It
+// enforces reservations on reads, writes and flushes as SPC-4 5.13 specifies, and queues unit attentions per
+// nexus. It can be restarted and reset and can hold writes back, to reproduce a real target's failures on
+// demand.
 //
-// The embedded LUN is a nexus named "memory", for users that need just one.
+// The embedded LUN is a nexus named "memory", for tests that need only one.
 type Memory struct {
 	LUN
 
 	mu sync.Mutex
-	// All below is guarded by mu.
-	cond   *sync.Cond // signalled when a held write ends
-	info   Info
-	caps   Capabilities
-	blocks map[int64][]byte
-	table  table
-	nexus  map[string]*nexus
-	held   map[string]int // holds by nexus name
-	epoch  int            // raised by Restart: ends writes that are held
-	inside int            // writes that are past the check and not yet done
-	resets int
+	// The fields below are guarded by mu.
+	cond     *sync.Cond // signalled when a held write ends
+	info     Info
+	caps     Capabilities
+	blocks   map[int64][]byte
+	table    table
+	nexus    map[string]*nexus
+	held     map[string]int // holds by nexus name
+	epoch    int            // incremented by Restart, which aborts held writes
+	inFlight int            // writes that passed the reservation check and have not completed
+	resets   int
 }
 
 // NewMemory makes a LUN of size bytes, all zero, with blocks of blockSize
@@ -59,27 +58,25 @@ func (m *Memory) SetInfo(change func(*Info)) {
 	change(&m.info)
 }
 
-// SetCapabilities changes what the target can do. Without Persist a command
-// with Persist set is refused, without PreemptAbort so is PreemptAbort. Without TaskAborted a
-// reset drops the held writes of other nexuses: they never land, and end as they do for an
-// initiator that has found out (Unanswered).
+// SetCapabilities changes the target's capabilities. Without Persist, commands with Persist set are rejected;
+// without PreemptAbort, that action is rejected. Without TaskAborted, a reset drops the held writes of other
+// nexuses: they never take effect, and fail as they do once an initiator has detected the drop (Unanswered).
 func (m *Memory) SetCapabilities(change func(*Capabilities)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change(&m.caps)
 }
 
-// Strict makes PREEMPT with the sender's own key remove the sender's registration too,
-// unless it takes the reservation with that: as SPC-4 5.13.11.2 has it, and LIO does it.
+// Strict makes PREEMPT with the sender's own key remove the sender's registration too, unless the command
+// also takes the reservation. SPC-4 5.13.11.2 specifies this, and LIO implements it.
 func (m *Memory) Strict() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.table.strict = true
 }
 
-// Nexus returns a handle on the nexus of that name, which is made if it is not
-// there. Handles of one name share registration and unit attentions; each is
-// closed for itself.
+// Nexus returns a handle to the named nexus, creating the nexus if necessary. Handles with the same name
+// share the registration and unit attentions, but are closed separately.
 func (m *Memory) Nexus(name string) LUN {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,10 +88,9 @@ func (m *Memory) Nexus(name string) LUN {
 	return &handle{m: m, n: n}
 }
 
-// Relogin is the loss of the nexus's session and a new one: its next command
-// gets unit attention 29/00. With keep the registration stays, as it does on
-// LIO; without, it stays behind as a duplicate that belongs to nobody, as on
-// tgt.
+// Relogin simulates the loss of a nexus's session and a new login: the next command gets unit attention
+// 29/00. With keep, the nexus keeps its registration, as on LIO. Otherwise the registration is orphaned, as
+// on tgt.
 func (m *Memory) Relogin(name string, keep bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,11 +102,11 @@ func (m *Memory) Relogin(name string, keep bool) {
 		m.table.orphan(n)
 	}
 	n.session++
-	n.attend(0x29, 0x00)
+	n.queueAttention(0x29, 0x00)
 }
 
-// Restart is a restart of the target: every nexus gets unit attention 29/00 and
-// held writes are lost. With forget, keys, reservation and generation are gone.
+// Restart simulates a restart of the target: every nexus gets unit attention 29/00, and held writes are lost.
+// With forget, the keys, reservation and generation are lost too.
 func (m *Memory) Restart(forget bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -120,14 +116,13 @@ func (m *Memory) Restart(forget bool) {
 	}
 	for _, n := range m.nexus {
 		n.session++
-		n.attend(0x29, 0x00)
+		n.queueAttention(0x29, 0x00)
 	}
 	m.cond.Broadcast()
 }
 
-// Hold keeps the writes of the named nexus in flight: they pass the check of
-// the reservation and then wait, as late writes do, until the returned function
-// is called. A reset is not answered before they have ended.
+// Hold keeps the writes of the named nexus in flight: they pass the reservation check and then block, like
+// late writes, until the returned function is called. A reset does not complete before they do.
 func (m *Memory) Hold(name string) (release func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -143,14 +138,14 @@ func (m *Memory) Hold(name string) (release func()) {
 	}
 }
 
-// InFlight tells how many writes are held in flight.
+// InFlight returns the number of writes that are held in flight.
 func (m *Memory) InFlight() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.inside
+	return m.inFlight
 }
 
-// Resets tells how many resets were answered.
+// Resets returns the number of completed resets.
 func (m *Memory) Resets() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -162,7 +157,7 @@ func (m *Memory) Attend(name string, asc, ascq byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n := m.nexus[name]; n != nil {
-		n.attend(asc, ascq)
+		n.queueAttention(asc, ascq)
 	}
 }
 
@@ -189,16 +184,16 @@ func (m *Memory) writeLocked(p []byte, off int64) {
 	}
 }
 
-// waitLocked keeps a write of n in flight while it is held. It heeds no
-// context: a write that is in flight lands, whether its sender waits or not.
+// waitLocked blocks a write of n while the nexus is held. It ignores contexts: a write in flight takes effect
+// even if its sender stops waiting.
 func (m *Memory) waitLocked(n *nexus) error {
 	if m.held[n.name] == 0 {
 		return nil
 	}
 	epoch := m.epoch
-	m.inside++
+	m.inFlight++
 	m.cond.Broadcast()
-	defer func() { m.inside--; m.cond.Broadcast() }()
+	defer func() { m.inFlight--; m.cond.Broadcast() }()
 	dropped := n.dropped
 	for m.held[n.name] > 0 && m.epoch == epoch && n.dropped == dropped {
 		m.cond.Wait()
@@ -207,13 +202,12 @@ func (m *Memory) waitLocked(n *nexus) error {
 		return &AttentionError{ASC: 0x29, ASCQ: 0x03}
 	}
 	if m.epoch != epoch {
-		return fmt.Errorf("%s: the target restarted under the write: %w", m.info.URL, ErrPathLost)
+		return fmt.Errorf("%s: the target restarted during the write: %w", m.info.URL, ErrPathLost)
 	}
 	return nil
 }
 
-// resetLocked waits until no write is in flight, as a target does before it
-// answers.
+// resetLocked waits until no write is in flight, as a target does before it acknowledges a reset.
 func (m *Memory) resetLocked(ctx context.Context, from *nexus) error {
 	for _, n := range m.nexus {
 		if n != from && !m.caps.TaskAborted {
@@ -227,7 +221,7 @@ func (m *Memory) resetLocked(ctx context.Context, from *nexus) error {
 		m.cond.Broadcast()
 	})
 	defer stop()
-	for m.inside > 0 {
+	for m.inFlight > 0 {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -235,7 +229,7 @@ func (m *Memory) resetLocked(ctx context.Context, from *nexus) error {
 	}
 	m.resets++
 	for _, n := range m.nexus {
-		n.attend(0x29, 0x03)
+		n.queueAttention(0x29, 0x03)
 	}
 	return nil
 }

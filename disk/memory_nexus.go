@@ -13,8 +13,8 @@ type nexus struct {
 	dropped   int // resets that have dropped its held writes
 }
 
-// attend queues a unit attention once.
-func (n *nexus) attend(asc, ascq byte) {
+// queueAttention queues a unit attention once.
+func (n *nexus) queueAttention(asc, ascq byte) {
 	for _, have := range n.attention {
 		if have.ASC == asc && have.ASCQ == ascq {
 			return
@@ -23,12 +23,12 @@ func (n *nexus) attend(asc, ascq byte) {
 	n.attention = append(n.attention, AttentionError{ASC: asc, ASCQ: ascq})
 }
 
-// handle is one opening of a nexus.
+// handle is an open handle to a nexus.
 type handle struct {
 	m      *Memory
 	n      *nexus
 	closed bool // guarded by m.mu
-	// size is what this opening knows of the LUN's, in bytes; 0: it has not looked.
+	// size is the LUN size that this handle has cached, in bytes; 0 if not read yet.
 	size int64 // guarded by m.mu
 }
 
@@ -50,7 +50,7 @@ func (h *handle) Info() Info {
 	return h.knownLocked()
 }
 
-// beginLocked is what every command meets first.
+// beginLocked runs the checks that precede every command.
 func (h *handle) beginLocked(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err

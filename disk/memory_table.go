@@ -10,7 +10,7 @@ import (
 type table struct {
 	generation uint32
 	regs       []registration
-	holder     *nexus // nil for all-registrants types and where there is none
+	holder     *nexus // nil for all-registrants types, and if there is no reservation
 	kind       Type   // zero where there is no reservation
 	strict     bool   // see Memory.Strict
 }
@@ -60,7 +60,7 @@ func (t *table) read() Reservations {
 	return r
 }
 
-// orphan gives the registration of n to a nexus that nobody has.
+// orphan moves the registration of n to an unreachable nexus.
 func (t *table) orphan(n *nexus) {
 	gone := &nexus{name: n.name + " (gone)"}
 	for i := range t.regs {
@@ -97,7 +97,7 @@ func (t *table) apply(n *nexus, r ReserveOut) error {
 		t.generation++
 		for _, reg := range t.regs {
 			if reg.n != n {
-				reg.n.attend(0x2a, 0x03)
+				reg.n.queueAttention(0x2a, 0x03)
 			}
 		}
 		t.regs, t.holder, t.kind = nil, nil, 0
@@ -126,8 +126,8 @@ func (t *table) register(n *nexus, k Key) {
 	}
 }
 
-// remove takes registration i away, and the reservation with it where it
-// cannot stand without (SPC-4 5.13.11.2).
+// remove deletes registration i, and releases the reservation if it depends on that registration (SPC-4
+// 5.13.11.2).
 func (t *table) remove(i int) {
 	n := t.regs[i].n
 	t.regs = slices.Delete(t.regs, i, i+1)
@@ -136,7 +136,7 @@ func (t *table) remove(i int) {
 	}
 	if t.kind >= 5 {
 		for _, r := range t.regs {
-			r.n.attend(0x2a, 0x04)
+			r.n.queueAttention(0x2a, 0x04)
 		}
 	}
 	t.holder, t.kind = nil, 0
@@ -170,7 +170,7 @@ func (t *table) release(n *nexus, r ReserveOut) error {
 	if t.kind >= 5 {
 		for _, reg := range t.regs {
 			if reg.n != n {
-				reg.n.attend(0x2a, 0x04)
+				reg.n.queueAttention(0x2a, 0x04)
 			}
 		}
 	}
@@ -178,9 +178,8 @@ func (t *table) release(n *nexus, r ReserveOut) error {
 	return nil
 }
 
-// preempt is PREEMPT (SPC-4 5.13.11.4). The sender's own registration stays where it
-// takes the reservation; elsewhere, where it has the victim's key, on a target that is
-// not strict.
+// preempt implements PREEMPT (SPC-4 5.13.11.4). If the sender has the victim's key, its registration is kept
+// only if it takes the reservation or the target is not strict.
 func (t *table) preempt(n *nexus, r ReserveOut) error {
 	all := allRegistrants(t.kind) && r.ServiceKey == 0
 	if r.ServiceKey == 0 && !all {
@@ -197,7 +196,7 @@ func (t *table) preempt(n *nexus, r ReserveOut) error {
 			continue
 		}
 		if reg.n != n {
-			reg.n.attend(0x2a, 0x05)
+			reg.n.queueAttention(0x2a, 0x05)
 		}
 	}
 	if !found {

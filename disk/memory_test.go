@@ -33,8 +33,8 @@ func wantConflict(t *testing.T, err error) {
 	}
 }
 
-// TestMemoryAllRegistrants: under type 7 the registered write, everybody reads,
-// and a preempted node is refused after one unit attention.
+// TestMemoryAllRegistrants checks that under type 7 registered nodes can write, all nodes can read, and a
+// preempted node is rejected after one unit attention.
 func TestMemoryAllRegistrants(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
@@ -62,7 +62,7 @@ func TestMemoryAllRegistrants(t *testing.T) {
 	if after.Has(0xb) || !after.Has(0xa) || after.Type != 7 || after.Holder != 0 || after.Generation <= before.Generation {
 		t.Fatalf("after the preempt: %+v, before %+v", after, before)
 	}
-	// It survives while one registrant remains, and goes with the last.
+	// The reservation survives while one registrant remains, and is released with the last.
 	must(t, b.Reserve(ctx, ReserveOut{Action: Register, ServiceKey: 0xb2}))
 	must(t, a.Reserve(ctx, ReserveOut{Action: Register, Key: 0xa}))
 	wantConflict(t, a.WriteAt(ctx, block('x'), 0))
@@ -89,12 +89,12 @@ func TestMemoryWriteExclusive(t *testing.T) {
 	r, err := b.Reservations(ctx)
 	must(t, err)
 	if r.Holder != 0xb || r.Type != 1 || len(r.Keys) != 1 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("reservations = %+v, want type 1 held by 0xb, the only key", r)
 	}
 }
 
-// TestMemoryRestart: a target that forgets lets a fenced node write again after
-// one unit attention; one that does not, does not.
+// TestMemoryRestart checks that a fenced node can write again after a restart only if the target loses its
+// reservations.
 func TestMemoryRestart(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
@@ -111,12 +111,12 @@ func TestMemoryRestart(t *testing.T) {
 	r, err := a.Reservations(ctx)
 	must(t, err)
 	if r.Generation != 0 || len(r.Keys) != 0 || r.Type != 0 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("reservations after the restart = %+v, want none", r)
 	}
 }
 
-// TestMemoryLateWrite: a write in flight lands after the preempt was answered,
-// and never after the reset was.
+// TestMemoryLateWrite checks that a write in flight can take effect after the preempt completes, but never
+// after the reset completes.
 func TestMemoryLateWrite(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
@@ -155,13 +155,13 @@ func TestMemoryLateWrite(t *testing.T) {
 func waitInside(m *Memory, n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for m.inside < n {
+	for m.inFlight < n {
 		m.cond.Wait()
 	}
 }
 
-// TestMemoryDropsWrites: where commands of others are not answered with TASK ABORTED, a reset
-// takes them away, and none lands.
+// TestMemoryDropsWrites checks that without TaskAborted, a reset drops other nexuses' writes, and none takes
+// effect.
 func TestMemoryDropsWrites(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
@@ -185,8 +185,8 @@ func TestMemoryDropsWrites(t *testing.T) {
 	}
 }
 
-// TestMemoryRelogin: where keys are the session's (tgt), a new session leaves a
-// duplicate behind, and a holder is in conflict until it preempts its own key.
+// TestMemoryRelogin checks that if keys are tied to the session (tgt), a new session leaves a duplicate key,
+// and the holder gets conflicts until it preempts its own key.
 func TestMemoryRelogin(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
@@ -200,7 +200,7 @@ func TestMemoryRelogin(t *testing.T) {
 	r, err := a.Reservations(ctx)
 	must(t, err)
 	if len(r.Keys) != 2 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("reservations = %+v, want 2 keys", r)
 	}
 	must(t, a.Reserve(ctx, ReserveOut{Action: Preempt, Key: 0xa, ServiceKey: 0xa, Type: 1}))
 	must(t, a.WriteAt(ctx, block('a'), 0))
@@ -209,8 +209,8 @@ func TestMemoryRelogin(t *testing.T) {
 	must(t, a.WriteAt(ctx, block('a'), 0))
 }
 
-// TestMemoryCannot: what the target does not support is refused as such.
-func TestMemoryCannot(t *testing.T) {
+// TestMemoryUnsupported checks that unsupported commands fail with ErrUnsupported.
+func TestMemoryUnsupported(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
 	m.SetCapabilities(func(c *Capabilities) { c.Persist, c.PreemptAbort = false, false })

@@ -10,39 +10,39 @@ import (
 // a new session (Sessioned). The target may keep the session that was left, with its registration,
 // and execute writes that reach it late: see Guard.Settle.
 type Multipath interface {
-	// Paths describes every known path; none after Close.
+	// Paths describes every known path. It returns nothing after Close.
 	Paths() []Path
-	// Reachable tells whether a path answers now, so that it is worth repeating a command that has
-	// failed with ErrPathLost.
+	// Reachable reports whether any path currently responds, so that a command that failed with ErrPathLost
+	// is worth retrying.
 	Reachable() bool
 }
 
-// PathState tells what a path is good for.
+// PathState is the state of a path.
 type PathState string
 
 // The states of a path.
 const (
-	PathActive     PathState = "active"     // commands use it
-	PathReady      PathState = "ready"      // it answers, and can take over
-	PathConnecting PathState = "connecting" // nothing is known about it yet
-	PathLost       PathState = "lost"       // it has worked before, and does not now
-	PathUnreached  PathState = "unreached"  // it has never worked for this node
+	PathActive     PathState = "active"     // the path carries commands
+	PathReady      PathState = "ready"      // the path responds, and can take over
+	PathConnecting PathState = "connecting" // the path has not been probed yet
+	PathLost       PathState = "lost"       // the path worked earlier, but is down now
+	PathUnreached  PathState = "unreached"  // the path has never worked for this node
 )
 
-// Path is one way to a LUN.
+// Path is one route to a LUN.
 type Path struct {
 	// LUN is the unit's identity (Info.ID), and Portal is host:port.
 	LUN, Portal string
 	State       PathState
 	// Access is the asymmetric access state (ALUA) in words; empty if the target has none.
 	Access string
-	// Latency is the shortest recent round trip; zero if the path does not answer.
+	// Latency is the shortest recent round trip, or zero if the path does not respond.
 	Latency time.Duration
 	// Reason tells why the path cannot be used.
 	Reason string
 }
 
-// HasPaths tells whether a device is a Multipath.
+// HasPaths reports whether a device is a Multipath.
 func HasPaths(dev Device) bool {
 	_, is := dev.(Multipath)
 	return is
@@ -65,13 +65,14 @@ func RemoveOtherPaths(ctx context.Context, lun LUN, key Key) error {
 	return removeRegistrations(ctx, lun, key, 1)
 }
 
-// RemoveKernelPaths is RemoveOtherPaths for a device of the kernel. Such a device does not show its paths, but each
-// one that it has used keeps a registration, with which a write that the kernel still holds could land.
+// RemoveKernelPaths is like RemoveOtherPaths, for a kernel device. Such a device does not expose its paths,
+// but each path that it has used keeps a registration, under which a write that the kernel still holds could
+// take effect.
 func RemoveKernelPaths(ctx context.Context, lun LUN, key Key) error {
 	return removeRegistrations(ctx, lun, key, 2)
 }
 
-// removeRegistrations preempts a key of this node, if the LUN lists it at least so many times.
+// removeRegistrations preempts a key of this node, if the LUN lists the key at least atLeast times.
 func removeRegistrations(ctx context.Context, lun LUN, key Key, atLeast int) error {
 	ctx = OnSession(ctx, sessionOf(lun))
 	r, err := readReservations(ctx, lun)

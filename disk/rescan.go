@@ -7,12 +7,12 @@ import (
 
 // Rescanner is a Device whose size may change while it is open.
 type Rescanner interface {
-	// Rescan asks for the size again and returns what Info returns from then on.
+	// Rescan rereads the size, and returns the updated Info.
 	Rescan(ctx context.Context) (Info, error)
 }
 
-// Rescan asks a device for its size again, past unit attentions (a target says 2a/09
-// where the capacity has changed, SPC-4 table D.2). Where the device cannot, its size is what it was.
+// Rescan rereads a device's size, retrying after unit attentions (a target reports 2a/09 when the capacity
+// has changed, SPC-4 table D.2). For a device that is not a Rescanner, it returns the known size.
 func Rescan(ctx context.Context, dev Device) (Info, error) {
 	r, ok := dev.(Rescanner)
 	if !ok {
@@ -30,28 +30,28 @@ func Rescan(ctx context.Context, dev Device) (Info, error) {
 	return info, err
 }
 
-// Rescan asks the LUN behind the gate for its size again: nothing is written.
+// Rescan rereads the size of the LUN behind the gate. It writes nothing.
 func (g *Guard) Rescan(ctx context.Context) (Info, error) {
 	var info Info
 	var err error
 	for range guardTries {
-		if err = g.alive(); err != nil {
+		if err = g.checkNotClosed(); err != nil {
 			return Info{}, err
 		}
-		if info, err = Rescan(ctx, g.lun); !g.attention(err) {
+		if info, err = Rescan(ctx, g.lun); !g.handleAttention(err) {
 			return info, err
 		}
 	}
 	return info, err
 }
 
-// Rescan asks the hook about an OpRescan.
+// Rescan rereads the size, and calls the hook with OpRescan.
 func (f *Faulty) Rescan(ctx context.Context) (info Info, err error) {
 	err = f.around(ctx, Op{Kind: OpRescan}, func() (e error) { info, e = Rescan(ctx, f.lun); return e })
 	return info, err
 }
 
-// Rescan asks the wrapped device.
+// Rescan rereads the size of the wrapped device.
 func (c *Crashing) Rescan(ctx context.Context) (Info, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,18 +61,18 @@ func (c *Crashing) Rescan(ctx context.Context) (Info, error) {
 	return Rescan(ctx, c.dev)
 }
 
-// Resize gives the LUN another size in bytes, a multiple of its block size. Who has
-// opened it knows the size of before until it asks again (Rescan).
+// Resize sets the LUN's size in bytes, a multiple of its block size. Open handles keep the old size until
+// they call Rescan.
 func (m *Memory) Resize(size int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.info.Size = size
 }
 
-// Rescan is the embedded LUN's.
+// Rescan rescans the embedded LUN.
 func (m *Memory) Rescan(ctx context.Context) (Info, error) { return Rescan(ctx, m.LUN) }
 
-// knownLocked is the LUN as this opening of it knows it.
+// knownLocked returns the LUN's Info with the size that this handle has cached.
 func (h *handle) knownLocked() Info {
 	if h.size == 0 {
 		h.size = h.m.info.Size
@@ -82,7 +82,7 @@ func (h *handle) knownLocked() Info {
 	return info
 }
 
-// Rescan takes the present size in.
+// Rescan updates the cached size.
 func (h *handle) Rescan(ctx context.Context) (Info, error) {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
@@ -93,8 +93,8 @@ func (h *handle) Rescan(ctx context.Context) (Info, error) {
 	return h.m.info, nil
 }
 
-// rangeLocked is CheckRange; one who meets the end that it knows looks whether the
-// LUN has grown, as scsi.Unit does.
+// rangeLocked is like CheckRange, but checks whether the LUN has grown when an access is past the cached
+// size, as scsi.Unit does.
 func (h *handle) rangeLocked(off int64, n int) error {
 	err := CheckRange(h.knownLocked(), off, n)
 	if err != nil && h.size < h.m.info.Size {

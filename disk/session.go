@@ -2,20 +2,18 @@ package disk
 
 import "context"
 
-// Sessioned is a LUN that is reached through sessions which can be lost and
-// made again.
+// Sessioned is a LUN that is reached through sessions that can be lost and re-established.
 type Sessioned interface {
-	// Session names the session there is, or was last: never zero, never the
-	// same twice in the life of the LUN.
+	// Session returns the ID of the current or most recent session. IDs are never zero and never reused for a
+	// LUN.
 	Session() uint64
 }
 
 type sessionKey struct{}
 
-// OnSession binds the commands made with the returned context to one session:
-// on any other they are not performed and return the AttentionError 29/00. By
-// it the gate keeps a command that passed it before the session was lost from
-// being performed on the next one. Session zero binds to nothing.
+// OnSession binds the commands issued with the returned context to one session. On any other session they are
+// not executed, and return the AttentionError 29/00. The gate uses this so that a command that passed it
+// before a session was lost is not executed on the next session. Session zero does not bind.
 func OnSession(ctx context.Context, session uint64) context.Context {
 	if session == 0 {
 		return ctx
@@ -29,9 +27,9 @@ func SessionOf(ctx context.Context) uint64 {
 	return s
 }
 
-// Lingerer is a LUN reached through something that may hold a command back, and send it long
-// after its caller has given it up.
+// Lingerer is a LUN behind a layer that may hold a command back, and send it long after the caller has
+// abandoned it.
 type Lingerer interface {
-	// Lingers tells whether there are such commands that change something.
+	// Lingers reports whether any abandoned modifying command is still outstanding.
 	Lingers() bool
 }

@@ -6,21 +6,21 @@ import (
 	"fmt"
 )
 
-// SignatureSize is how much of a LUN's start is looked at for a mark, in bytes.
+// SignatureSize is the number of bytes at the start of a LUN that are searched for a signature.
 const SignatureSize = 128 << 10
 
-// UnknownData is what Signature calls data that bears no mark that is known.
+// UnknownData is the result of Signature for data without a known signature.
 const UnknownData = "data of an unknown kind"
 
-// What Signature calls the file systems that Linux has on a disk of its own.
+// The results of Signature for Linux's local file systems.
 const (
 	Ext = "an ext2, ext3 or ext4 file system"
 	XFS = "an XFS file system"
 )
 
-// Mark is a mark by which a user of a block device is known.
+// Mark is a signature that identifies the contents of a block device.
 type Mark struct {
-	// Name is what bears the mark, as a sentence takes it.
+	// Name describes the contents, as a noun phrase for use in messages.
 	Name string
 	// Offset is from the start of the device, in bytes.
 	Offset int
@@ -53,9 +53,8 @@ var marks = []Mark{
 // Marks lists the marks that are known, in the order in which they are tried.
 func Marks() []Mark { return append([]Mark(nil), marks...) }
 
-// Signature tells what bears the mark at the start of a device: head is its
-// first SignatureSize bytes. It is UnknownData where there is none but head is
-// not all zero, and empty where it is.
+// Signature identifies the contents of a device from head, its first SignatureSize bytes. It returns "" if
+// head is all zero, and UnknownData if head has data but no known signature.
 func Signature(head []byte) string {
 	for _, m := range marks {
 		if m.Offset < len(head) && bytes.HasPrefix(head[m.Offset:], []byte(m.Magic)) {
@@ -70,8 +69,7 @@ func Signature(head []byte) string {
 	return ""
 }
 
-// ReadSignature reads the start of dev and tells what lies on it, as Signature
-// does.
+// ReadSignature reads the start of dev and identifies its contents, as Signature does.
 func ReadSignature(ctx context.Context, dev Device) (string, error) {
 	head := make([]byte, min(SignatureSize, dev.Info().Size))
 	if err := dev.ReadAt(ctx, head, 0); err != nil {

@@ -17,12 +17,12 @@ type Transfer struct {
 
 // Queue holds transfers that were started, and not yet sent.
 type Queue interface {
-	// SendQueued sends them without waiting.
+	// SendQueued sends the queued transfers without blocking.
 	SendQueued()
 }
 
-// Batch lets several started transfers leave together, so that the target is woken once. It is used
-// by one goroutine, which calls Send before it waits for anything. The zero value is empty.
+// Batch groups started transfers so that they are sent together, and the target is woken once. It is used by
+// one goroutine, which must call Send before it blocks. The zero value is an empty batch.
 type Batch struct{ queues []Queue }
 
 // Add records that a queue holds a transfer of the batch.
@@ -40,7 +40,7 @@ func (b *Batch) Send() {
 	b.queues = slices.Delete(b.queues, 0, len(b.queues))
 }
 
-// Do carries the transfer out, and waits for it.
+// Do executes the transfer synchronously.
 func (t Transfer) Do(ctx context.Context, d Device) error {
 	if t.Write {
 		return d.WriteAt(ctx, t.Data, t.Offset)
@@ -48,14 +48,14 @@ func (t Transfer) Do(ctx context.Context, d Device) error {
 	return d.ReadAt(ctx, t.Data, t.Offset)
 }
 
-// Starter is a Device whose transfers need no goroutine that waits for them. That saves two
-// hand-overs between goroutines, which are much of the cost of a small transfer.
+// Starter is a Device that can run transfers asynchronously, without a waiting goroutine. That saves two
+// goroutine switches, which are much of the cost of a small transfer.
 //
 // A type that embeds a Starter and has its own ReadAt or WriteAt must have its own Start too.
 type Starter interface {
-	// Start begins a transfer without waiting. If it returns false, it has done nothing, and the
-	// caller uses ReadAt or WriteAt. Otherwise done is called once, with what those would have
-	// returned. done must not block: it runs where the answers of the target are read.
+	// Start begins a transfer without blocking. If it returns false, it has done nothing, and the caller uses
+	// ReadAt or WriteAt. Otherwise done is called once, with the error that those methods would have
+	// returned. done must not block: it runs on the goroutine that reads the target's responses.
 	Start(ctx context.Context, t Transfer, done func(error)) bool
 }
 
@@ -64,7 +64,7 @@ var _ Starter = (*Guard)(nil)
 // Start implements Starter. A write is started only while the gate is open.
 func (g *Guard) Start(ctx context.Context, t Transfer, done func(error)) bool {
 	lun, ok := g.lun.(Starter)
-	if !ok || g.alive() != nil {
+	if !ok || g.checkNotClosed() != nil {
 		return false
 	}
 	end := func(again bool, err error) {
@@ -75,11 +75,11 @@ func (g *Guard) Start(ctx context.Context, t Transfer, done func(error)) bool {
 		}
 	}
 	if !t.Write {
-		return lun.Start(ctx, t, func(err error) { end(g.attention(err), err) })
+		return lun.Start(ctx, t, func(err error) { end(g.handleAttention(err), err) })
 	}
 	if g.permit() != nil {
 		return false
 	}
 	session, open, err := g.state()
-	return open && err == nil && lun.Start(OnSession(ctx, session), t, func(err error) { end(g.passed(session, true, err)) })
+	return open && err == nil && lun.Start(OnSession(ctx, session), t, func(err error) { end(g.handleResult(session, true, err)) })
 }

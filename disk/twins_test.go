@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestFaultyLosesAnswers: an error before the operation keeps it from
-// happening, one after it does not.
+// TestFaultyLosesAnswers checks that an error injected before an operation prevents it, and an error injected
+// afterwards does not.
 func TestFaultyLosesAnswers(t *testing.T) {
 	ctx := context.Background()
 	boom := errors.New("boom")
@@ -23,7 +23,7 @@ func TestFaultyLosesAnswers(t *testing.T) {
 	for _, done := range []bool{false, true} {
 		at = done
 		if err := f.WriteAt(ctx, block('x'), 0); !errors.Is(err, boom) {
-			t.Fatal(err)
+			t.Fatalf("WriteAt = %v, want the injected error", err)
 		}
 		must(t, f.ReadAt(ctx, got, 0))
 		if bytes.Equal(got, block('x')) != done {
@@ -70,8 +70,8 @@ func crashTrial(t *testing.T, seed uint64) []byte {
 	return seen
 }
 
-// TestCrashingBySeed: a seed repeats, flushed blocks stay, and among the seeds
-// there are crashes that lose all, nothing, and part with order turned round.
+// TestCrashingBySeed checks that a seed is reproducible, that flushed blocks survive, and that different
+// seeds lose all, none, or a reordered part of the writes.
 func TestCrashingBySeed(t *testing.T) {
 	outcomes := map[string]bool{}
 	for seed := range uint64(200) {

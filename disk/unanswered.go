@@ -7,25 +7,24 @@ import (
 	"quorate/internal/mutant"
 )
 
-// Unanswered tracks the commands of one session with a target that have no answer yet. It
-// distinguishes those that will never be answered from those that take long.
+// Unanswered tracks the outstanding commands of one session with a target. It distinguishes commands that
+// will never complete from slow ones.
 //
-// A LOGICAL UNIT RESET ends the commands of all nodes. If the control mode page has TAS=0 (SPC-4
-// 7.5.8), the target drops the commands of the other nodes without an answer. It reports unit
-// attention 29h to each node with its next command (SAM-5 5.14). If a node treated such a command
-// as lost, it would have to reset the unit itself before it writes again, which would drop the
-// commands of all others.
+// A LOGICAL UNIT RESET aborts the commands of all nodes. If the control mode page has TAS=0 (SPC-4 7.5.8),
+// the target drops the other nodes' commands without a response. It reports unit attention 29h to each node
+// on its next command (SAM-5 5.14). If a node treated such a command as lost, it would have to reset the unit
+// itself before writing again, which would drop the commands of all other nodes.
 //
-// So if a unit leaves a command unanswered for long, it is asked whether it was reset (TEST UNIT
-// READY). Commands that were sent before such a report and are still unanswered after a while are
-// aborted (ABORT TASK). The answer to that proves that the command has ended. The delay is for
-// targets that report the reset immediately and answer the commands later, such as tgt: there an
-// ABORT TASK would prevent the answer to the reset itself.
+// So if a command stays outstanding for long, the unit is probed for a reset (TEST UNIT READY). Commands that
+// were sent before a reported reset and are still outstanding after a delay are aborted (ABORT TASK). The
+// response to the abort proves that the command has ended. The delay is for targets that report the reset
+// immediately and complete the commands later, such as tgt, where an ABORT TASK would prevent the response to
+// the reset itself.
 //
-// It is not a transport: its user sends the commands and reports time and answers.
+// Unanswered is not a transport: the caller sends the commands, and reports the time and the responses.
 type Unanswered struct {
-	// Patience is how long a command may have no answer before its unit is asked, and how
-	// long it is waited for after a reset.
+	// Patience is how long a command may be outstanding before its unit is probed, and how long it may remain
+	// outstanding after a reset.
 	Patience time.Duration
 	sent     map[uint64]unanswered
 	asked    time.Time
@@ -33,11 +32,11 @@ type Unanswered struct {
 
 type unanswered struct {
 	at      time.Time
-	reset   time.Time // when a reset was reported after it was sent, or zero
+	reset   time.Time // when a reset was reported after the command was sent, or zero
 	aborted bool
 }
 
-// Sent notes a command. Numbers grow in the order in which commands reach the target.
+// Sent records a command. IDs must increase in the order in which commands reach the target.
 func (u *Unanswered) Sent(id uint64, now time.Time) {
 	if u.sent == nil {
 		u.sent = map[uint64]unanswered{}
@@ -45,11 +44,11 @@ func (u *Unanswered) Sent(id uint64, now time.Time) {
 	u.sent[id] = unanswered{at: now}
 }
 
-// Answered notes that a command is over, however that was.
+// Answered records that a command has finished, successfully or not.
 func (u *Unanswered) Answered(id uint64) { delete(u.sent, id) }
 
-// Reset notes that command id was answered with unit attention 29h, or was itself a reset. It
-// returns the commands that it may have ended.
+// Reset records that command id returned unit attention 29h, or was itself a reset. It returns the commands
+// that the reset may have aborted.
 func (u *Unanswered) Reset(id uint64, now time.Time) []uint64 {
 	if mutant.On("dropped commands time out") {
 		return nil
@@ -66,8 +65,8 @@ func (u *Unanswered) Reset(id uint64, now time.Time) []uint64 {
 	return before
 }
 
-// Due returns what must be done by now: test the unit of a command, if ask is not zero, and abort
-// commands. Each is returned once.
+// Due returns the actions that are due: probing the unit of command ask, unless ask is zero, and aborting the
+// commands in abort. Each action is returned once.
 func (u *Unanswered) Due(now time.Time) (ask uint64, abort []uint64) {
 	for id, c := range u.sent {
 		switch {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestUnansweredCommands: what was sent before a reset was reported, and has no answer a while
-// later, is aborted; a command that is only slow has its unit asked, and is let be.
+// TestUnansweredCommands checks that a command sent before a reported reset is aborted if it stays
+// outstanding, and that a merely slow command only causes a probe of its unit.
 func TestUnansweredCommands(t *testing.T) {
 	start := time.Unix(1000, 0)
 	u := Unanswered{Patience: time.Second}
@@ -22,16 +22,16 @@ func TestUnansweredCommands(t *testing.T) {
 	}
 	due(999*time.Millisecond, 0)
 	u.Answered(1)
-	due(time.Second, 2) // by the oldest
+	due(time.Second, 2) // probe for the oldest command
 	due(1500*time.Millisecond, 0)
 	due(2*time.Second, 2)
-	u.Sent(5, start.Add(2*time.Second)) // the question, to which the answer is 29/03
+	u.Sent(5, start.Add(2*time.Second)) // the probe, which returns 29/03
 	u.Sent(6, start.Add(2*time.Second))
 	u.Answered(5)
 	if before := u.Reset(5, start.Add(2*time.Second)); !slices.Equal(before, []uint64{2, 3, 4}) {
-		t.Fatal(before)
+		t.Fatalf("Reset(5) = %v, want [2 3 4]", before)
 	}
-	u.Answered(3) // a target that answers what the reset ended
+	u.Answered(3) // this target completes a command that the reset aborted
 	due(2900*time.Millisecond, 0)
 	due(3*time.Second, 6, 2, 4) // 6 was sent after the reset
 	due(3*time.Second, 0)

@@ -8,17 +8,17 @@ import (
 	"quorate/csv/volume"
 )
 
-// noteProvisionalLocked records that a write to the blocks [from, to) of a file was given space.
+// noteProvisionalLocked records that space was allocated for a write to the blocks [from, to) of a file.
 func (c *Coordinator) noteProvisionalLocked(ino, from, to uint64) {
-	from, to = from-min(from, lookAhead), to+lookAhead // Allocate adds less than that on either side
+	from, to = from-min(from, lookAhead), to+lookAhead // Allocate adds fewer than lookAhead blocks on either side
 	if p, ok := c.provisional[ino]; ok {
 		from, to = min(from, p.From), max(to, p.To)
 	}
 	c.provisional[ino] = volume.Provisional{From: from, To: to}
 }
 
-// freeProvisionalLocked frees unwritten space of one file that nobody has open, and reports whether there
-// was such a file. It releases mu for a moment, because a large file takes many steps.
+// freeProvisionalLocked frees the unwritten space of one file that no node has open, and reports whether
+// there was such a file. It releases mu briefly, because a large file takes many steps.
 func (c *Coordinator) freeProvisionalLocked() bool {
 	if len(c.awaited) > 0 {
 		return false
@@ -27,9 +27,9 @@ func (c *Coordinator) freeProvisionalLocked() bool {
 		if len(c.opens[ino]) > 0 {
 			continue
 		}
-		if !c.v.MayHaveProvisional(ino, p) { // its writer keeps the lease
+		if !c.v.MayHaveProvisional(ino, p) { // nothing to free, so the writer can keep its lease
 			delete(c.provisional, ino)
-			c.cond.Broadcast() // for awaitFreeing
+			c.cond.Broadcast() // wake awaitFreeing
 			continue
 		}
 		ask, ok := c.leases.Exclude(ino)
@@ -38,8 +38,8 @@ func (c *Coordinator) freeProvisionalLocked() bool {
 			continue
 		}
 		rest, err := c.v.FreeProvisional(ino, p)
-		if err != nil { // the file was removed, and its space with it
-			c.log.Debug("could not free space that was allocated in advance", zap.Uint64("inode", ino), zap.Error(err))
+		if err != nil { // the file was removed, which freed its space
+			c.log.Debug("failed to free preallocated space", zap.Uint64("inode", ino), zap.Error(err))
 		}
 		if c.provisional[ino] = rest; rest.From >= rest.To {
 			delete(c.provisional, ino)

@@ -9,10 +9,10 @@ import (
 	"quorate/csv/volume"
 )
 
-// TestSpaceAskedForTooLate: a node asks for space ahead, and has closed the file when that
-// arrives. It has written nothing, so all of the space is taken back.
-func TestSpaceAskedForTooLate(t *testing.T) {
-	c := begin(t, formatted(t), 1)
+// TestLatePreallocationIsFreed checks the case where a node requests preallocation and closes the file before
+// the request arrives. The node has written nothing, so all of the space is freed.
+func TestLatePreallocationIsFreed(t *testing.T) {
+	c := startCoordinator(t, formattedLUN(t), 1)
 	writer := connect(t, c, 1)
 	writer.ask(&csvpb.Request{Op: &csvpb.Request_Create{Create: &csvpb.Create{Dir: volume.RootIno, Name: []byte("x"), Mode: 0o100644, Open: true}}})
 	ino := writer.answer().Inode.Ino
@@ -24,9 +24,9 @@ func TestSpaceAskedForTooLate(t *testing.T) {
 		writer.ask(r)
 		writer.answer()
 	}
-	c.Evict(1) // it would give its lease back
+	c.Evict(1) // a real client would return its lease
 	began := time.Now()
-	for look := uint64(2); ; look++ { // each by another node, which gives back no lease either
+	for look := uint64(2); ; look++ { // use a new node for each poll, since test clients never return leases
 		other := connect(t, c, look)
 		other.ask(&csvpb.Request{Op: &csvpb.Request_GetInode{GetInode: &csvpb.GetInode{Ino: ino}}})
 		blocks := other.answer().Inode.Blocks

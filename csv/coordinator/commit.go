@@ -7,10 +7,10 @@ import (
 	"go.uber.org/zap"
 )
 
-// retryDelay is the time until the committer writes a record again.
+// retryDelay is how long the committer waits before it retries a failed journal write.
 const retryDelay = 100 * time.Millisecond
 
-// changedLocked counts a change, and wakes the committer and all that wait.
+// changedLocked counts a change, and wakes the committer and all waiters.
 func (c *Coordinator) changedLocked() {
 	c.seq++
 	select {
@@ -20,7 +20,7 @@ func (c *Coordinator) changedLocked() {
 	c.cond.Broadcast()
 }
 
-// commit writes the journal until the coordinator stops. Its I/O ends with ctx.
+// commit writes the journal until the coordinator stops. Cancelling ctx aborts the journal I/O.
 func (c *Coordinator) commit(ctx context.Context) {
 	for {
 		select {
@@ -33,7 +33,7 @@ func (c *Coordinator) commit(ctx context.Context) {
 	}
 }
 
-// commitOnce writes one record, and tells whether there may be another one.
+// commitOnce writes one journal record, and reports whether more changes may be pending.
 func (c *Coordinator) commitOnce(ctx context.Context) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,8 +57,8 @@ func (c *Coordinator) commitOnce(ctx context.Context) bool {
 	c.writing = true
 	c.mu.Unlock()
 	err := c.v.Write(ctx, b)
-	for err != nil && ctx.Err() == nil && !fenced(err) {
-		c.log.Warn("cannot write the journal; repeating the same record", zap.Error(err))
+	for err != nil && ctx.Err() == nil && !isFenced(err) {
+		c.log.Warn("failed to write the journal; retrying the same record", zap.Error(err))
 		select {
 		case <-ctx.Done():
 		case <-time.After(retryDelay):
@@ -84,14 +84,14 @@ func (c *Coordinator) settleLocked(mark uint64) {
 	c.cond.Broadcast()
 }
 
-// failLocked stops the coordinator, because it can no longer guarantee anything.
+// failLocked stops the coordinator after an error that leaves it unable to guarantee durability.
 func (c *Coordinator) failLocked(err error) {
 	if c.fault == nil && c.ctx.Err() != nil {
-		c.fault = ErrStopped // it was told to
+		c.fault = ErrStopped // the stop was requested
 	}
 	if c.fault == nil {
 		c.fault = err
-		c.log.Error("the coordinator stops", zap.Error(err))
+		c.log.Error("stopping the coordinator after an error", zap.Error(err))
 	}
 	c.stopLocked()
 }

@@ -22,20 +22,20 @@ var ErrStopped = errors.New("the coordinator has stopped")
 
 // Options are the options of a coordinator.
 type Options struct {
-	// Device is the volume's LUN, behind the node's gate: after a write without an answer, it
-	// writes nothing until that write has ended.
+	// Device is the volume's LUN, behind the node's write gate. After a write that got no response, the gate
+	// blocks all writes until that write can no longer take effect.
 	Device disk.Device
-	// Epoch is the epoch of the ownership by which the node coordinates.
+	// Epoch is the ownership epoch under which this node coordinates the volume.
 	Epoch uint64
-	// Evicted are fenced nodes, for which the coordinator does not wait.
+	// Evicted lists the fenced nodes. The coordinator does not wait for them to reconnect.
 	Evicted []csv.NodeID
-	// Settle returns nil when no write to Device that was given up, or has no answer, can still take effect.
+	// Settle returns nil once no abandoned or unacknowledged write to Device can still take effect.
 	Settle func(context.Context) error
-	// Supplant ends another node's path to the LUN, with everything that it sent: after nil,
-	// nothing that the node has sent can take effect. session is the Options.Session of the node's
-	// client. An error means that this is not possible.
+	// Supplant terminates another node's session with the LUN. After it returns nil, no command that the node
+	// has sent can take effect. session is the Options.Session of the node's client. An error means that the
+	// session could not be terminated.
 	Supplant func(ctx context.Context, session []byte) error
-	// Now is the clock for files' times.
+	// Now is the clock for file timestamps.
 	Now func() time.Time
 	Log *zap.Logger
 }
@@ -65,16 +65,16 @@ func (o Options) Validate() error {
 type Coordinator struct {
 	o      Options
 	log    *zap.Logger
-	ctx    context.Context    // of all I/O
-	cancel context.CancelFunc // ends I/O
+	ctx    context.Context    // the context of all I/O
+	cancel context.CancelFunc // aborts all I/O
 	work   sync.WaitGroup
-	kick   chan struct{} // tells the committer that changes wait
+	kick   chan struct{} // notifies the committer of pending changes
 	quit   chan struct{} // closed when stopping becomes true
 	last   atomic.Pointer[Status]
 
 	mu   sync.Mutex
-	cond *sync.Cond // signalled whenever something below changed
-	// All below is guarded by mu.
+	cond *sync.Cond // signalled whenever a field below changes
+	// The fields below are guarded by mu.
 	v           *volume.Volume
 	leases      *csv.Leases
 	locks       *csv.Locks
@@ -82,17 +82,17 @@ type Coordinator struct {
 	orphans     map[uint64]bool
 	provisional map[uint64]volume.Provisional // by inode
 	sessions    map[csv.NodeID]*session
-	awaited     map[csv.NodeID]uint64 // nodes of the grace period, with their incarnation
-	// seq counts executed changes; durable is the last one in the journal.
-	seq, durable uint64
-	looked       uint64 // durable at the last call of Owing
-	writing      bool   // a record of the journal is being written
-	stopping     bool
-	fault        error
+	awaited     map[csv.NodeID]uint64 // nodes that the grace period waits for, with their incarnations
+	// seq counts the executed changes; durable is the number of the last change that is in the journal.
+	seq, durable      uint64
+	durableAtLastPoll uint64 // the value of durable at the last call of Owing
+	writing           bool   // a journal write is in progress
+	stopping          bool
+	fault             error
 }
 
-// New opens the volume, replays its journal and starts to serve. It may be called only when no
-// earlier coordinator can write any more.
+// New opens the volume, replays its journal and starts serving. It may only be called once no earlier
+// coordinator can write.
 func New(ctx context.Context, o Options) (*Coordinator, error) {
 	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("coordinator: %w", err)
@@ -122,13 +122,13 @@ func New(ctx context.Context, o Options) (*Coordinator, error) {
 	c.ctx, c.cancel = run, cancel
 	c.work.Go(func() { c.commit(run) })
 	c.work.Go(c.reap)
-	c.Status() // first, for calls while the volume is busy
+	c.Status() // cache a first status, for calls made while the volume is busy
 	c.log.Info("coordinating", zap.Int("awaited", len(c.awaited)))
 	return c, nil
 }
 
-// maxOrphans limits for how many removed files a coordinator searches when it starts; the next one
-// finds the others.
+// maxOrphans limits how many unlinked files a coordinator collects at startup. The next coordinator collects
+// the rest.
 const maxOrphans = 100000
 
 // Status is the state of a coordinator.
@@ -136,19 +136,19 @@ type Status struct {
 	Epoch uint64
 	// Usage is in bytes.
 	Usage volume.Usage
-	// Awaited are the nodes for which everything waits after a takeover.
+	// Awaited lists the nodes that must reconnect after a takeover before any request is served.
 	Awaited []csv.NodeID
 	// Sessions are the nodes that use the volume.
 	Sessions []csv.NodeID
-	// Holders are both: all nodes that may hold something here, each with the node's epoch when it
-	// connected, or 0 if unknown.
+	// Holders is the union of Awaited and Sessions: all nodes that may hold leases or locks. Each maps to the
+	// node's epoch at the time it connected, or 0 if unknown.
 	Holders map[csv.NodeID]uint64
-	// Fault is why the coordinator has stopped by itself, or nil.
+	// Fault is the error that stopped the coordinator, or nil.
 	Fault error
 }
 
-// Status returns the present state of the coordinator, or the state before the I/O that is in
-// progress: it never waits for the LUN.
+// Status returns the current state of the coordinator. It never waits for the LUN: while I/O is in progress,
+// it returns the last known state.
 func (c *Coordinator) Status() Status {
 	if !c.mu.TryLock() {
 		if s := c.last.Load(); s != nil {
@@ -174,15 +174,15 @@ func (c *Coordinator) Status() Status {
 	return s
 }
 
-// Fault returns why the coordinator has stopped by itself, or nil.
+// Fault returns the error that stopped the coordinator, or nil.
 func (c *Coordinator) Fault() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.fault
 }
 
-// Stopped is closed when the coordinator stops serving, either by itself (Status then has the
-// fault) or on request.
+// Stopped returns a channel that is closed when the coordinator stops serving, either after an error (see
+// Status.Fault) or on request.
 func (c *Coordinator) Stopped() <-chan struct{} { return c.quit }
 
 // Label returns the volume's label.
@@ -192,11 +192,12 @@ func (c *Coordinator) Label() volume.Label {
 	return c.v.Label()
 }
 
-// Evict removes a fenced node. When it returns, nothing of that node can reach the LUN any more,
-// and operations on its behalf have ended. It may be called repeatedly.
+// Evict removes a fenced node. When Evict returns, all operations on the node's behalf have finished, and
+// none of its I/O can reach the LUN. Evict is idempotent.
 func (c *Coordinator) Evict(n csv.NodeID) { c.EvictUntil(n, math.MaxUint64) }
 
-// EvictUntil is Evict, unless the node has connected with a later epoch than the one at which it was fenced.
+// EvictUntil is like Evict, but does nothing if the node has connected with a later epoch than the one at
+// which it was fenced.
 func (c *Coordinator) EvictUntil(n csv.NodeID, epoch uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -207,15 +208,15 @@ func (c *Coordinator) EvictUntil(n csv.NodeID, epoch uint64) {
 		c.log.Info("node evicted", zap.Uint64("node", uint64(n)))
 	}
 	if s := c.sessions[n]; s != nil {
-		c.endLocked(s)
+		c.endSessionLocked(s)
 	}
 	c.forgetLocked(n)
 }
 
-// endLocked ends a session when there are no more operations on its behalf.
-func (c *Coordinator) endLocked(s *session) {
+// endSessionLocked ends a session, after waiting for the I/O in progress on its behalf.
+func (c *Coordinator) endSessionLocked(s *session) {
 	s.gone = true
-	s.hangUp()
+	s.disconnect()
 	for s.onDevice > 0 {
 		c.cond.Wait()
 	}
@@ -224,7 +225,7 @@ func (c *Coordinator) endLocked(s *session) {
 	}
 }
 
-// forgetLocked removes everything that a node holds, and its entry in the list of sessions.
+// forgetLocked drops a node's leases, locks and open files, and its entry in the session list.
 func (c *Coordinator) forgetLocked(n csv.NodeID) {
 	delete(c.awaited, n)
 	c.leases.Drop(n)
@@ -243,9 +244,9 @@ func (c *Coordinator) forgetLocked(n csv.NodeID) {
 	c.changedLocked()
 }
 
-// Check checks the volume's metadata, and with repair corrects what it can. All operations that
-// need the coordinator wait meanwhile, for about a second for each gigabyte of metadata; reading
-// and overwriting continue.
+// Check checks the volume's metadata and, if repair is set, corrects the errors that it can. All operations
+// that need the coordinator are blocked meanwhile, for about a second per gigabyte of metadata; reads and
+// overwrites continue.
 func (c *Coordinator) Check(ctx context.Context, repair bool) (volume.Checked, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -262,15 +263,15 @@ func (c *Coordinator) Check(ctx context.Context, repair bool) (volume.Checked, e
 	switch {
 	case err == nil && repair:
 		c.settleLocked(c.seq)
-	case repair: // a checkpoint that was begun cannot be continued
+	case repair: // an interrupted checkpoint cannot be resumed
 		c.failLocked(err)
 	}
 	c.log.Info("checked", zap.Bool("repair", repair), zap.Int("findings", len(found.Findings)), zap.Error(err))
 	return found, err
 }
 
-// Relinquish makes everything durable, closes all connections, and returns when this coordinator
-// can no longer write. Clients wait for the next one.
+// Relinquish makes all changes durable, closes all connections, and returns once this coordinator can no
+// longer write. Clients wait for the next coordinator.
 func (c *Coordinator) Relinquish(ctx context.Context) error {
 	c.mu.Lock()
 	first := !c.stopping
@@ -293,9 +294,9 @@ func (c *Coordinator) Relinquish(ctx context.Context) error {
 	return nil
 }
 
-// Abandon stops without another write, because the node was fenced.
+// Abandon stops the coordinator without any further write. It is called when the node was fenced.
 func (c *Coordinator) Abandon() {
-	c.cancel() // also ends I/O that holds the lock
+	c.cancel() // also aborts I/O that runs with mu held
 	c.mu.Lock()
 	if c.fault == nil {
 		c.fault = ErrStopped
@@ -311,7 +312,7 @@ func (c *Coordinator) stopLocked() {
 		close(c.quit)
 	}
 	for _, s := range c.sessions {
-		s.hangUp()
+		s.disconnect()
 	}
 	c.cond.Broadcast()
 }

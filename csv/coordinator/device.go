@@ -14,19 +14,20 @@ import (
 	"quorate/disk"
 )
 
-// maxDeviceIO limits a redirected read or write, in bytes: a request of the kernel, extended to
-// whole blocks of the volume.
+// maxDeviceIO limits a redirected read or write, in bytes. It fits the largest kernel request, extended to
+// whole volume blocks.
 const maxDeviceIO = 2 << 20
 
-// supplanting ends a node's session, once for all that requested it before it began.
-type supplanting struct {
-	mu    sync.Mutex // held while it is done
+// supplantCoalescer coalesces requests to terminate a node's session with the LUN: one termination satisfies
+// all requests made before it began.
+type supplantCoalescer struct {
+	mu    sync.Mutex // held during a termination
 	asked atomic.Uint64
-	done  uint64 // how many had requested it when the last successful one began
+	done  uint64 // the number of requests when the last successful termination began
 }
 
-// after returns nil when do has succeeded after the call.
-func (s *supplanting) after(do func() error) error {
+// run returns nil once an invocation of do that began after this call has succeeded.
+func (s *supplantCoalescer) run(do func() error) error {
 	number := s.asked.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,11 +42,11 @@ func (s *supplanting) after(do func() error) error {
 	return nil
 }
 
-// onDevice runs a slow operation for a client without holding the coordinator's lock. It ends
-// before the coordinator has relinquished, and before the client counts as evicted.
+// onDevice runs a slow operation for a client without holding the coordinator's lock. Relinquish and the
+// eviction of the client both wait for the operation to finish.
 func (r *request) onDevice(what string, do func(context.Context) error) error {
 	if r.stopping || r.s.gone {
-		return errSilent
+		return errNoResponse
 	}
 	r.s.onDevice++
 	r.work.Add(1)
@@ -61,23 +62,23 @@ func (r *request) onDevice(what string, do func(context.Context) error) error {
 	case err == nil:
 		return nil
 	case r.stopping || r.s.gone:
-		return errSilent
+		return errNoResponse
 	case errors.As(err, &sense):
 		return fmt.Errorf("%s for node %d: %w: %w", what, r.s.node, err, syscall.EIO)
 	}
-	r.log.Debug("an operation for another node failed", zap.String("what", what), zap.Uint64("node", uint64(r.s.node)), zap.Error(err))
+	r.log.Debug("an operation on behalf of another node failed", zap.String("what", what), zap.Uint64("node", uint64(r.s.node)), zap.Error(err))
 	return fmt.Errorf("%s for node %d: %w: %w", what, r.s.node, err, syscall.EAGAIN)
 }
 
-// redirect ends the commands of a node that cannot reach the LUN.
+// redirect terminates the outstanding commands of a node that cannot reach the LUN.
 func (r *request) redirect(m *csvpb.Redirect) (*csvpb.Response, error) {
 	s := r.s
-	err := r.onDevice("end commands in progress", func(ctx context.Context) error {
-		return s.supplanting.after(func() error {
+	err := r.onDevice("terminate outstanding commands", func(ctx context.Context) error {
+		return s.supplanting.run(func() error {
 			if err := r.o.Supplant(ctx, m.Session); err != nil {
 				return err
 			}
-			r.log.Info("I/O of a node is redirected", zap.Uint64("node", uint64(s.node)))
+			r.log.Info("redirecting a node's I/O", zap.Uint64("node", uint64(s.node)))
 			return nil
 		})
 	})
@@ -87,8 +88,9 @@ func (r *request) redirect(m *csvpb.Redirect) (*csvpb.Response, error) {
 	return &csvpb.Response{}, nil
 }
 
-// readmit restores the direct access of a node without operations in progress here. A write on its
-// behalf without an answer could still take effect later, and overwrite the node's own data.
+// readmit restores a node's direct access to the LUN, provided that no I/O is in progress on its behalf. It
+// first waits out unacknowledged redirected writes, which could otherwise take effect later and overwrite the
+// node's newer data.
 func (r *request) readmit() (*csvpb.Response, error) {
 	if r.s.onDevice > 0 {
 		return nil, fmt.Errorf("node %d has I/O in progress through its coordinator: %w", r.s.node, syscall.EAGAIN)
@@ -96,11 +98,11 @@ func (r *request) readmit() (*csvpb.Response, error) {
 	if err := r.onDevice("restore direct access", r.o.Settle); err != nil {
 		return nil, err
 	}
-	r.log.Info("a node has direct access again", zap.Uint64("node", uint64(r.s.node)))
+	r.log.Info("restored a node's direct access", zap.Uint64("node", uint64(r.s.node)))
 	return &csvpb.Response{}, nil
 }
 
-// checkIO refuses requests that no client sends.
+// checkIO rejects I/O requests that a correct client never sends.
 func (r *request) checkIO(at int64, n int) error {
 	info := r.o.Device.Info()
 	if bs := int64(info.BlockSize); n <= 0 || n > maxDeviceIO || at < 0 || at%bs != 0 || int64(n)%bs != 0 || at > info.Size-int64(n) {

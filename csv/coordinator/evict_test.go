@@ -9,11 +9,10 @@ import (
 	"quorate/csv/volume"
 )
 
-// TestLocksEndWithTheirNode: a lock for which nobody waits is held until the node is evicted, and
-// the coordinator says that the node holds something. A node that has connected since it was fenced
-// is not meant.
-func TestLocksEndWithTheirNode(t *testing.T) {
-	c := begin(t, formatted(t), 1)
+// TestEvictionReleasesLocks checks that an uncontended lock is held until its node is evicted, and that the
+// coordinator lists the node as a holder. A node that has reconnected since it was fenced is not evicted.
+func TestEvictionReleasesLocks(t *testing.T) {
+	c := startCoordinator(t, formattedLUN(t), 1)
 	lost, other := connect(t, c, 1), connect(t, c, 2)
 	lock := func(p *peer) syscall.Errno {
 		p.ask(&csvpb.Request{Op: &csvpb.Request_SetLock{SetLock: &csvpb.SetLock{Lock: &csvpb.Lock{
@@ -22,14 +21,14 @@ func TestLocksEndWithTheirNode(t *testing.T) {
 		return syscall.Errno((<-p.got).GetResponse().GetErrno())
 	}
 	if err := lock(lost); err != 0 {
-		t.Fatal(err)
+		t.Fatalf("taking the first lock = %v, want success", err)
 	}
 	_ = lost.conn.Close()
 	if err := lock(other); err != syscall.EAGAIN {
 		t.Fatalf("%v, and another node holds the lock", err)
 	}
 	if h := c.Status().Holders; len(h) != 2 || h[1] != epochOfPeers {
-		t.Fatalf("%v", h)
+		t.Fatalf("Holders = %v, want 2 nodes, with node 1 at epoch %d", h, epochOfPeers)
 	}
 	c.EvictUntil(1, epochOfPeers-1)
 	if err := lock(other); err != syscall.EAGAIN {
@@ -40,6 +39,6 @@ func TestLocksEndWithTheirNode(t *testing.T) {
 		t.Fatalf("%v, and the node that held the lock was evicted", err)
 	}
 	if h := c.Status().Holders; len(h) != 1 {
-		t.Fatalf("%v", h)
+		t.Fatalf("Holders after the eviction = %v, want 1 node", h)
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"go.uber.org/zap"
 )
 
-// Extend extends the volume to the new size of its LUN, and returns both sizes in bytes. All
-// operations that need the coordinator wait for a few writes. It returns volume.ErrNotGrown if the
-// LUN has not grown. If a write fails, the coordinator stops: whoever opens the volume next reads
-// its size.
+// Extend grows the volume to the new size of its LUN, and returns the old and new sizes in bytes. All
+// operations that need the coordinator are blocked for a few writes. It returns volume.ErrNotGrown if the LUN
+// has not grown. If a write fails, the coordinator stops, and the next coordinator reads the size from the
+// LUN.
 func (c *Coordinator) Extend(ctx context.Context) (from, to int64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,20 +14,20 @@ import (
 )
 
 const (
-	// maxWindow is how many blocks one Map may ask for.
+	// maxWindow is the maximum number of blocks in one Map request.
 	maxWindow = 1 << 20
-	// lookAhead is how many more blocks than requested an answer describes.
+	// lookAhead is the number of blocks beyond the requested range that a Map response describes.
 	lookAhead = 4096
-	// zeroTimeout bounds a write of zeros to the LUN.
+	// zeroTimeout is the timeout for writing zeros to the LUN.
 	zeroTimeout = 30 * time.Second
 )
 
-// Bits of the mode of fallocate(2).
+// Mode bits of fallocate(2).
 const (
 	fallocKeepSize  = 0x01
 	fallocPunchHole = 0x02
 	fallocZeroRange = 0x10
-	// growOnly is ours: no space, only a longer file.
+	// growOnly is a private mode bit: extend the file without allocating space.
 	growOnly = 1 << 16
 )
 
@@ -39,9 +39,9 @@ func (r *request) mapBlocks(m *csvpb.Map) (*csvpb.Response, error) {
 	var err error
 	if m.Write {
 		grant = csv.Exclusive
-		err = r.alone(func() []uint64 { return []uint64{m.Ino} })
+		err = r.awaitExclusive(func() []uint64 { return []uint64{m.Ino} })
 	} else {
-		err = r.shared(func() uint64 { return m.Ino })
+		err = r.awaitShared(func() uint64 { return m.Ino })
 	}
 	if err != nil {
 		return nil, err
@@ -50,11 +50,11 @@ func (r *request) mapBlocks(m *csvpb.Map) (*csvpb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.Write && r.holes(m) {
+	if m.Write && r.hasHoles(m) {
 		i, err = r.v.Allocate(m.Ino, m.From, m.To, true)
 		r.noteProvisionalLocked(m.Ino, m.From, m.To)
 		r.changedLocked()
-		if err != nil && r.holes(m) { // otherwise there was enough space for the present write
+		if err != nil && r.hasHoles(m) { // without holes, there was enough space for this write
 			return nil, err
 		}
 	}
@@ -62,7 +62,7 @@ func (r *request) mapBlocks(m *csvpb.Map) (*csvpb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if last := &es[len(es)-1]; last.Hole() { // all of it, so that a search for data needs one request for a hole
+	if last := &es[len(es)-1]; last.Hole() { // report the whole hole, so that a search for data needs only one request per hole
 		last.N = uint32(min(r.v.HoleEnd(m.Ino, last.File)-last.File, math.MaxUint32))
 	}
 	resp := r.withLease(i, grant)
@@ -70,7 +70,7 @@ func (r *request) mapBlocks(m *csvpb.Map) (*csvpb.Response, error) {
 	return resp, nil
 }
 
-func (r *request) holes(m *csvpb.Map) bool {
+func (r *request) hasHoles(m *csvpb.Map) bool {
 	es, err := r.v.Map(m.Ino, m.From, m.To)
 	for _, e := range es {
 		if e.Hole() {
@@ -80,17 +80,17 @@ func (r *request) holes(m *csvpb.Map) bool {
 	return err != nil
 }
 
-// commitWrite never waits: the client has the exclusive lease, and others may be waiting for the
-// end of this call.
+// commitWrite never blocks: the client has the exclusive lease, and other requests may be waiting for this
+// one to finish.
 func (r *request) commitWrite(m *csvpb.Commit) (*csvpb.Response, error) {
 	if r.stopping || r.s.gone {
-		return nil, errSilent
+		return nil, errNoResponse
 	}
-	if r.s.cancelled[r.id] { // from a process that is gone; its successor knows about it
+	if r.s.cancelled[r.id] { // sent by a process that has exited; its successor knows about the write
 		return nil, fmt.Errorf("request %d was cancelled: %w", r.id, syscall.EINTR)
 	}
-	if r.key&byOrigin != 0 { // an append, which must not be repeated
-		if resp, ok := r.once(); ok {
+	if r.key&byOrigin != 0 { // an append, which must not be executed twice
+		if resp, ok := r.storedResponse(); ok {
 			return resp, nil
 		}
 	}
@@ -107,7 +107,7 @@ func (r *request) commitWrite(m *csvpb.Commit) (*csvpb.Response, error) {
 	}
 	if r.key&byOrigin != 0 {
 		r.v.Record(r.s.incarnation, r.key, i.Ino)
-		r.s.remember(r.Coordinator, r.key)
+		r.s.trackOrigin(r.Coordinator, r.key)
 	}
 	r.changedLocked()
 	resp := r.withLease(i, csv.Exclusive)
@@ -118,14 +118,14 @@ func (r *request) commitWrite(m *csvpb.Commit) (*csvpb.Response, error) {
 func (r *request) setAttr(m *csvpb.SetAttr) (*csvpb.Response, error) {
 	var err error
 	if m.Size != nil {
-		err = r.untouched(m.Ino)
+		err = r.awaitNoLeases(m.Ino)
 	} else {
-		err = r.alone(func() []uint64 { return []uint64{m.Ino} })
+		err = r.awaitExclusive(func() []uint64 { return []uint64{m.Ino} })
 	}
 	if err != nil {
 		return nil, err
 	}
-	if resp, ok := r.once(); ok {
+	if resp, ok := r.storedResponse(); ok {
 		return resp, nil
 	}
 	now := r.now()
@@ -138,17 +138,17 @@ func (r *request) setAttr(m *csvpb.SetAttr) (*csvpb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.done(i, csv.Exclusive), nil
+	return r.recordResult(i, csv.Exclusive), nil
 }
 
-// resize makes a file that nobody uses size bytes long.
+// resize sets the size of a file on which no node has a lease.
 func (r *request) resize(ino uint64, size, now int64) error {
 	i, err := r.v.Stat(ino)
 	if err != nil {
 		return err
 	}
 	if size < 0 || size > volume.MaxFileSize {
-		return fmt.Errorf("inode %d with %d bytes: %w", ino, size, syscall.EFBIG)
+		return fmt.Errorf("resize inode %d to %d bytes: %w", ino, size, syscall.EFBIG)
 	}
 	defer r.changedLocked()
 	if size > i.Size {
@@ -170,10 +170,10 @@ func (r *request) allocate(m *csvpb.Allocate) (*csvpb.Response, error) {
 	if m.Off < 0 || m.Len <= 0 || m.Off > volume.MaxFileSize-m.Len {
 		return nil, fmt.Errorf("fallocate %d bytes at %d: %w", m.Len, m.Off, syscall.EFBIG)
 	}
-	if err := r.untouched(m.Ino); err != nil {
+	if err := r.awaitNoLeases(m.Ino); err != nil {
 		return nil, err
 	}
-	if resp, ok := r.once(); ok {
+	if resp, ok := r.storedResponse(); ok {
 		return resp, nil
 	}
 	defer r.changedLocked()
@@ -204,7 +204,7 @@ func (r *request) allocate(m *csvpb.Allocate) (*csvpb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.done(i, csv.Exclusive), nil
+	return r.recordResult(i, csv.Exclusive), nil
 }
 
 // punch makes [off, end) read as zeros: whole blocks become holes, edges are overwritten.
@@ -228,8 +228,8 @@ func (r *request) punch(ino uint64, off, end int64, keep bool, now int64) error 
 	return nil
 }
 
-// zero overwrites [off, end) with zeros, if that part was written. It is within one block of a file
-// that nobody uses.
+// zero overwrites [off, end) with zeros, if that range was written. The range must be within one block of a
+// file on which no node has a lease.
 func (r *request) zero(ino uint64, off, end int64) error {
 	if off >= end {
 		return nil
@@ -244,26 +244,27 @@ func (r *request) zero(ino uint64, off, end int64) error {
 	dev, at := r.o.Device, int64(es[0].Phys)*volume.BlockSize
 	b := make([]byte, volume.BlockSize)
 	if err := dev.ReadAt(ctx, b, at); err != nil {
-		return r.notZeroed(ino, err)
+		return r.handleZeroError(ino, err)
 	}
 	base := int64(block) * volume.BlockSize
 	clear(b[off-base : end-base])
 	if err := dev.WriteAt(ctx, b, at); err != nil {
-		return r.notZeroed(ino, err)
+		return r.handleZeroError(ino, err)
 	}
 	return nil
 }
 
-// notZeroed is EIO if the LUN reports an error. Without an answer the coordinator stops, because
-// the write could still take effect later and overwrite new data. It also stops if its node was
-// fenced. The client repeats the request to the next coordinator, which starts after a reset.
-func (r *request) notZeroed(ino uint64, err error) error {
+// handleZeroError returns EIO if the LUN reported an error. If the LUN did not respond, it stops the
+// coordinator, because the write could still take effect later and overwrite new data. It also stops the
+// coordinator if this node was fenced. The client then resends the request to the next coordinator, which
+// starts after a LUN reset.
+func (r *request) handleZeroError(ino uint64, err error) error {
 	err = fmt.Errorf("zero the edge of inode %d: %w", ino, err)
-	if !disk.Uncertain(err) && !fenced(err) {
+	if !disk.Uncertain(err) && !isFenced(err) {
 		return fmt.Errorf("%w: %w", err, syscall.EIO)
 	}
 	r.failLocked(err)
-	return errSilent
+	return errNoResponse
 }
 
 func (r *request) statFS() (*csvpb.Response, error) {

@@ -6,15 +6,16 @@ import (
 	"quorate/csv/csvpb"
 )
 
-// The space of a removed file, and what a closed file has not written, is freed in the background, and can be used
-// when that is in the journal. A program that deletes a file expects its space at once, so requests wait for it.
-// The wait is limited, because a node that hangs may hold a lease on such a file.
+// The space of a removed file and the unwritten space of a closed file are freed in the background, and
+// become usable once the change is in the journal. A program that deletes a file expects the space
+// immediately, so requests wait for it. The wait has a timeout, because a hung node may hold a lease on such
+// a file.
 const (
 	freeingWaitForSpace  = 5 * time.Second
 	freeingWaitForStatFS = time.Second
 )
 
-// needsSpace reports whether a request takes space on the volume, and can be repeated after ENOSPC.
+// needsSpace reports whether a request allocates space on the volume and can be retried after ENOSPC.
 func needsSpace(m *csvpb.Request) bool {
 	switch m.Op.(type) {
 	case *csvpb.Request_Map, *csvpb.Request_Allocate, *csvpb.Request_Create:
@@ -23,7 +24,7 @@ func needsSpace(m *csvpb.Request) bool {
 	return false
 }
 
-// freeingLocked reports whether reap has work.
+// freeingLocked reports whether the reaper has space to free.
 func (c *Coordinator) freeingLocked() bool {
 	for ino := range c.orphans {
 		if len(c.opens[ino]) == 0 {
@@ -38,7 +39,8 @@ func (c *Coordinator) freeingLocked() bool {
 	return false
 }
 
-// awaitFreeing waits for the grace period, and for at most limit until the space that is being freed can be used.
+// awaitFreeing waits for the grace period to end, and then for at most limit until the space that is being
+// freed is usable.
 func (r *request) awaitFreeing(limit time.Duration) error {
 	expired := false // guarded by mu
 	timer := time.AfterFunc(limit, func() {

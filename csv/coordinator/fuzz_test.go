@@ -25,9 +25,9 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// FuzzConnection: whatever a node sends to a coordinator, that does not panic, goes on to
-// serve another node, and a check of the volume finds nothing. The input is frames, each
-// of a byte that says how long it is, and an encoded ToCoordinator.
+// FuzzConnection checks that no input from a node makes the coordinator panic, stop serving other nodes, or
+// corrupt the volume. The input is a sequence of frames, each a length byte followed by an encoded
+// ToCoordinator.
 func FuzzConnection(f *testing.F) {
 	for _, b := range seeds(f) {
 		f.Add(b)
@@ -48,7 +48,7 @@ func FuzzConnection(f *testing.F) {
 			defer close(served)
 			c.Serve(background, there, &csvpb.Hello{Volume: "V", Node: 1, Incarnation: 5})
 		}()
-		go func() { // answers are of no interest
+		go func() { // discard the responses
 			for {
 				if csvpb.Read(here, &csvpb.ToClient{}) != nil {
 					return
@@ -58,7 +58,7 @@ func FuzzConnection(f *testing.F) {
 		for len(data) > 0 {
 			n := min(int(data[0]), len(data)-1)
 			var m csvpb.ToCoordinator
-			// A node without a path may write what one with a path may: anything.
+			// Skip raw writes: like a node with a path, a redirected node may overwrite any block.
 			if proto.Unmarshal(data[1:1+n], &m) == nil && m.GetRequest().GetWriteDevice() == nil {
 				if csvpb.Write(here, &m) != nil {
 					break
@@ -69,7 +69,7 @@ func FuzzConnection(f *testing.F) {
 		c.Evict(1)
 		_ = here.Close()
 		<-served
-		answers(t, c)
+		checkServesOtherNode(t, c)
 		found, err := c.Check(background, false)
 		must(t, err)
 		for _, x := range found.Findings {
@@ -79,8 +79,8 @@ func FuzzConnection(f *testing.F) {
 	})
 }
 
-// answers makes sure that another node is served.
-func answers(t *testing.T, c *coordinator.Coordinator) {
+// checkServesOtherNode checks that the coordinator responds to another node.
+func checkServesOtherNode(t *testing.T, c *coordinator.Coordinator) {
 	t.Helper()
 	here, there := net.Pipe()
 	served := make(chan struct{})
@@ -105,7 +105,7 @@ func request(id uint64, r *csvpb.Request) *csvpb.ToCoordinator {
 	return &csvpb.ToCoordinator{Body: &csvpb.ToCoordinator_Request{Request: r}}
 }
 
-// seeds are conversations in which everything is asked for once, and nonsense.
+// seeds returns conversations that use every request type once, and some invalid input.
 func seeds(f *testing.F) [][]byte {
 	size, off := int64(1<<20), int64(1<<40)
 	ops := []*csvpb.Request{

@@ -11,8 +11,9 @@ import (
 	"quorate/disk"
 )
 
-// errSilent ends a request without an answer: the client will ask the next coordinator, or is gone.
-var errSilent = errors.New("no answer")
+// errNoResponse ends a request without a response: either the client is gone, or it will resend the request
+// to the next coordinator.
+var errNoResponse = errors.New("no response")
 
 // request is one request in progress. Its methods are called with the coordinator's mu held.
 type request struct {
@@ -38,7 +39,7 @@ func (c *Coordinator) handle(s *session, m *csvpb.Request) {
 			resp, err = r.dispatch(m)
 		}
 	}
-	if errors.Is(err, errSilent) {
+	if errors.Is(err, errNoResponse) {
 		return
 	}
 	if err != nil {
@@ -61,7 +62,7 @@ func errno(err error) syscall.Errno {
 	return syscall.EIO
 }
 
-func fenced(err error) bool {
+func isFenced(err error) bool {
 	return errors.Is(err, disk.ErrConflict) || errors.Is(err, disk.ErrClosed) || errors.Is(err, disk.ErrFenced)
 }
 
@@ -120,15 +121,15 @@ func (r *request) dispatch(m *csvpb.Request) (*csvpb.Response, error) {
 	case *csvpb.Request_FlushDevice:
 		return r.flushDevice()
 	}
-	return nil, fmt.Errorf("this coordinator does not know request %d; upgrade its node: %w", m.Id, syscall.ENOSYS)
+	return nil, fmt.Errorf("this coordinator does not support request %d; upgrade its node: %w", m.Id, syscall.ENOSYS)
 }
 
-// wait returns when ready returns true, after the grace period.
+// wait blocks until the grace period is over and ready returns true.
 func (r *request) wait(ready func() bool) error {
 	for {
 		switch {
 		case r.stopping || r.s.gone:
-			return errSilent
+			return errNoResponse
 		case r.s.cancelled[r.id]:
 			return fmt.Errorf("request %d was cancelled: %w", r.id, syscall.EINTR)
 		case len(r.awaited) == 0 && ready():
@@ -138,9 +139,9 @@ func (r *request) wait(ready func() bool) error {
 	}
 }
 
-// alone waits until only the client itself has a lease on the inodes that find returns. It calls
-// find again each time, because names may have changed.
-func (r *request) alone(find func() []uint64) error {
+// awaitExclusive waits until no other client has a lease on the inodes that find returns. It calls find after
+// every wakeup, because names may have changed.
+func (r *request) awaitExclusive(find func() []uint64) error {
 	return r.wait(func() bool {
 		all := true
 		for _, ino := range find() {
@@ -152,8 +153,8 @@ func (r *request) alone(find func() []uint64) error {
 	})
 }
 
-// untouched waits until nobody at all has a lease on ino.
-func (r *request) untouched(ino uint64) error {
+// awaitNoLeases waits until no node, including the requesting one, has a lease on ino.
+func (r *request) awaitNoLeases(ino uint64) error {
 	return r.wait(func() bool {
 		ask, ok := r.leases.Exclude(ino)
 		r.recall(ask)
@@ -161,8 +162,8 @@ func (r *request) untouched(ino uint64) error {
 	})
 }
 
-// shared waits until the client may have a shared lease on the inode that find returns.
-func (r *request) shared(find func() uint64) error {
+// awaitShared waits until the client can be granted a shared lease on the inode that find returns.
+func (r *request) awaitShared(find func() uint64) error {
 	return r.wait(func() bool {
 		ask, ok := r.leases.Blockers(r.s.node, find(), csv.Shared)
 		r.recall(ask)
@@ -178,8 +179,8 @@ func (c *Coordinator) recall(ask []csv.Recall) {
 	}
 }
 
-// once answers a repeated request with its stored result.
-func (r *request) once() (*csvpb.Response, bool) {
+// storedResponse returns the stored result if the request was already executed.
+func (r *request) storedResponse() (*csvpb.Response, bool) {
 	ino, ok := r.v.Result(r.s.incarnation, r.key)
 	if !ok {
 		return nil, false
@@ -191,15 +192,15 @@ func (r *request) once() (*csvpb.Response, bool) {
 	return r.withLease(i, csv.None), true
 }
 
-// done stores the result of a change that must not be repeated, and answers.
-func (r *request) done(i volume.Inode, grant csv.Mode) *csvpb.Response {
+// recordResult stores the result of a change that must not be executed twice, and returns the response.
+func (r *request) recordResult(i volume.Inode, grant csv.Mode) *csvpb.Response {
 	r.v.Record(r.s.incarnation, r.key, i.Ino)
-	r.s.remember(r.Coordinator, r.key)
+	r.s.trackOrigin(r.Coordinator, r.key)
 	r.changedLocked()
 	return r.withLease(i, grant)
 }
 
-// withLease answers with an inode and the client's lease on it.
+// withLease builds a response with an inode and the client's lease on that inode.
 func (r *request) withLease(i volume.Inode, grant csv.Mode) *csvpb.Response {
 	n := r.leases.Grant(r.s.node, i.Ino, grant)
 	return &csvpb.Response{Inode: r.inodeTo(i), Lease: uint32(r.leases.Mode(r.s.node, i.Ino)), Grant: n}

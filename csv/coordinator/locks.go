@@ -8,7 +8,7 @@ import (
 	"quorate/csv/csvpb"
 )
 
-// maxLocks limits the number of locks of all nodes.
+// maxLocks limits the total number of file locks across all nodes.
 const maxLocks = 100000
 
 func lockFrom(n csv.NodeID, l *csvpb.Lock) csv.Lock {
@@ -24,7 +24,7 @@ func lockTo(l csv.Lock) *csvpb.Lock {
 	}
 }
 
-func (r *request) checked(l *csvpb.Lock) (csv.Lock, error) {
+func (r *request) validateLock(l *csvpb.Lock) (csv.Lock, error) {
 	if l == nil || l.Start < 0 || l.End < l.Start || l.Type > uint32(csv.WriteLock) || l.Class > uint32(csv.WholeFile) {
 		return csv.Lock{}, fmt.Errorf("lock %v: %w", l, syscall.EINVAL)
 	}
@@ -32,7 +32,7 @@ func (r *request) checked(l *csvpb.Lock) (csv.Lock, error) {
 }
 
 func (r *request) setLock(m *csvpb.SetLock) (*csvpb.Response, error) {
-	l, err := r.checked(m.Lock)
+	l, err := r.validateLock(m.Lock)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (r *request) setLock(m *csvpb.SetLock) (*csvpb.Response, error) {
 }
 
 func (r *request) testLock(m *csvpb.TestLock) (*csvpb.Response, error) {
-	l, err := r.checked(m.Lock)
+	l, err := r.validateLock(m.Lock)
 	if err != nil {
 		return nil, err
 	}

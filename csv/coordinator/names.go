@@ -9,11 +9,11 @@ import (
 	"quorate/csv/volume"
 )
 
-// maxEntries is how many entries of a directory one answer lists.
+// maxEntries is the maximum number of directory entries in one response.
 const maxEntries = 1024
 
-// named returns a directory and the inode of a name in it, if they exist.
-func (r *request) named(dir uint64, name []byte) []uint64 {
+// dirAndChild returns the inode number of a directory and, if the name exists in it, that of the named entry.
+func (r *request) dirAndChild(dir uint64, name []byte) []uint64 {
 	if i, err := r.v.Lookup(dir, string(name)); err == nil {
 		return []uint64{dir, i.Ino}
 	}
@@ -23,7 +23,7 @@ func (r *request) named(dir uint64, name []byte) []uint64 {
 func (r *request) lookup(m *csvpb.Lookup) (*csvpb.Response, error) {
 	var i volume.Inode
 	var err error
-	if werr := r.shared(func() uint64 {
+	if werr := r.awaitShared(func() uint64 {
 		i, err = r.v.Lookup(m.Dir, string(m.Name))
 		return i.Ino
 	}); werr != nil {
@@ -36,7 +36,7 @@ func (r *request) lookup(m *csvpb.Lookup) (*csvpb.Response, error) {
 }
 
 func (r *request) getInode(m *csvpb.GetInode) (*csvpb.Response, error) {
-	if err := r.shared(func() uint64 { return m.Ino }); err != nil {
+	if err := r.awaitShared(func() uint64 { return m.Ino }); err != nil {
 		return nil, err
 	}
 	i, err := r.v.Stat(m.Ino)
@@ -62,10 +62,10 @@ func (r *request) readDir(m *csvpb.ReadDir) (*csvpb.Response, error) {
 }
 
 func (r *request) create(m *csvpb.Create) (*csvpb.Response, error) {
-	if err := r.alone(func() []uint64 { return []uint64{m.Dir} }); err != nil {
+	if err := r.awaitExclusive(func() []uint64 { return []uint64{m.Dir} }); err != nil {
 		return nil, err
 	}
-	if resp, ok := r.once(); ok {
+	if resp, ok := r.storedResponse(); ok {
 		if m.Open && resp.Inode != nil {
 			r.openLocked(r.s.node, resp.Inode.Ino)
 		}
@@ -86,28 +86,28 @@ func (r *request) create(m *csvpb.Create) (*csvpb.Response, error) {
 	if m.Open {
 		r.openLocked(r.s.node, i.Ino)
 	}
-	return r.done(i, csv.Exclusive), nil
+	return r.recordResult(i, csv.Exclusive), nil
 }
 
 func (r *request) link(m *csvpb.Link) (*csvpb.Response, error) {
-	if err := r.alone(func() []uint64 { return []uint64{m.Dir, m.Ino} }); err != nil {
+	if err := r.awaitExclusive(func() []uint64 { return []uint64{m.Dir, m.Ino} }); err != nil {
 		return nil, err
 	}
-	if resp, ok := r.once(); ok {
+	if resp, ok := r.storedResponse(); ok {
 		return resp, nil
 	}
 	i, err := r.v.Link(m.Ino, m.Dir, string(m.Name), r.now())
 	if err != nil {
 		return nil, err
 	}
-	return r.done(i, csv.Shared), nil
+	return r.recordResult(i, csv.Shared), nil
 }
 
 func (r *request) remove(m *csvpb.Remove) (*csvpb.Response, error) {
-	if err := r.alone(func() []uint64 { return r.named(m.Dir, m.Name) }); err != nil {
+	if err := r.awaitExclusive(func() []uint64 { return r.dirAndChild(m.Dir, m.Name) }); err != nil {
 		return nil, err
 	}
-	if resp, ok := r.once(); ok {
+	if resp, ok := r.storedResponse(); ok {
 		return resp, nil
 	}
 	remove := r.v.Unlink
@@ -119,16 +119,16 @@ func (r *request) remove(m *csvpb.Remove) (*csvpb.Response, error) {
 		return nil, err
 	}
 	r.orphanLocked(i)
-	return r.done(i, csv.None), nil
+	return r.recordResult(i, csv.None), nil
 }
 
 func (r *request) rename(m *csvpb.Rename) (*csvpb.Response, error) {
-	if err := r.alone(func() []uint64 {
-		return append(r.named(m.Dir, m.Name), r.named(m.NewDir, m.NewName)...)
+	if err := r.awaitExclusive(func() []uint64 {
+		return append(r.dirAndChild(m.Dir, m.Name), r.dirAndChild(m.NewDir, m.NewName)...)
 	}); err != nil {
 		return nil, err
 	}
-	if resp, ok := r.once(); ok {
+	if resp, ok := r.storedResponse(); ok {
 		return resp, nil
 	}
 	replaced, err := r.v.Rename(m.Dir, string(m.Name), m.NewDir, string(m.NewName), m.Flags, r.now())
@@ -136,10 +136,10 @@ func (r *request) rename(m *csvpb.Rename) (*csvpb.Response, error) {
 		return nil, err
 	}
 	r.orphanLocked(replaced)
-	return r.done(replaced, csv.None), nil
+	return r.recordResult(replaced, csv.None), nil
 }
 
-// orphanLocked leaves an inode without a name to the reaper.
+// orphanLocked hands an inode without links to the reaper.
 func (c *Coordinator) orphanLocked(i volume.Inode) {
 	if i.Ino != 0 && i.Nlink == 0 {
 		c.orphans[i.Ino] = true
@@ -154,7 +154,7 @@ func (c *Coordinator) openLocked(n csv.NodeID, ino uint64) {
 }
 
 func (r *request) open(m *csvpb.Open) (*csvpb.Response, error) {
-	if err := r.shared(func() uint64 { return m.Ino }); err != nil {
+	if err := r.awaitShared(func() uint64 { return m.Ino }); err != nil {
 		return nil, err
 	}
 	i, err := r.v.Stat(m.Ino)
@@ -177,8 +177,7 @@ func (r *request) close(m *csvpb.Close) (*csvpb.Response, error) {
 	return &csvpb.Response{}, nil
 }
 
-// reap removes files without a name that nobody has open, and frees unused advance space of files
-// that nobody has open any more.
+// reap deletes unlinked files and frees unused preallocated space, once no node has the file open.
 func (c *Coordinator) reap() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

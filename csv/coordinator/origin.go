@@ -5,15 +5,16 @@ import (
 	"quorate/csv/volume"
 )
 
-// byOrigin marks keys of results that are stored by the kernel's request; IDs of requests are lower.
+// byOrigin marks the keys of results that are stored under the kernel's request number (the origin). Request
+// IDs never have this bit.
 const byOrigin = 1 << 63
 
-// maxOrigins limits how many results are stored by origin for a session. The kernel waits for
-// answers. Of answered requests, a process that took over may get only those again that its
-// predecessor was about to write back when it was killed.
+// maxOrigins limits how many results are stored by origin per session. The limit can be small, because the
+// kernel waits for responses: the only completed requests that it resends to a successor process are those
+// whose responses the killed predecessor was about to write.
 const maxOrigins = 4096
 
-// resultKey is the key of a request's stored result.
+// resultKey returns the key of a request's stored result.
 func resultKey(m *csvpb.Request) uint64 {
 	if m.Origin != 0 {
 		return m.Origin | byOrigin
@@ -21,8 +22,9 @@ func resultKey(m *csvpb.Request) uint64 {
 	return m.Id &^ byOrigin
 }
 
-// remember stores a result, and removes the oldest one by origin if there are too many.
-func (s *session) remember(c *Coordinator, key uint64) {
+// trackOrigin tracks a result that is stored by origin, and deletes the oldest such result if there are too
+// many.
+func (s *session) trackOrigin(c *Coordinator, key uint64) {
 	if key&byOrigin == 0 {
 		return
 	}
@@ -33,7 +35,7 @@ func (s *session) remember(c *Coordinator, key uint64) {
 	}
 }
 
-// takeUp loads what an earlier coordinator stored for a session.
-func (s *session) takeUp(v *volume.Volume) {
+// loadOrigins loads the keys of the results that an earlier coordinator stored for a session.
+func (s *session) loadOrigins(v *volume.Volume) {
 	s.origins = v.Results(s.incarnation, byOrigin, maxOrigins)
 }

@@ -2,20 +2,21 @@ package coordinator
 
 import "quorate/csv"
 
-// graceAnswer represents a node's reconnection after a takeover; no recall has this number.
+// graceAnswer is the number that Owing reports for a node that must reconnect after a takeover. No recall has
+// this number.
 const graceAnswer = 0
 
-// Owing returns the nodes for which everything waits, or may have to wait: those of the grace
-// period, and those that were asked to return a lease. Each has a number that stays the same as
-// long as it owes the same answer. ok is false if the coordinator is waiting for its LUN, or was
-// since the last call: then the recalls may not even have been sent.
+// Owing returns the nodes that block requests, or may do so: nodes that the grace period waits for, and nodes
+// with an outstanding lease recall. Each node maps to a number that stays the same as long as the node owes
+// the same response. ok is false if the coordinator is or was blocked on its LUN since the last call, because
+// the recalls may then not even have been sent.
 func (c *Coordinator) Owing() (owing map[csv.NodeID]uint64, ok bool) {
 	if !c.mu.TryLock() {
-		return nil, false // somebody holds it during an I/O
+		return nil, false // mu is held during an I/O
 	}
 	defer c.mu.Unlock()
-	moved := c.durable != c.looked || c.durable >= c.seq
-	c.looked = c.durable
+	moved := c.durable != c.durableAtLastPoll || c.durable >= c.seq
+	c.durableAtLastPoll = c.durable
 	if c.stopping || !moved {
 		return nil, false
 	}

@@ -15,11 +15,11 @@ import (
 	"quorate/disk"
 )
 
-// peer is a client that does nothing by itself: it answers no recall.
+// peer is a passive client that never responds to recalls.
 type peer struct {
 	t    *testing.T
 	conn net.Conn
-	got  chan *csvpb.ToClient // all that is not a recall
+	got  chan *csvpb.ToClient // all frames except recalls
 	next uint64
 }
 
@@ -53,7 +53,7 @@ func connect(t *testing.T, c *coordinator.Coordinator, node uint64, claims ...*c
 	t.Cleanup(func() { _ = here.Close(); <-served })
 	p.send(&csvpb.ToCoordinator{Body: &csvpb.ToCoordinator_Hello{Hello: &csvpb.Hello{Volume: "Volume1", Node: node, NodeEpoch: epochOfPeers, Incarnation: node, Claims: claims}}})
 	if m := <-p.got; m.GetWelcome().GetErrno() != 0 {
-		t.Fatal(m)
+		t.Fatalf("hello of node %d got %v, want a welcome without an error", node, m)
 	}
 	return p
 }
@@ -76,13 +76,13 @@ func (p *peer) answer() *csvpb.Response {
 	p.t.Helper()
 	m, ok := <-p.got
 	if !ok || m.GetResponse() == nil || m.GetResponse().Errno != 0 {
-		p.t.Fatalf("%v", m)
+		p.t.Fatalf("received %v, want a successful response", m)
 	}
 	return m.GetResponse()
 }
 
-// formatted is a LUN with an empty volume.
-func formatted(t *testing.T) disk.Device {
+// formattedLUN returns a LUN with an empty volume.
+func formattedLUN(t *testing.T) disk.Device {
 	t.Helper()
 	mem := disk.NewMemory(64<<20, 4096)
 	_, err := volume.Format(t.Context(), mem, volume.FormatOptions{UUID: volume.UUID{1}, Name: "Volume1"})
@@ -90,8 +90,8 @@ func formatted(t *testing.T) disk.Device {
 	return mem
 }
 
-// begin has a coordinator take the volume over.
-func begin(t *testing.T, device disk.Device, epoch uint64) *coordinator.Coordinator {
+// startCoordinator starts a coordinator that takes over the volume.
+func startCoordinator(t *testing.T, device disk.Device, epoch uint64) *coordinator.Coordinator {
 	t.Helper()
 	c, err := coordinator.New(t.Context(), coordinator.Options{
 		Device: device, Epoch: epoch, Now: time.Now, Log: zaptest.NewLogger(t),
@@ -103,13 +103,12 @@ func begin(t *testing.T, device disk.Device, epoch uint64) *coordinator.Coordina
 	return c
 }
 
-// TestOwing: a node that answers no recall owes one and the same answer at each look, be
-// it that its connection broke and it came back in between,
-// and nobody owes anything when it is evicted; who asked is answered then. After a
-// takeover it owes that it comes back.
+// TestOwing checks that a node that ignores a recall is reported with the same number at every poll, even
+// across a reconnect. Once the node is evicted, no node is reported, and the blocked request completes. After
+// a takeover, the node is reported until it reconnects.
 func TestOwing(t *testing.T) {
-	mem := formatted(t)
-	c := begin(t, mem, 1)
+	mem := formattedLUN(t)
+	c := startCoordinator(t, mem, 1)
 	silent, other := connect(t, c, 1), connect(t, c, 2)
 	silent.ask(&csvpb.Request{Op: &csvpb.Request_Create{Create: &csvpb.Create{Dir: volume.RootIno, Name: []byte("x"), Mode: 0o100644, Open: true}}})
 	ino := silent.answer().Inode.Ino
@@ -143,10 +142,10 @@ func TestOwing(t *testing.T) {
 	c.Evict(1)
 	looks(c, 0)
 	if r := other.answer(); r.Lease != uint32(csv.Exclusive) {
-		t.Fatalf("%v", r)
+		t.Fatalf("response after the eviction = %v, want an exclusive lease", r)
 	}
 	c.Abandon()
-	if owing := looks(begin(t, mem, 2), 1); owing[2] != 0 {
+	if owing := looks(startCoordinator(t, mem, 2), 1); owing[2] != 0 {
 		t.Fatalf("after a takeover: %v", owing)
 	}
 }

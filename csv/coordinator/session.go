@@ -18,38 +18,38 @@ import (
 const (
 	// maxRequests limits the requests in progress of one session.
 	maxRequests = 1024
-	// helloTimeout bounds the wait for a connection's first frame.
+	// helloTimeout is the timeout for a connection's first frame.
 	helloTimeout = 10 * time.Second
 )
 
-// queued is a frame that may be sent once change seq is durable.
-type queued struct {
+// queuedFrame is a frame that may be sent once change seq is durable.
+type queuedFrame struct {
 	seq uint64
 	msg *csvpb.ToClient
 }
 
-// session is a node that uses the volume. The coordinator's mu guards it.
+// session is the state of a node that uses the volume. It is guarded by the coordinator's mu.
 type session struct {
-	node        csv.NodeID
-	epoch       uint64 // of the node; 0: not reported
-	incarnation uint64
-	conn        net.Conn // nil while the node is not connected
-	turn        int      // counts connections
-	out         []queued
-	running     map[uint64]bool // requests in progress
-	cancelled   map[uint64]bool // those that are to be cancelled
-	forgotten   uint64
-	onDevice    int // I/O in progress on its behalf
-	supplanting supplanting
-	// written are redirected writes that were executed and whose answers the client may not have: a
-	// repetition must not be executed, because it could overwrite later data.
+	node           csv.NodeID
+	epoch          uint64 // the node's epoch; 0 if not reported
+	incarnation    uint64
+	conn           net.Conn // nil while the node is not connected
+	connGeneration int      // counts connections
+	out            []queuedFrame
+	running        map[uint64]bool // requests in progress
+	cancelled      map[uint64]bool // requests in progress that are to be cancelled
+	forgotten      uint64
+	onDevice       int // number of I/Os in progress on the node's behalf
+	supplanting    supplantCoalescer
+	// written holds the redirected writes that were executed, but whose responses the client may not have
+	// received. A resent write must not be executed again, because it could overwrite later data.
 	written map[uint64]bool
-	// origins are keys of results by origin, oldest first.
+	// origins holds the keys of the results stored by origin, oldest first.
 	origins []uint64
-	gone    bool // evicted, or disconnected on purpose
+	gone    bool // evicted, or disconnected cleanly
 }
 
-func (s *session) hangUp() {
+func (s *session) disconnect() {
 	if s.conn != nil {
 		_ = s.conn.Close()
 		s.conn = nil
@@ -57,17 +57,18 @@ func (s *session) hangUp() {
 	}
 }
 
-// send queues a frame behind changes that are not durable yet. Without a connection it is dropped:
-// the client asks again when it reconnects.
+// send queues a frame to be sent once all changes so far are durable. If the node is not connected, the frame
+// is dropped: the client resends its requests when it reconnects.
 func (c *Coordinator) send(s *session, m *csvpb.ToClient) {
 	if s.conn == nil {
 		return
 	}
-	s.out = append(s.out, queued{c.seq, m})
+	s.out = append(s.out, queuedFrame{c.seq, m})
 	c.cond.Broadcast()
 }
 
-// ReadHello reads the first frame of a connection, so that noded can find its volume.
+// ReadHello reads the first frame of a connection, so that noded can determine which volume the connection is
+// for.
 func ReadHello(conn net.Conn) (*csvpb.Hello, error) {
 	_ = conn.SetReadDeadline(time.Now().Add(helloTimeout))
 	defer func() { _ = conn.SetReadDeadline(time.Time{}) }()
@@ -82,8 +83,8 @@ func ReadHello(conn net.Conn) (*csvpb.Hello, error) {
 	return h, nil
 }
 
-// Refuse answers a hello with a reason, and closes the connection. The client tries again, except
-// after ESTALE, which means that it was evicted.
+// Refuse rejects a hello with a reason, and closes the connection. The client retries, except after ESTALE,
+// which means that it was evicted.
 func Refuse(conn net.Conn, why error) {
 	_ = conn.SetWriteDeadline(time.Now().Add(helloTimeout))
 	code := syscall.EAGAIN
@@ -96,8 +97,8 @@ func Refuse(conn net.Conn, why error) {
 	_ = conn.Close()
 }
 
-// Serve serves one connection until it ends. Its hello was read, and the caller has verified that
-// the other end is the node in the hello.
+// Serve serves one connection until it closes. The caller must have read the hello, and verified that the
+// peer is the node named in it.
 func (c *Coordinator) Serve(ctx context.Context, conn net.Conn, h *csvpb.Hello) {
 	defer func() { _ = conn.Close() }()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
@@ -108,20 +109,21 @@ func (c *Coordinator) Serve(ctx context.Context, conn net.Conn, h *csvpb.Hello) 
 		return
 	}
 	done := make(chan struct{})
-	go func() { defer close(done); c.write(s, conn, turn) }()
-	err = c.read(s, conn, turn)
+	go func() { defer close(done); c.writeLoop(s, conn, turn) }()
+	err = c.readLoop(s, conn, turn)
 	c.mu.Lock()
-	if s.turn == turn {
-		s.hangUp()
+	if s.connGeneration == turn {
+		s.disconnect()
 	}
 	c.cond.Broadcast()
 	c.mu.Unlock()
 	_ = conn.Close()
 	<-done
-	c.log.Debug("connection ended", zap.Uint64("node", h.Node), zap.Error(err))
+	c.log.Debug("connection closed", zap.Uint64("node", h.Node), zap.Error(err))
 }
 
-// attach creates or continues the session of a node, with what it claims.
+// attach creates or resumes a node's session, and restores the leases, open files and locks that the node
+// claims.
 func (c *Coordinator) attach(conn net.Conn, h *csvpb.Hello) (*session, int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,16 +133,16 @@ func (c *Coordinator) attach(conn net.Conn, h *csvpb.Hello) (*session, int, erro
 	n := csv.NodeID(h.Node)
 	s := c.sessions[n]
 	if s != nil && s.gone {
-		return nil, 0, fmt.Errorf("the previous session of node %d is still ending: %w", n, syscall.EAGAIN)
+		return nil, 0, fmt.Errorf("the previous session of node %d is still closing: %w", n, syscall.EAGAIN)
 	}
 	known := s != nil && s.incarnation == h.Incarnation || c.awaited[n] == h.Incarnation && h.Incarnation != 0
 	if !known && len(h.Claims)+len(h.Open)+len(h.Locks) > 0 {
-		return nil, 0, fmt.Errorf("node %d was evicted and others now have what it claims; attach the volume again: %w", n, syscall.ESTALE)
+		return nil, 0, fmt.Errorf("node %d was evicted and has lost its leases and locks; attach the volume again: %w", n, syscall.ESTALE)
 	}
 	if inc, ok := c.awaited[n]; ok && inc != h.Incarnation || s != nil && s.incarnation != h.Incarnation {
-		// Another process on that node: what the old one held is gone with it.
+		// The node has a new incarnation, so the leases and locks of the old one are void.
 		if s != nil {
-			c.endLocked(s)
+			c.endSessionLocked(s)
 			s = nil
 		}
 		if c.stopping {
@@ -150,12 +152,12 @@ func (c *Coordinator) attach(conn net.Conn, h *csvpb.Hello) (*session, int, erro
 	}
 	if s == nil {
 		s = &session{node: n, epoch: h.NodeEpoch, incarnation: h.Incarnation, running: map[uint64]bool{}, written: map[uint64]bool{}, cancelled: map[uint64]bool{}}
-		s.takeUp(c.v)
+		s.loadOrigins(c.v)
 		c.sessions[n] = s
 	}
-	s.hangUp()
-	s.turn++
-	if err := c.quietLocked(s, h.First); err != nil {
+	s.disconnect()
+	s.connGeneration++
+	if err := c.drainOldRequestsLocked(s, h.First); err != nil {
 		return nil, 0, err
 	}
 	s.conn = conn
@@ -167,29 +169,30 @@ func (c *Coordinator) attach(conn net.Conn, h *csvpb.Hello) (*session, int, erro
 	c.recall(ask)
 	c.log.Info("node connected", zap.Uint64("node", h.Node), zap.Int("claims", len(h.Claims)),
 		zap.Int("open", len(h.Open)), zap.Int("locks", len(h.Locks)), zap.Int("awaited", len(c.awaited)))
-	return s, s.turn, nil
+	return s, s.connGeneration, nil
 }
 
-// quietLocked cancels the requests of a process that was replaced, and waits until none of its I/O
+// drainOldRequestsLocked cancels the requests of a process that was replaced, and waits until none of its I/O
 // is in progress on the LUN.
-func (c *Coordinator) quietLocked(s *session, first uint64) error {
-	turn, old := s.turn, false
+func (c *Coordinator) drainOldRequestsLocked(s *session, first uint64) error {
+	turn, old := s.connGeneration, false
 	for id := range s.running {
 		if id < first {
 			s.cancelled[id], old = true, true
 		}
 	}
 	c.cond.Broadcast()
-	for old && s.onDevice > 0 && s.turn == turn && !s.gone && !c.stopping {
+	for old && s.onDevice > 0 && s.connGeneration == turn && !s.gone && !c.stopping {
 		c.cond.Wait()
 	}
-	if s.turn != turn || s.gone || c.stopping {
-		return fmt.Errorf("node %d has connected again: %w", s.node, syscall.EAGAIN)
+	if s.connGeneration != turn || s.gone || c.stopping {
+		return fmt.Errorf("node %d has reconnected: %w", s.node, syscall.EAGAIN)
 	}
 	return nil
 }
 
-// claimLocked accepts what a node claims to hold, and returns what it must give up again.
+// claimLocked accepts the leases, open files and locks that a node claims, and returns the leases that must
+// be recalled.
 func (c *Coordinator) claimLocked(n csv.NodeID, h *csvpb.Hello) []csv.Recall {
 	claims := make([]csv.Claim, 0, len(h.Claims))
 	for _, cl := range h.Claims {
@@ -212,14 +215,14 @@ func (c *Coordinator) claimLocked(n csv.NodeID, h *csvpb.Hello) []csv.Recall {
 	return ask
 }
 
-// write sends queued frames in order, each when its change is durable.
-func (c *Coordinator) write(s *session, conn net.Conn, turn int) {
+// writeLoop sends the queued frames in order, each once the change that it depends on is durable.
+func (c *Coordinator) writeLoop(s *session, conn net.Conn, turn int) {
 	for {
 		c.mu.Lock()
-		for s.turn == turn && s.conn != nil && (len(s.out) == 0 || s.out[0].seq > c.durable) {
+		for s.connGeneration == turn && s.conn != nil && (len(s.out) == 0 || s.out[0].seq > c.durable) {
 			c.cond.Wait()
 		}
-		if s.turn != turn || s.conn == nil {
+		if s.connGeneration != turn || s.conn == nil {
 			c.mu.Unlock()
 			return
 		}
@@ -239,7 +242,7 @@ func (c *Coordinator) write(s *session, conn net.Conn, turn int) {
 	}
 }
 
-// beginLocked begins a request, unless it repeats one that is in progress, or a write that was executed.
+// beginLocked starts a request, unless it is a duplicate of a request in progress or of a completed write.
 func (c *Coordinator) beginLocked(s *session, m *csvpb.Request) {
 	for id := range s.written {
 		if id < m.Answered {
@@ -255,8 +258,8 @@ func (c *Coordinator) beginLocked(s *session, m *csvpb.Request) {
 	}
 }
 
-// read receives frames until the connection ends.
-func (c *Coordinator) read(s *session, conn net.Conn, turn int) error {
+// readLoop receives frames until the connection closes.
+func (c *Coordinator) readLoop(s *session, conn net.Conn, turn int) error {
 	for {
 		f := &csvpb.ToCoordinator{}
 		if err := csvpb.Read(conn, f); err != nil {
@@ -269,12 +272,12 @@ func (c *Coordinator) read(s *session, conn net.Conn, turn int) error {
 				c.mu.Unlock()
 				return fmt.Errorf("node %d has more than %d requests in progress", s.node, maxRequests)
 			}
-			if s.turn == turn { // otherwise it is repeated, or nobody needs it
+			if s.connGeneration == turn { // a request from an old connection will be resent, or is obsolete
 				c.beginLocked(s, b.Request)
 			}
 		case *csvpb.ToCoordinator_Settled:
-			if s.turn != turn {
-				break // from a connection that has ended
+			if s.connGeneration != turn {
+				break // from an old connection
 			}
 			c.leases.Settle(s.node, b.Settled.Ino, csv.Mode(b.Settled.Mode), b.Settled.Seen)
 			c.cond.Broadcast()
@@ -285,7 +288,7 @@ func (c *Coordinator) read(s *session, conn net.Conn, turn int) error {
 			}
 		case *csvpb.ToCoordinator_Goodbye:
 			if c.sessions[s.node] == s {
-				c.endLocked(s)
+				c.endSessionLocked(s)
 				c.forgetLocked(s.node)
 			}
 			c.mu.Unlock()

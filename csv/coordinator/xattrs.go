@@ -43,15 +43,15 @@ func (r *request) removeXattr(m *csvpb.RemoveXattr) (*csvpb.Response, error) {
 }
 
 func (r *request) changeXattr(ino uint64, change func() (volume.Inode, error)) (*csvpb.Response, error) {
-	if err := r.alone(func() []uint64 { return []uint64{ino} }); err != nil {
+	if err := r.awaitExclusive(func() []uint64 { return []uint64{ino} }); err != nil {
 		return nil, err
 	}
-	if resp, ok := r.once(); ok {
+	if resp, ok := r.storedResponse(); ok {
 		return resp, nil
 	}
 	i, err := change()
 	if err != nil {
 		return nil, err
 	}
-	return r.done(i, csv.Shared), nil
+	return r.recordResult(i, csv.Shared), nil
 }

@@ -12,13 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// own is the directory below a volume's directory for Quorate's own files.
-const own = ".quorate"
+// metaDir is the subdirectory of a volume that holds Quorate's own files.
+const metaDir = ".quorate"
 
-// markName is the file in it that identifies the volume.
+// markName is the file in metaDir that identifies the volume.
 const markName = "volume"
 
-// maxHanging limits how many calls for one directory may be without an answer.
+// maxHanging limits how many calls on one directory may be outstanding.
 const maxHanging = 4
 
 // Directory is a shared directory, as seen from one node.
@@ -27,12 +27,12 @@ type Directory struct {
 	slots chan struct{}
 }
 
-// New makes a Directory without accessing it.
+// New returns a Directory without accessing the path.
 func New(path string) *Directory {
 	return &Directory{path: path, slots: make(chan struct{}, maxHanging)}
 }
 
-// do calls f, but returns earlier if ctx ends.
+// do calls f, but returns early if ctx is done.
 func (d *Directory) do(ctx context.Context, f func() error) error {
 	select {
 	case d.slots <- struct{}{}:
@@ -48,12 +48,12 @@ func (d *Directory) do(ctx context.Context, f func() error) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("%s does not answer: %w", d.path, ctx.Err())
+		return fmt.Errorf("%s does not respond: %w", d.path, ctx.Err())
 	}
 }
 
-// put makes or replaces the content of a file, durably.
-func put(name, content string, flags int) error {
+// writeFileSync creates or overwrites a file, and syncs it.
+func writeFileSync(name, content string, flags int) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|flags, 0o600)
 	if err != nil {
 		return err
@@ -65,12 +65,12 @@ func put(name, content string, flags int) error {
 // Mark marks the directory as the volume id. It refuses a directory that is already a volume.
 func (d *Directory) Mark(ctx context.Context, id string) error {
 	return d.do(ctx, func() error {
-		if err := os.MkdirAll(filepath.Join(d.path, own), 0o700); err != nil {
+		if err := os.MkdirAll(filepath.Join(d.path, metaDir), 0o700); err != nil {
 			return err
 		}
-		err := put(filepath.Join(d.path, own, markName), id+"\n", os.O_EXCL)
+		err := writeFileSync(filepath.Join(d.path, metaDir, markName), id+"\n", os.O_EXCL)
 		if errors.Is(err, os.ErrExist) {
-			return fmt.Errorf("%s is already a volume of a cluster: remove it there, or delete %s if that cluster no longer exists", d.path, filepath.Join(d.path, own, markName))
+			return fmt.Errorf("%s is already a volume of a cluster: remove it there, or delete %s if that cluster no longer exists", d.path, filepath.Join(d.path, metaDir, markName))
 		}
 		return err
 	})
@@ -78,21 +78,21 @@ func (d *Directory) Mark(ctx context.Context, id string) error {
 
 // Unmark undoes Mark.
 func (d *Directory) Unmark(ctx context.Context) error {
-	return d.do(ctx, func() error { return os.RemoveAll(filepath.Join(d.path, own)) })
+	return d.do(ctx, func() error { return os.RemoveAll(filepath.Join(d.path, metaDir)) })
 }
 
-// Marked verifies that the directory is the volume id: if its file system is not mounted, the mount
-// point contains something else.
+// Marked verifies that the directory is marked as the volume id. If the file system is not mounted, the
+// marker is missing from the mount point.
 func (d *Directory) Marked(ctx context.Context, id string) error {
 	return d.do(ctx, func() error {
 		// An NFS client caches the names in a directory for half a minute, including missing ones.
 		// Opening the directory refreshes them.
-		for _, dir := range []string{d.path, filepath.Join(d.path, own)} {
+		for _, dir := range []string{d.path, filepath.Join(d.path, metaDir)} {
 			if f, err := os.Open(dir); err == nil {
-				_ = f.Close() // if something is wrong with it, the file below shows that too
+				_ = f.Close() // reading the marker below reports any error
 			}
 		}
-		b, err := os.ReadFile(filepath.Join(d.path, own, markName))
+		b, err := os.ReadFile(filepath.Join(d.path, metaDir, markName))
 		switch {
 		case errors.Is(err, os.ErrNotExist):
 			return fmt.Errorf("%s is not the volume's directory: is its file system mounted?", d.path)
@@ -111,8 +111,8 @@ func (d *Directory) Probe(ctx context.Context, id, node, content string) error {
 		return err
 	}
 	return d.do(ctx, func() error {
-		name := filepath.Join(d.path, own, "node-"+node)
-		if err := put(name, content, os.O_TRUNC); err != nil {
+		name := filepath.Join(d.path, metaDir, "node-"+node)
+		if err := writeFileSync(name, content, os.O_TRUNC); err != nil {
 			return err
 		}
 		got, err := os.ReadFile(name)
@@ -136,20 +136,20 @@ func (d *Directory) Space(ctx context.Context) (size, free int64, err error) {
 	return size, free, err
 }
 
-// Test is a running test on the node that tests a directory: a locked file.
+// Test is a directory test in progress on the initiating node. It holds a locked file.
 type Test struct {
 	d    *Directory
 	name string
 	f    *os.File
 }
 
-func (d *Directory) file(name string) string { return filepath.Join(d.path, own+"-test-"+name) }
+func (d *Directory) file(name string) string { return filepath.Join(d.path, metaDir+"-test-"+name) }
 
-// Begin begins a test: it writes nonce to a file of that name, and locks it.
+// Begin starts a test: it writes nonce to a test file with the given name, and locks that file.
 func (d *Directory) Begin(ctx context.Context, name, nonce string) (*Test, error) {
 	t := &Test{d: d, name: name}
 	err := d.do(ctx, func() error {
-		if err := put(d.file(name), nonce, os.O_EXCL); err != nil {
+		if err := writeFileSync(d.file(name), nonce, os.O_EXCL); err != nil {
 			return err
 		}
 		f, err := os.OpenFile(d.file(name), os.O_RDWR, 0)
@@ -170,18 +170,18 @@ func lock(f *os.File) error {
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart})
 }
 
-// Answer is the other node's part: it must see the nonce, must not get the lock, and writes an
-// answer to a file that it then renames.
+// Answer runs the other node's half of a test. That node must see the nonce and must not get the lock. It
+// then writes answer to a file, and renames the file.
 func (d *Directory) Answer(ctx context.Context, name, nonce, node, answer string) error {
 	return d.do(ctx, func() error {
 		got, err := os.ReadFile(d.file(name))
 		switch {
 		case errors.Is(err, os.ErrNotExist):
-			return fmt.Errorf("%s is a different directory on this node: the test's file is missing", d.path)
+			return fmt.Errorf("%s is a different directory on this node: the test file is missing", d.path)
 		case err != nil:
 			return err
 		case string(got) != nonce:
-			return fmt.Errorf("%s is not coherent: this node reads other contents of the test's file than were written", d.path)
+			return fmt.Errorf("%s is not coherent: the test file has different contents on this node than were written", d.path)
 		}
 		f, err := os.OpenFile(d.file(name), os.O_RDWR, 0)
 		if err != nil {
@@ -189,21 +189,22 @@ func (d *Directory) Answer(ctx context.Context, name, nonce, node, answer string
 		}
 		err = lock(f)
 		if err == nil {
-			err = fmt.Errorf("%s: locks do not work between nodes: this node got a lock that another node holds, so two QEMU processes could use the same disk (for an NFS server, nodes with the same host name are one client)", d.path)
+			err = fmt.Errorf("%s: locks do not work between nodes: this node got a lock that another node holds, so two QEMU processes could use the same disk (an NFS server treats nodes with the same host name as one client)", d.path)
 		} else if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
 			err = nil
 		}
 		if err = errors.Join(err, f.Close()); err != nil {
 			return err
 		}
-		if err := put(d.file(name+"-"+node+".new"), answer, os.O_EXCL); err != nil {
+		if err := writeFileSync(d.file(name+"-"+node+".new"), answer, os.O_EXCL); err != nil {
 			return err
 		}
 		return os.Rename(d.file(name+"-"+node+".new"), d.file(name+"-"+node))
 	})
 }
 
-// Answered verifies that another node's answer is visible here, under its new name and no other.
+// Answered verifies that the file that another node wrote in Answer is visible here, and only under its new
+// name.
 func (t *Test) Answered(ctx context.Context, node, answer string) error {
 	return t.d.do(ctx, func() error {
 		got, err := os.ReadFile(t.d.file(t.name + "-" + node))

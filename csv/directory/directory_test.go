@@ -13,8 +13,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// mount is one node's mount of a file server's directory. Its locks hold between mounts
-// where they are enforced, and it may answer nothing.
+// mount simulates one node's mount of a file server's directory. If locks is set, locks are enforced across
+// mounts. cut makes the mount stop responding.
 func mount(t *testing.T, server string, locks bool) (dir string, cut func() (heal func())) {
 	t.Helper()
 	dir = t.TempDir()
@@ -41,7 +41,7 @@ func mount(t *testing.T, server string, locks bool) (dir string, cut func() (hea
 	}
 }
 
-// slow waits before each look at a name.
+// slow is a FUSE node that can block before each lookup.
 type slow struct {
 	*fs.LoopbackNode
 	wait func()
@@ -56,8 +56,8 @@ func (n *slow) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs
 	return n.LoopbackNode.Lookup(ctx, name, out)
 }
 
-// test is the whole test of a directory between two nodes.
-func test(t *testing.T, a, b *Directory) error {
+// runDirectoryTest runs the complete directory test between two nodes.
+func runDirectoryTest(t *testing.T, a, b *Directory) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -69,7 +69,7 @@ func test(t *testing.T, a, b *Directory) error {
 		err = run.Answered(ctx, "2", "answer")
 	}
 	if end := run.End(ctx); end != nil {
-		t.Error(end)
+		t.Errorf("End() = %v, want nil", end)
 	}
 	if left, err := filepath.Glob(filepath.Join(a.path, ".quorate*")); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
@@ -77,26 +77,27 @@ func test(t *testing.T, a, b *Directory) error {
 	return err
 }
 
-// TestDirectoryIsOneOnAllNodes: two mounts of one server pass; another directory, and
-// locks that do not hold, are found.
-func TestDirectoryIsOneOnAllNodes(t *testing.T) {
+// TestDirectoryIsSameOnAllNodes checks that two mounts of one server pass the test, and that a different
+// directory and unenforced locks are detected.
+func TestDirectoryIsSameOnAllNodes(t *testing.T) {
 	server := t.TempDir()
 	a, _ := mount(t, server, true)
 	b, _ := mount(t, server, true)
-	if err := test(t, New(a), New(b)); err != nil {
+	if err := runDirectoryTest(t, New(a), New(b)); err != nil {
 		t.Fatal(err)
 	}
 	other, _ := mount(t, t.TempDir(), true)
-	if err := test(t, New(a), New(other)); err == nil || !strings.Contains(err.Error(), "a different directory") {
+	if err := runDirectoryTest(t, New(a), New(other)); err == nil || !strings.Contains(err.Error(), "a different directory") {
 		t.Errorf("another directory: %v", err)
 	}
 	loose, _ := mount(t, server, false)
-	if err := test(t, New(a), New(loose)); err == nil || !strings.Contains(err.Error(), "locks do not work") {
+	if err := runDirectoryTest(t, New(a), New(loose)); err == nil || !strings.Contains(err.Error(), "locks do not work") {
 		t.Errorf("without locks: %v", err)
 	}
 }
 
-// TestDirectoryIsMarked: it is one volume's, and found out when it is not mounted.
+// TestDirectoryIsMarked checks that a directory belongs to only one volume, and that a missing mount is
+// detected.
 func TestDirectoryIsMarked(t *testing.T) {
 	d := New(t.TempDir())
 	for _, step := range []struct {
@@ -120,13 +121,13 @@ func TestDirectoryIsMarked(t *testing.T) {
 	}
 	size, free, err := d.Space(t.Context())
 	if err != nil || size <= 0 || free < 0 || free > size {
-		t.Fatal(size, free, err)
+		t.Fatalf("Space() = %d, %d, %v; want a positive size and free space within it", size, free, err)
 	}
 }
 
-// TestServerThatIsAwayIsGivenUp: a call that hangs is given up with its context, and is
-// over when the server is back.
-func TestServerThatIsAwayIsGivenUp(t *testing.T) {
+// TestUnresponsiveServerTimesOut checks that a hanging call is abandoned when its context is done, and
+// finishes when the server is back.
+func TestUnresponsiveServerTimesOut(t *testing.T) {
 	dir, cut := mount(t, t.TempDir(), true)
 	d := New(dir)
 	if err := d.Mark(t.Context(), "x"); err != nil {
@@ -136,7 +137,7 @@ func TestServerThatIsAwayIsGivenUp(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := d.Probe(ctx, "x", "1", "one"); err == nil || !strings.Contains(err.Error(), "does not answer") {
-		t.Errorf("%v", err)
+		t.Errorf("Probe of a hung mount = %v, want a timeout", err)
 	}
 	heal()
 	if err := d.Probe(t.Context(), "x", "1", "two"); err != nil {

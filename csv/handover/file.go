@@ -13,11 +13,11 @@ import (
 	"quorate/csv"
 )
 
-// recordSize is the length of a record, in bytes; a page is a multiple of it.
+// recordSize is the length of a record, in bytes. It divides the page size.
 const recordSize = 64
 
-// slack is how many obsolete records there may be before the file is rewritten.
-const slack = 1 << 16
+// maxObsolete is the number of obsolete records that are tolerated before the file is rewritten.
+const maxObsolete = 1 << 16
 
 // Kinds of record.
 const (
@@ -33,31 +33,31 @@ const (
 // Handle is an open file.
 type Handle struct {
 	Ino uint64
-	// Origin is the kernel's request that opened it.
+	// Origin is the number of the kernel request that opened the file.
 	Origin uint64
-	// Owners have taken locks through it.
+	// Owners is the set of lock owners that have taken locks through the handle.
 	Owners map[uint64]bool
 }
 
-// File has what is open and locked on one volume, and unrecorded writes.
+// File stores the open files, locks and unrecorded writes of one volume.
 type File struct {
 	path string
 
 	mu sync.Mutex
-	// All below is guarded by mu.
-	f       *os.File // nil when it could not be written, or was removed
+	// The fields below are guarded by mu.
+	f       *os.File // nil after a write error, Remove or Close
 	records int
 	handles map[uint64]Handle
 	locks   *csv.Locks
-	written map[uint64][]noted
+	written map[uint64][]batchedWrite
 }
 
 func newFile(path string) *File {
-	return &File{path: path, handles: map[uint64]Handle{}, locks: csv.NewLocks(), written: map[uint64][]noted{}}
+	return &File{path: path, handles: map[uint64]Handle{}, locks: csv.NewLocks(), written: map[uint64][]batchedWrite{}}
 }
 
-// Open reads the file of an earlier process at path, and continues it. It returns fs.ErrNotExist if
-// there is none.
+// Open reads the file that an earlier process left at path, and keeps appending to it. It returns
+// fs.ErrNotExist if the file does not exist.
 func Open(path string) (*File, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -72,14 +72,14 @@ func Open(path string) (*File, error) {
 	return h, h.rewrite()
 }
 
-// Create creates a file without entries.
+// Create creates an empty file.
 func Create(path string) (*File, error) {
 	h := newFile(path)
 	return h, h.rewrite()
 }
 
-// record is one entry of the file. For a write, id is the batch, origin and start are the positions
-// of the blocks on the volume and in the file, pid is their number, and end is the file's size.
+// record is one entry of the file. For a write, id is the batch number, origin and start are the block
+// positions on the volume and in the file, pid is the number of blocks, and end is the file size.
 type record struct {
 	kind             byte
 	class, typ       byte
@@ -107,7 +107,7 @@ func decode(b []byte) record {
 }
 
 // errUnknown means that another version wrote the file.
-var errUnknown = errors.New("a record is unknown to this version")
+var errUnknown = errors.New("unknown record type for this version")
 
 // apply applies a record to the data in memory.
 func (h *File) apply(r record) error {
@@ -143,8 +143,8 @@ func lockRecord(l csv.Lock) record {
 	}
 }
 
-// live is the maximum number of records that the present state needs.
-func (h *File) live() int {
+// liveRecords returns an upper bound on the number of records that the current state needs.
+func (h *File) liveRecords() int {
 	n := len(h.handles) + h.locks.Count()
 	for _, x := range h.handles {
 		n += len(x.Owners)
@@ -155,7 +155,7 @@ func (h *File) live() int {
 	return n
 }
 
-// rewrite replaces the file by one with only the present state.
+// rewrite replaces the file with one that holds only the current state.
 func (h *File) rewrite() error {
 	var b []byte
 	for fh, x := range h.handles {
@@ -189,17 +189,17 @@ func (h *File) rewrite() error {
 	return nil
 }
 
-// note records one change, in memory and in the file.
-func (h *File) note(r record) {
+// addRecord records one change, in memory and in the file.
+func (h *File) addRecord(r record) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	_ = h.apply(r) // a kind of ours
+	_ = h.apply(r) // cannot fail: the kind is known
 	if h.f == nil {
 		return
 	}
 	h.records++
 	var err error
-	if h.records > 2*h.live()+slack {
+	if h.records > 2*h.liveRecords()+maxObsolete {
 		err = h.rewrite()
 	} else {
 		_, err = h.f.Write(r.encode())
@@ -209,24 +209,24 @@ func (h *File) note(r record) {
 	}
 }
 
-// Opened notes a handle, with the kernel's request that it answers.
+// Opened records a new handle, with the number of the kernel request that opened it.
 func (h *File) Opened(fh, ino, origin uint64) {
-	h.note(record{kind: opened, id: fh, ino: ino, origin: origin})
+	h.addRecord(record{kind: opened, id: fh, ino: ino, origin: origin})
 }
 
-// Closed notes that a handle is no more.
-func (h *File) Closed(fh uint64) { h.note(record{kind: closed, id: fh}) }
+// Closed records that a handle was closed.
+func (h *File) Closed(fh uint64) { h.addRecord(record{kind: closed, id: fh}) }
 
-// Owner notes who took a lock through a handle.
-func (h *File) Owner(fh, who uint64) { h.note(record{kind: owner, id: fh, origin: who}) }
+// Owner records that a lock owner took a lock through a handle.
+func (h *File) Owner(fh, who uint64) { h.addRecord(record{kind: owner, id: fh, origin: who}) }
 
-// Locked records a lock that was taken, or released if its type is Unlock. The node of its owner is omitted.
-func (h *File) Locked(l csv.Lock) { h.note(lockRecord(l)) }
+// Locked records that a lock was taken, or released if its type is Unlock. The owner's node is not stored.
+func (h *File) Locked(l csv.Lock) { h.addRecord(lockRecord(l)) }
 
-// Unlocked notes that an owner has no lock on an inode any more.
-func (h *File) Unlocked(ino, who uint64) { h.note(record{kind: unlocked, ino: ino, id: who}) }
+// Unlocked records that an owner has released all its locks on an inode.
+func (h *File) Unlocked(ino, who uint64) { h.addRecord(record{kind: unlocked, ino: ino, id: who}) }
 
-// Handles are the open files, by handle.
+// Handles returns the open files, by handle.
 func (h *File) Handles() map[uint64]Handle {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -238,14 +238,14 @@ func (h *File) Handles() map[uint64]Handle {
 	return out
 }
 
-// Locks are those that are held.
+// Locks returns the locks that are held.
 func (h *File) Locks() []csv.Lock {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.locks.All()
 }
 
-// Remove removes the file: no other process can continue from here.
+// Remove deletes the file, so that no other process can take over the mount.
 func (h *File) Remove() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -262,7 +262,7 @@ func (h *File) removeLocked() {
 	}
 }
 
-// Close leaves the file to the next process.
+// Close closes the file and leaves it in place for the next process.
 func (h *File) Close() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

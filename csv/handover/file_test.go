@@ -19,9 +19,9 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// TestNextProcessFindsWhatIsOpen: whatever was noted is there when the file is opened
-// again, and the file does not grow with what is over.
-func TestNextProcessFindsWhatIsOpen(t *testing.T) {
+// TestStateSurvivesReopen checks that all recorded state is present when the file is reopened, and that
+// obsolete records do not make the file grow without bound.
+func TestStateSurvivesReopen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "v")
 	if _, err := Open(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("nothing is there: %v", err)
@@ -29,7 +29,7 @@ func TestNextProcessFindsWhatIsOpen(t *testing.T) {
 	h, err := Create(path)
 	must(t, err)
 	rnd := rand.New(rand.NewPCG(1, 1))
-	for n := range 3 * slack {
+	for n := range 3 * maxObsolete {
 		fh, ino := uint64(rnd.IntN(40)), uint64(2+rnd.IntN(10))
 		switch rnd.IntN(8) {
 		case 0:
@@ -62,7 +62,7 @@ func TestNextProcessFindsWhatIsOpen(t *testing.T) {
 	}
 	st, err := os.Stat(path)
 	must(t, err)
-	if st.Size() > 2*slack*recordSize {
+	if st.Size() > 2*maxObsolete*recordSize {
 		t.Fatalf("the file has %d bytes", st.Size())
 	}
 	h.Remove()
@@ -71,7 +71,7 @@ func TestNextProcessFindsWhatIsOpen(t *testing.T) {
 	}
 }
 
-// noteWrite notes that a file was written to, or that this is recorded.
+// noteWrite adds a random write to a file, or marks its writes as recorded.
 func noteWrite(h *File, rnd *rand.Rand, ino uint64) {
 	batch := uint64(rnd.IntN(8))
 	if rnd.IntN(3) == 0 {
@@ -82,9 +82,9 @@ func noteWrite(h *File, rnd *rand.Rand, ino uint64) {
 	h.Written(batch, csv.Written{Ino: ino, File: at, Phys: 100 + at, N: uint32(rnd.IntN(3)), Size: rnd.Int64N(1 << 20), Mtime: rnd.Int64()})
 }
 
-// TestWhatIsNotRecordedOutlivesAProcess: batches go when they are recorded, and what was
-// written one after the other is one.
-func TestWhatIsNotRecordedOutlivesAProcess(t *testing.T) {
+// TestUnrecordedWritesSurviveReopen checks that batches are dropped once they are recorded, and that
+// consecutive writes are merged.
+func TestUnrecordedWritesSurviveReopen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "v")
 	h, err := Create(path)
 	must(t, err)

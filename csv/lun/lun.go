@@ -1,11 +1,11 @@
-// Package lun presents a LUN as one file, so that the kernel can make a block device from it (a
-// loop device), whichever path the node has to it.
+// Package lun presents a LUN as a single file, so that the kernel can create a block device (a loop device)
+// from it, regardless of how the node reaches the LUN.
 //
-// It only orders writes within a block. csv/mount calls it: noded uses a File there instead of a
-// shared volume's client. Below it is the gate through which every write of the node passes. An I/O
-// waits while there is no path, and fails if the LUN reports an error, or after Abort.
+// Its only logic is to serialize writes within a block. csv/mount calls it: noded passes a File in place of a
+// shared volume's client. The underlying device is the gate through which all of the node's writes pass. An
+// I/O blocks while there is no path, and fails if the LUN reports an error, or after Abort.
 //
-// Traps: space is never returned to the SAN (UNMAP), because some targets would also accept that
+// Caveats: space is never returned to the SAN (UNMAP), because some targets would accept that command even
 // from a fenced node.
 package lun
 
@@ -22,7 +22,7 @@ import (
 	"quorate/disk"
 )
 
-// Name is the file's.
+// Name is the name of the file that represents the LUN.
 const Name = "lun"
 
 // Inode numbers.
@@ -32,59 +32,59 @@ const (
 )
 
 const (
-	// again is the time until an I/O is repeated that found no path.
-	again = 50 * time.Millisecond
-	// askLimit limits how long reading the LUN's size may take.
-	askLimit = time.Second
-	// unit is what csvpb.Inode counts blocks in, in bytes.
-	unit = 64 << 10
+	// retryDelay is the delay before an I/O that found no path is retried.
+	retryDelay = 50 * time.Millisecond
+	// rescanTimeout is the timeout for reading the LUN's size.
+	rescanTimeout = time.Second
+	// inodeBlockSize is the unit of csvpb.Inode.Blocks, in bytes.
+	inodeBlockSize = 64 << 10
 )
 
-// File is a LUN as a directory with one file.
+// File presents a LUN as a directory with one file.
 type File struct {
 	dev   disk.Device
-	use   context.Context
+	ctx   context.Context
 	abort context.CancelFunc
-	// whole is held shared by writes of whole blocks, and exclusively by a write to a part of a
-	// block, which reads the rest of it first.
-	whole sync.RWMutex
+	// blockMu is held shared by writes of whole blocks, and exclusively by a partial-block write, which is a
+	// read-modify-write.
+	blockMu sync.RWMutex
 }
 
-// New presents dev, which it does not close.
+// New returns a File for dev. The File never closes dev.
 func New(dev disk.Device) *File {
 	f := &File{dev: dev}
-	f.use, f.abort = context.WithCancel(context.Background())
+	f.ctx, f.abort = context.WithCancel(context.Background())
 	return f
 }
 
-// Abort ends all waiting and later operations with EIO.
+// Abort makes all blocked and future operations fail with EIO.
 func (f *File) Abort() { f.abort() }
 
-// until repeats an I/O until it succeeds, or fails for another reason than a missing path.
+// until retries an I/O until it succeeds, or fails for a reason other than a missing path.
 func (f *File) until(do func(context.Context) error) error {
 	for {
-		err := do(f.use)
+		err := do(f.ctx)
 		var sense *disk.SenseError
 		switch {
 		case err == nil:
 			return nil
-		case f.use.Err() != nil, errors.As(err, &sense), errors.Is(err, disk.ErrClosed):
+		case f.ctx.Err() != nil, errors.As(err, &sense), errors.Is(err, disk.ErrClosed):
 			return fmt.Errorf("%w: %w", err, syscall.EIO)
 		}
 		select {
-		case <-f.use.Done():
-		case <-time.After(again):
+		case <-f.ctx.Done():
+		case <-time.After(retryDelay):
 		}
 	}
 }
 
-// blocks are the whole blocks around n bytes at off.
-func (f *File) blocks(off int64, n int) (from, to int64) {
+// alignedRange returns the block-aligned byte range that covers n bytes at off.
+func (f *File) alignedRange(off int64, n int) (from, to int64) {
 	size := int64(f.dev.Info().BlockSize)
 	return off / size * size, (off + int64(n) + size - 1) / size * size
 }
 
-// Read returns the number of bytes up to the end of the LUN.
+// Read reads into p and returns the number of bytes read, which is short at the end of the LUN.
 func (f *File) Read(ino uint64, p []byte, off int64) (int, error) {
 	if ino != fileIno {
 		return 0, syscall.EISDIR
@@ -93,7 +93,7 @@ func (f *File) Read(ino uint64, p []byte, off int64) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	from, to := f.blocks(off, len(p))
+	from, to := f.alignedRange(off, len(p))
 	b := p
 	if to-from != int64(len(p)) {
 		b = make([]byte, to-from)
@@ -107,7 +107,7 @@ func (f *File) Read(ino uint64, p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-// Write writes p; the LUN's end is that of the file.
+// Write writes p. A write past the end of the LUN fails with ENOSPC.
 func (f *File) Write(ino uint64, p []byte, off int64) error {
 	switch {
 	case ino != fileIno:
@@ -117,14 +117,14 @@ func (f *File) Write(ino uint64, p []byte, off int64) error {
 	case off < 0 || off+int64(len(p)) > f.dev.Info().Size:
 		return syscall.ENOSPC
 	}
-	from, to := f.blocks(off, len(p))
+	from, to := f.alignedRange(off, len(p))
 	if to-from == int64(len(p)) {
-		f.whole.RLock()
-		defer f.whole.RUnlock()
+		f.blockMu.RLock()
+		defer f.blockMu.RUnlock()
 		return f.until(func(ctx context.Context) error { return f.dev.WriteAt(ctx, p, off) })
 	}
-	f.whole.Lock()
-	defer f.whole.Unlock()
+	f.blockMu.Lock()
+	defer f.blockMu.Unlock()
 	b := make([]byte, to-from)
 	if err := f.until(func(ctx context.Context) error { return f.dev.ReadAt(ctx, b, from) }); err != nil {
 		return err
@@ -133,7 +133,7 @@ func (f *File) Write(ino uint64, p []byte, off int64) error {
 	return f.until(func(ctx context.Context) error { return f.dev.WriteAt(ctx, b, from) })
 }
 
-// Sync makes all that was written durable.
+// Sync makes all completed writes durable.
 func (f *File) Sync(uint64, bool) error { return f.until(f.dev.Flush) }
 
 // Seek reports data everywhere, and a hole at the end.
@@ -148,21 +148,22 @@ func (f *File) Seek(_ uint64, off int64, data bool) (int64, error) {
 	return size, nil
 }
 
-// Allocate is not supported: see the package's traps.
+// Allocate is not supported: see the caveats in the package documentation.
 func (f *File) Allocate(uint64, uint32, int64, int64) error { return syscall.EOPNOTSUPP }
 
-// Stat describes the file, or the directory that it is in. The LUN may have grown.
+// Stat returns the attributes of the file or its directory. It rereads the size, because the LUN may have
+// grown.
 func (f *File) Stat(ino uint64) (*csvpb.Inode, error) {
 	if ino == rootIno {
 		return &csvpb.Inode{Ino: rootIno, Mode: syscall.S_IFDIR | 0o700, Nlink: 2}, nil
 	}
-	ctx, cancel := context.WithTimeout(f.use, askLimit)
+	ctx, cancel := context.WithTimeout(f.ctx, rescanTimeout)
 	defer cancel()
 	info, err := disk.Rescan(ctx, f.dev)
 	if err != nil {
-		info = f.dev.Info() // as it was
+		info = f.dev.Info() // fall back to the last known size
 	}
-	return &csvpb.Inode{Ino: fileIno, Mode: syscall.S_IFREG | 0o600, Nlink: 1, Size: info.Size, Blocks: uint64(info.Size / unit)}, nil
+	return &csvpb.Inode{Ino: fileIno, Mode: syscall.S_IFREG | 0o600, Nlink: 1, Size: info.Size, Blocks: uint64(info.Size / inodeBlockSize)}, nil
 }
 
 // Lookup finds the file.
@@ -181,50 +182,50 @@ func (f *File) ReadDir(uint64) ([]*csvpb.Entry, error) {
 // StatFS reports that the LUN is full.
 func (f *File) StatFS() (size, free int64, err error) { return f.dev.Info().Size, 0, nil }
 
-// The following methods are for file systems whose files can be created and removed, and have
+// The following methods only satisfy mount.Volume, which is designed for file systems with creatable files,
 // owners and locks.
 
-// SetAttr changes nothing.
+// SetAttr always fails with EPERM.
 func (f *File) SetAttr(*csvpb.SetAttr) (*csvpb.Inode, error) { return nil, syscall.EPERM }
 
-// Xattr finds none.
+// Xattr always fails with EOPNOTSUPP.
 func (f *File) Xattr(uint64, string) ([]byte, error) { return nil, syscall.EOPNOTSUPP }
 
-// Xattrs finds none.
+// Xattrs returns an empty list.
 func (f *File) Xattrs(uint64) ([][]byte, error) { return nil, nil }
 
-// SetXattr sets none.
+// SetXattr always fails with EOPNOTSUPP.
 func (f *File) SetXattr(uint64, string, []byte, uint32) error { return syscall.EOPNOTSUPP }
 
-// RemoveXattr removes none.
+// RemoveXattr always fails with EOPNOTSUPP.
 func (f *File) RemoveXattr(uint64, string) error { return syscall.EOPNOTSUPP }
 
-// Create makes nothing.
+// Create always fails with EPERM.
 func (f *File) Create(*csvpb.Create) (*csvpb.Inode, error) { return nil, syscall.EPERM }
 
-// CreateOpen makes nothing.
+// CreateOpen always fails with EPERM.
 func (f *File) CreateOpen(*csvpb.Create) (*csvpb.Inode, error) { return nil, syscall.EPERM }
 
-// Link makes nothing.
+// Link always fails with EPERM.
 func (f *File) Link(uint64, uint64, string) (*csvpb.Inode, error) { return nil, syscall.EPERM }
 
-// Remove removes nothing.
+// Remove always fails with EPERM.
 func (f *File) Remove(uint64, string, bool) error { return syscall.EPERM }
 
-// Rename renames nothing.
+// Rename always fails with EPERM.
 func (f *File) Rename(uint64, string, uint64, string, uint32) error { return syscall.EPERM }
 
-// Open has nothing to do.
+// Open is a no-op.
 func (f *File) Open(uint64) error { return nil }
 
-// Release has nothing to do.
+// Release is a no-op.
 func (f *File) Release(uint64) error { return nil }
 
-// SetLock always succeeds: only this node's noded uses the file, for one user after the other.
+// SetLock always succeeds: only this node's noded uses the file, for one user at a time.
 func (f *File) SetLock(csv.Lock, bool, <-chan struct{}) error { return nil }
 
-// TestLock finds none.
+// TestLock never reports a conflict.
 func (f *File) TestLock(csv.Lock) (csv.Lock, bool, error) { return csv.Lock{}, false, nil }
 
-// ReleaseLocks has nothing to do.
+// ReleaseLocks is a no-op.
 func (f *File) ReleaseLocks(uint64, uint64) error { return nil }

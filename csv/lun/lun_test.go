@@ -22,7 +22,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// TestAnyRange: what is written is read, wherever it begins and ends, and nothing beside it.
+// TestAnyRange checks that a write at any offset and of any length reads back, and changes no neighboring
+// bytes.
 func TestAnyRange(t *testing.T) {
 	const size, block = 64 << 10, 4096
 	f := New(disk.NewMemory(size, block))
@@ -49,7 +50,7 @@ func TestAnyRange(t *testing.T) {
 	}
 }
 
-// TestPartsOfOneBlock: two that write parts of one block at once do not undo each other.
+// TestPartsOfOneBlock checks that concurrent writes to different parts of one block do not undo each other.
 func TestPartsOfOneBlock(t *testing.T) {
 	const parts = 8
 	f := New(disk.NewMemory(4096, 4096))
@@ -68,12 +69,13 @@ func TestPartsOfOneBlock(t *testing.T) {
 	_, err := f.Read(fileIno, got, 0)
 	must(t, err)
 	if !bytes.Equal(got, []byte{1, 2, 3, 4, 5, 6, 7, 8}) {
-		t.Errorf("%v", got)
+		t.Errorf("Read after the concurrent writes = %v, want the bytes 1 to 8", got)
 	}
 }
 
-// TestLostPathIsWaitedFor: an I/O sees no error for want of a path, and fails after Abort. What the LUN refuses fails at once.
-func TestLostPathIsWaitedFor(t *testing.T) {
+// TestIOWaitsForLostPath checks that an I/O blocks while the path is lost, and fails after Abort. An I/O that
+// the LUN rejects fails immediately.
+func TestIOWaitsForLostPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var fault atomic.Pointer[error]
 		set := func(err error) { fault.Store(&err) }
@@ -107,7 +109,7 @@ func TestLostPathIsWaitedFor(t *testing.T) {
 	})
 }
 
-// TestGrown: the file is as large as the LUN, also when that has grown.
+// TestGrown checks that the file has the size of the LUN, also after the LUN has grown.
 func TestGrown(t *testing.T) {
 	m := disk.NewMemory(1<<20, 512)
 	f := New(m)

@@ -7,9 +7,9 @@ import (
 	"quorate/csv/volume"
 )
 
-// TestSpaceAheadIsGivenBack: a file has more space than it needs only while it is open,
-// or where that was asked for, be it that its node is lost.
-func TestSpaceAheadIsGivenBack(t *testing.T) {
+// TestPreallocatedSpaceIsFreed checks that a file keeps excess space only while it is open or if the space
+// was requested, even if the writing node is lost.
+func TestPreallocatedSpaceIsFreed(t *testing.T) {
 	const size = 3*mib + 1000
 	for name, end := range map[string]func(*rig, *node, uint64){
 		"closed":    func(r *rig, n *node, ino uint64) { must(t, n.Release(ino)) },
@@ -32,8 +32,8 @@ func TestSpaceAheadIsGivenBack(t *testing.T) {
 	}
 }
 
-// TestSpaceThatWasAskedForStays: fallocate behind the end of a file keeps what it got.
-func TestSpaceThatWasAskedForStays(t *testing.T) {
+// TestFallocatedSpaceIsKept checks that space that fallocate reserved past the end of a file is not freed.
+func TestFallocatedSpaceIsKept(t *testing.T) {
 	r := newRig(t, memoryLUN(256*mib))
 	n := r.client(1)
 	i, err := n.CreateOpen(&csvpb.Create{Dir: 1, Name: []byte("x"), Mode: regular})
@@ -45,7 +45,7 @@ func TestSpaceThatWasAskedForStays(t *testing.T) {
 	other := r.client(2)
 	j, err := other.CreateOpen(&csvpb.Create{Dir: 1, Name: []byte("y"), Mode: regular})
 	must(t, err)
-	for at := int64(0); at < 2*mib; at += mib { // has some ahead, which is given back
+	for at := int64(0); at < 2*mib; at += mib { // causes preallocation, which is freed later
 		must(t, other.Write(j.Ino, make([]byte, mib), at))
 	}
 	must(t, other.Release(j.Ino))
@@ -55,7 +55,7 @@ func TestSpaceThatWasAskedForStays(t *testing.T) {
 	}
 }
 
-// blocksOn is how many blocks a file has.
+// blocksOn returns the number of blocks allocated to a file.
 func blocksOn(t *testing.T, n *node, ino uint64) uint64 {
 	t.Helper()
 	i, err := n.Stat(ino)

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkMount reads and writes a file of 64 MiB past the kernel's cache, on a LUN in
-// memory, so that what takes time is FUSE and the client: `make bench` measures the rest.
+// BenchmarkMount reads and writes a 64 MiB file with direct I/O on an in-memory LUN, so that it measures only
+// FUSE and the client. `make bench` measures the rest.
 func BenchmarkMount(b *testing.B) {
 	for _, depth := range []int{1, 32} {
 		for _, size := range []int{4 << 10, 1 << 20} {
@@ -29,7 +29,7 @@ func BenchmarkMount(b *testing.B) {
 	}
 }
 
-// benchSize is what the file has, in bytes.
+// benchSize is the size of the benchmark file, in bytes.
 const benchSize = 64 << 20
 
 func benchMount(b *testing.B, depth, size int, write bool) {
@@ -72,7 +72,7 @@ func benchMount(b *testing.B, depth, size int, write bool) {
 	b.StopTimer()
 }
 
-// aligned is memory that direct I/O may use.
+// aligned returns a buffer that is aligned for direct I/O.
 func aligned(n int) []byte {
 	const page = 4096
 	b := make([]byte, n+page)
@@ -80,12 +80,12 @@ func aligned(n int) []byte {
 	return b[skip : skip+n]
 }
 
-// BenchmarkList lists folders of two sizes, on a node that has seen none of their files, by name
-// alone and with the attributes of each. A file in the larger one should cost as much.
+// BenchmarkList lists directories of two sizes on a node with a cold cache, with and without attributes. The
+// cost per file should not depend on the directory size.
 func BenchmarkList(b *testing.B) {
 	for _, files := range []int{5000, 50000} {
 		r := newRig(b, memoryLUN(1<<30))
-		fill(b, r.client(1), files)
+		createFiles(b, r.client(1), files)
 		n := r.mount(2)
 		for _, attributes := range []bool{false, true} {
 			b.Run(fmt.Sprintf("files=%d/attributes=%v", files, attributes), func(b *testing.B) {
@@ -100,8 +100,7 @@ func BenchmarkList(b *testing.B) {
 	}
 }
 
-// list reads a folder as ls(1) does: what a read returns has its attributes asked for before the
-// next.
+// list reads a directory as ls(1) does: it stats the entries of each batch before it reads the next batch.
 func list(t testing.TB, dir string, attributes bool) (files int) {
 	t.Helper()
 	d, err := os.Open(dir)

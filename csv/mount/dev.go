@@ -12,22 +12,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Inherited is the state of a mount whose process is gone, or is about to end.
+// Inherited is the state of a mount whose serving process has exited, or is about to.
 type Inherited struct {
-	// Dev is the kernel's end: /dev/fuse, as it was opened for the mount.
+	// Dev is the /dev/fuse descriptor that was opened for the mount.
 	Dev *os.File
 	// Init is the kernel's first message, as Mount.Init returned it.
 	Init []byte
-	// Turn counts the processes that have served the mount; the first was 0.
+	// Turn numbers the processes that have served the mount, starting at 0.
 	Turn uint32
 	// Handles are the files that were open.
 	Handles map[uint64]Opened
 }
 
-// Opened is an open file of an earlier process.
+// Opened is a file that was opened through an earlier process.
 type Opened struct {
 	Ino    uint64
-	Origin uint64 // the kernel's request that opened it
+	Origin uint64 // the number of the kernel request that opened the file
 	Owners map[uint64]bool
 }
 
@@ -35,19 +35,19 @@ type Opened struct {
 type Keep interface {
 	Opened(fh, ino, origin uint64)
 	Closed(fh uint64)
-	// Owner records that the locks of an owner end with a handle.
+	// Owner records that an owner's locks must be released when the handle is closed.
 	Owner(fh, owner uint64)
 }
 
-// noKeep is the default if there is no Keep.
+// noKeep is the no-op default for Options.Keep.
 type noKeep struct{}
 
 func (noKeep) Opened(uint64, uint64, uint64) {}
 func (noKeep) Closed(uint64)                 {}
 func (noKeep) Owner(uint64, uint64)          {}
 
-// attach mounts, and reads the kernel's first message, which must be FUSE_INIT.
-func attach(o Options) (*os.File, []byte, error) {
+// mountFUSE mounts the file system, and reads the kernel's first message, which must be FUSE_INIT.
+func mountFUSE(o Options) (*os.File, []byte, error) {
 	if err := os.MkdirAll(o.Path, 0o755); err != nil {
 		return nil, nil, err
 	}
@@ -75,10 +75,10 @@ func attach(o Options) (*os.File, []byte, error) {
 	return dev, b[:n], nil
 }
 
-// Dev returns the kernel's end, to keep it open elsewhere.
+// Dev returns the mount's /dev/fuse descriptor, so that another process can keep it open.
 func (m *Mount) Dev() *os.File { return m.dev }
 
-// Init is the kernel's first message.
+// Init returns the kernel's FUSE_INIT message.
 func (m *Mount) Init() []byte { return m.init }
 
 // Offsets in FUSE_INIT (struct fuse_in_header, then struct fuse_init_in).
@@ -87,8 +87,8 @@ const (
 	initFlags2 = 40 + 16
 )
 
-// CanResend tells whether the kernel can repeat the requests that were in progress when a process
-// was killed (FUSE_NOTIFY_RESEND, Linux 6.9).
+// CanResend reports whether the kernel can resend the requests that were in progress when a process was
+// killed (FUSE_NOTIFY_RESEND, Linux 6.9).
 func (m *Mount) CanResend() bool {
 	if len(m.init) < initFlags2+4 {
 		return false
@@ -100,14 +100,14 @@ func (m *Mount) CanResend() bool {
 // notifyResend is FUSE_NOTIFY_RESEND.
 const notifyResend = 7
 
-// Resend makes the kernel repeat its unanswered requests. The previous process must be gone, and
-// its writes must have ended.
+// Resend makes the kernel resend its outstanding requests. The previous process must have exited, and its
+// writes must have finished.
 func (m *Mount) Resend() error {
 	b := make([]byte, 16) // struct fuse_out_header
 	binary.NativeEndian.PutUint32(b, uint32(len(b)))
 	binary.NativeEndian.PutUint32(b[4:], notifyResend)
 	if _, err := m.dev.Write(b); err != nil {
-		return fmt.Errorf("make the kernel repeat its requests: %w", err)
+		return fmt.Errorf("ask the kernel to resend its requests: %w", err)
 	}
 	return nil
 }

@@ -23,14 +23,14 @@ func (f *fileSystem) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, o
 		return fuse.OK
 	}
 	mode := in.Mode&0o7777 | syscall.S_IFREG
-	i, err := f.on(&in.InHeader).CreateOpen(&csvpb.Create{
+	i, err := f.forRequest(&in.InHeader).CreateOpen(&csvpb.Create{
 		Dir: in.NodeId, Name: []byte(name), Mode: mode, Uid: in.Uid, Gid: in.Gid, Exclusive: in.Flags&syscall.O_EXCL != 0,
 	})
 	if err != nil {
 		return status(err)
 	}
 	fillEntry(i, &out.EntryOut)
-	out.Fh, out.OpenFlags = f.add(i.Ino), openFlags
+	out.Fh, out.OpenFlags = f.addHandle(i.Ino), openFlags
 	f.keep.Opened(out.Fh, i.Ino, in.Unique&^resent)
 	return fuse.OK
 }
@@ -45,20 +45,20 @@ func (f *fileSystem) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 	}
 	if in.Flags&syscall.O_TRUNC != 0 {
 		zero := int64(0)
-		if _, err := f.on(&in.InHeader).SetAttr(&csvpb.SetAttr{Ino: in.NodeId, Size: &zero}); err != nil {
+		if _, err := f.forRequest(&in.InHeader).SetAttr(&csvpb.SetAttr{Ino: in.NodeId, Size: &zero}); err != nil {
 			_ = f.c.Release(in.NodeId)
 			return status(err)
 		}
 	}
-	out.Fh, out.OpenFlags = f.add(in.NodeId), openFlags
+	out.Fh, out.OpenFlags = f.addHandle(in.NodeId), openFlags
 	f.keep.Opened(out.Fh, in.NodeId, in.Unique&^resent)
 	return fuse.OK
 }
 
 func (f *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
-	h := f.drop(in.Fh)
+	h := f.dropHandle(in.Fh)
 	if h == nil {
-		return // an earlier process got the answer
+		return // an earlier process already released the handle
 	}
 	h.Lock()
 	for o := range h.owners {
@@ -80,22 +80,22 @@ func (f *fileSystem) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 	if err != nil {
 		return nil, status(err)
 	}
-	f.done.reads.add(began, n)
+	f.traffic.reads.add(began, n)
 	return fuse.ReadResultData(buf[:n]), fuse.OK
 }
 
 func (f *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	off := int64(in.Offset)
 	if in.Flags&syscall.O_APPEND != 0 {
-		off = -1 // the kernel's value of the end may be outdated
+		off = -1 // the kernel's cached file size may be stale
 	}
 	began := time.Now()
-	if err := f.on(&in.InHeader).Write(in.NodeId, data, off); err != nil {
-		if err = f.retryWhileTrashShrinks(err, func() error { return f.on(&in.InHeader).Write(in.NodeId, data, off) }); err != nil {
+	if err := f.forRequest(&in.InHeader).Write(in.NodeId, data, off); err != nil {
+		if err = f.retryWhileTrashShrinks(err, func() error { return f.forRequest(&in.InHeader).Write(in.NodeId, data, off) }); err != nil {
 			return 0, status(err)
 		}
 	}
-	f.done.writes.add(began, len(data))
+	f.traffic.writes.add(began, len(data))
 	if in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0 {
 		if err := f.dropPrivileges(&in.InHeader); err != nil {
 			return 0, status(err)
@@ -109,8 +109,8 @@ func (f *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 	return uint32(len(data)), fuse.OK
 }
 
-// dropPrivileges removes the set-user-ID and set-group-ID bits from a file: whoever writes to it
-// may not be trusted by the users of these bits (write(2)).
+// dropPrivileges clears the set-user-ID and set-group-ID bits of a file, because the file's owner and group
+// may not trust the writer (write(2)).
 func (f *fileSystem) dropPrivileges(h *fuse.InHeader) error {
 	i, err := f.c.Stat(h.NodeId)
 	if err != nil {
@@ -123,7 +123,7 @@ func (f *fileSystem) dropPrivileges(h *fuse.InHeader) error {
 	if mode == i.Mode {
 		return nil
 	}
-	_, err = f.c.SetAttr(&csvpb.SetAttr{Ino: h.NodeId, Mode: &mode}) // the write itself is identified by the request
+	_, err = f.c.SetAttr(&csvpb.SetAttr{Ino: h.NodeId, Mode: &mode}) // not through forRequest: the request number already identifies the write
 	return err
 }
 
@@ -138,19 +138,19 @@ func (f *fileSystem) sync(ino uint64, dataOnly bool) error {
 	began := time.Now()
 	err := f.c.Sync(ino, dataOnly)
 	if err == nil {
-		f.done.syncs.add(began, 0)
+		f.traffic.syncs.add(began, 0)
 	}
 	return err
 }
 
 func (f *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
 	allocate := func() error {
-		return f.on(&in.InHeader).Allocate(in.NodeId, in.Mode, int64(in.Offset), int64(in.Length))
+		return f.forRequest(&in.InHeader).Allocate(in.NodeId, in.Mode, int64(in.Offset), int64(in.Length))
 	}
 	return status(f.retryWhileTrashShrinks(allocate(), allocate))
 }
 
-// Whence of lseek(2) that the kernel passes on.
+// The whence values of lseek(2) that the kernel forwards.
 const (
 	seekData = 3
 	seekHole = 4

@@ -13,60 +13,60 @@ import (
 	"quorate/csv/csvpb"
 )
 
-// fileSystem answers the kernel.
+// fileSystem handles the kernel's FUSE requests.
 type fileSystem struct {
 	fuse.RawFileSystem
-	c    Volume
-	from func(uint64) Volume
-	keep Keep
-	done *traffic
-	// gone is closed when the mount has ended.
+	c       Volume
+	from    func(uint64) Volume
+	keep    Keep
+	traffic *traffic
+	// gone is closed when the file system has been unmounted.
 	gone chan struct{}
 
 	mu sync.Mutex
-	// All below is guarded by mu.
-	handles map[uint64]*handle
-	next    uint64
-	again   map[uint64]uint64 // handles of an earlier process, by the request that opened them
+	// The fields below are guarded by mu.
+	handles          map[uint64]*handle
+	next             uint64
+	inheritedHandles map[uint64]uint64 // handles of an earlier process, by the number of the request that opened them
 }
 
-// handlesOfATurn is how many handles a process may give out.
-const handlesOfATurn = 1 << 40
+// handlesPerProcess is the number of handle IDs reserved for each serving process.
+const handlesPerProcess = 1 << 40
 
 func newFileSystem(o Options, done *traffic) *fileSystem {
 	f := &fileSystem{
-		RawFileSystem: fuse.NewDefaultRawFileSystem(), c: o.Volume, from: o.From, keep: o.Keep, done: done, handles: map[uint64]*handle{}, next: 1,
-		again: map[uint64]uint64{}, gone: make(chan struct{}),
+		RawFileSystem: fuse.NewDefaultRawFileSystem(), c: o.Volume, from: o.From, keep: o.Keep, traffic: done, handles: map[uint64]*handle{}, next: 1,
+		inheritedHandles: map[uint64]uint64{}, gone: make(chan struct{}),
 	}
 	if in := o.Inherited; in != nil {
-		f.next += uint64(in.Turn) * handlesOfATurn
+		f.next += uint64(in.Turn) * handlesPerProcess
 		for fh, h := range in.Handles {
 			f.handles[fh] = &handle{ino: h.Ino, owners: maps.Clone(h.Owners)}
-			f.again[h.Origin] = fh
+			f.inheritedHandles[h.Origin] = fh
 		}
 	}
 	return f
 }
 
-// resent marks a request that the kernel repeats (FUSE_UNIQUE_RESEND).
+// resent is the bit that marks a request that the kernel has resent (FUSE_UNIQUE_RESEND).
 const resent = 1 << 63
 
-// on returns the volume on behalf of a request that changes something.
-func (f *fileSystem) on(h *fuse.InHeader) Volume {
+// forRequest returns the volume bound to a modifying request, so that a resent request is not executed twice.
+func (f *fileSystem) forRequest(h *fuse.InHeader) Volume {
 	if f.from == nil {
 		return f.c
 	}
 	return f.from(h.Unique &^ resent)
 }
 
-// openedBefore finds the handle that an earlier process has created for a request.
+// openedBefore returns the handle that an earlier process created for a resent request.
 func (f *fileSystem) openedBefore(h *fuse.InHeader) (uint64, bool) {
 	if h.Unique&resent == 0 {
 		return 0, false
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	fh, ok := f.again[h.Unique&^resent]
+	fh, ok := f.inheritedHandles[h.Unique&^resent]
 	return fh, ok
 }
 
@@ -74,14 +74,14 @@ func (f *fileSystem) openedBefore(h *fuse.InHeader) (uint64, bool) {
 type handle struct {
 	sync.Mutex
 	ino     uint64
-	owners  map[uint64]bool // owners of locks that were taken through it
-	entries []*csvpb.Entry  // contents of a directory when it was last read from its start
-	ahead   uint64          // up to which of them attributes were requested
+	owners  map[uint64]bool // owners of the locks that were taken through this handle
+	entries []*csvpb.Entry  // the directory's contents when it was last read from offset 0
+	ahead   uint64          // index in entries up to which attributes were prefetched
 }
 
 func (f *fileSystem) String() string { return "quorate" }
 
-func (f *fileSystem) add(ino uint64) uint64 {
+func (f *fileSystem) addHandle(ino uint64) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fh := f.next
@@ -96,7 +96,7 @@ func (f *fileSystem) handle(fh uint64) *handle {
 	return f.handles[fh]
 }
 
-func (f *fileSystem) drop(fh uint64) *handle {
+func (f *fileSystem) dropHandle(fh uint64) *handle {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	h := f.handles[fh]
@@ -121,12 +121,13 @@ const sector = 512
 func fillAttr(i *csvpb.Inode, a *fuse.Attr) {
 	a.Ino, a.Size, a.Blocks, a.Blksize = i.Ino, uint64(i.Size), i.Blocks*(65536/sector), 4096
 	a.Mode, a.Nlink, a.Uid, a.Gid, a.Rdev = i.Mode, i.Nlink, i.Uid, i.Gid, i.Rdev
-	a.Atime, a.Atimensec = split(i.Atime)
-	a.Mtime, a.Mtimensec = split(i.Mtime)
-	a.Ctime, a.Ctimensec = split(i.Ctime)
+	a.Atime, a.Atimensec = splitTime(i.Atime)
+	a.Mtime, a.Mtimensec = splitTime(i.Mtime)
+	a.Ctime, a.Ctimensec = splitTime(i.Ctime)
 }
 
-// nanoseconds since 1970, limited to what a volume can store (1677 to 2262).
+// nanoseconds returns t in nanoseconds since 1970, clamped to the range that a volume can store (1677 to
+// 2262).
 func nanoseconds(t time.Time) int64 {
 	switch {
 	case t.Before(time.Unix(0, math.MinInt64)):
@@ -137,7 +138,7 @@ func nanoseconds(t time.Time) int64 {
 	return t.UnixNano()
 }
 
-func split(ns int64) (sec uint64, nsec uint32) {
+func splitTime(ns int64) (sec uint64, nsec uint32) {
 	s, n := ns/int64(time.Second), ns%int64(time.Second)
 	if n < 0 {
 		s, n = s-1, n+int64(time.Second)
@@ -194,7 +195,7 @@ func (f *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 		n := nanoseconds(v)
 		m.Mtime = &n
 	}
-	i, err := f.on(&in.InHeader).SetAttr(m)
+	i, err := f.forRequest(&in.InHeader).SetAttr(m)
 	if err == nil && i == nil {
 		i, err = f.c.Stat(in.NodeId)
 	}

@@ -13,8 +13,9 @@ func freeOn(t *testing.T, n *node) int64 {
 	return free
 }
 
-// TestSpaceInAdvanceLeavesMostFreeSpace: such space would make the trash give way, and other writers pause.
-func TestSpaceInAdvanceLeavesMostFreeSpace(t *testing.T) {
+// TestPreallocationLeavesMostFreeSpace checks that preallocation takes only a small part of the free space.
+// Otherwise it would cause the trash to be purged, and other writers to stall.
+func TestPreallocationLeavesMostFreeSpace(t *testing.T) {
 	n := newRig(t, memoryLUN(128*mib)).client(1)
 	const left = 32 * mib
 	ino, data := openSparse(t, n, "upload", 0), make([]byte, 128<<10)
@@ -27,8 +28,9 @@ func TestSpaceInAdvanceLeavesMostFreeSpace(t *testing.T) {
 	}
 }
 
-// TestSpaceOfARemovedFileIsThereAtOnce plays a script that deletes a file, and then checks or uses the space.
-func TestSpaceOfARemovedFileIsThereAtOnce(t *testing.T) {
+// TestRemovedFileFreesSpaceImmediately simulates a script that deletes a file, and then checks or uses the
+// freed space.
+func TestRemovedFileFreesSpaceImmediately(t *testing.T) {
 	n := newRig(t, memoryLUN(128*mib)).client(1)
 	all := freeOn(t, n) - mib // metadata may grow
 	next := openSparse(t, n, "next", 0)

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestRandomOperations does the same to a file on the volume, now through one
-// mount, now through the other, and to bytes in memory.
+// TestRandomOperations applies the same random operations to an in-memory model and to a file on the volume,
+// alternating between two mounts.
 func TestRandomOperations(t *testing.T) {
 	r := newRig(t, memoryLUN(128<<20))
 	mounts := []*node{r.mount(1), r.mount(2)}

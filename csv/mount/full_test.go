@@ -15,7 +15,7 @@ import (
 	"quorate/disk"
 )
 
-// thin is a LUN that may have no space for what begins with "guest".
+// thin is a thin LUN that can report no space for writes that begin with "guest".
 type thin struct {
 	disk.Device
 	full *atomic.Bool
@@ -28,7 +28,8 @@ func (d thin) WriteAt(ctx context.Context, p []byte, off int64) error {
 	return d.Device.WriteAt(ctx, p, off)
 }
 
-// TestThinLUNIsFull: who writes is told what a full volume says, and goes on when there is space.
+// TestThinLUNIsFull checks that a writer gets the same error as on a full volume, and can continue once there
+// is space.
 func TestThinLUNIsFull(t *testing.T) {
 	var full atomic.Bool
 	open, guest := memoryLUN(256<<20), append([]byte("guest"), make([]byte, 4091)...)
@@ -43,7 +44,7 @@ func TestThinLUNIsFull(t *testing.T) {
 	if _, err := f.WriteAt(guest, 0); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a write without space: %v", err)
 	}
-	// So it is for a node whose I/O the coordinator does.
+	// The same holds for a node whose I/O is redirected through the coordinator.
 	r.supplanted = func(string) error { return nil }
 	c := r.clientOn(3, &wire{Device: open(name(3)), cut: true})
 	r.lose(3, true)

@@ -15,7 +15,7 @@ import (
 	"quorate/disk"
 )
 
-// keyed is a LUN that nodes are kept from by removing their keys, as over a kernel's devices.
+// keyed is a rig whose nodes are fenced by removing their reservation keys, as with kernel block devices.
 type keyed struct {
 	*rig
 	test  *testing.T
@@ -23,11 +23,11 @@ type keyed struct {
 	gates map[string]*disk.Guard
 
 	mu sync.Mutex
-	// All below is guarded by mu.
+	// The fields below are guarded by mu.
 	cut  map[string]bool // nexuses without a path
-	held []int64         // where writes are that node 1's kernel holds back
-	left int             // commands of the coordinator until it is lost; 0: it is not to be
-	flap int             // the same of node 1 until its path is
+	held []int64         // offsets of the writes that node 1's kernel is holding back
+	left int             // number of commands until the coordinator fails; 0 means never
+	flap int             // number of commands until node 1 loses its path; 0 means never
 }
 
 type keyGate struct{ *disk.Guard }
@@ -39,8 +39,8 @@ var _ client.Gate = keyGate{}
 
 const nodeKey disk.Key = 1
 
-// enter registers who with a key.
-func (k *keyed) enter(who string, key disk.Key) *disk.Guard {
+// register registers the named initiator with a key.
+func (k *keyed) register(who string, key disk.Key) *disk.Guard {
 	lun := disk.NewFaulty(k.mem.Nexus(who), func(op disk.Op) error { return k.pass(who, op) })
 	g, err := disk.NewGuard(lun, disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }})
 	must(k.t, err)
@@ -72,15 +72,14 @@ func (k *keyed) pass(who string, op disk.Op) error {
 	return disk.ErrPathLost
 }
 
-// path takes node 1's path away, or gives it back: then what its kernel held back is sent
-// before anything else.
-func (k *keyed) path(there bool) {
+// setPath cuts or restores node 1's path. On restore, the writes that its kernel held back are sent first.
+func (k *keyed) setPath(there bool) {
 	k.mu.Lock()
 	held := k.held
 	k.cut[name(1)], k.held = !there, nil
 	k.mu.Unlock()
 	for _, off := range held {
-		for range 4 { // past the unit attentions
+		for range 4 { // consume the unit attentions
 			if k.mem.Nexus(name(1)).WriteAt(background, bytes.Repeat([]byte{'!'}, 512), off) == nil {
 				break
 			}
@@ -91,7 +90,7 @@ func (k *keyed) path(there bool) {
 
 func newKeyed(t *testing.T) *keyed {
 	k := &keyed{test: t, mem: disk.NewMemory(64<<20, 512), gates: map[string]*disk.Guard{}, cut: map[string]bool{}}
-	k.rig = &rig{t: t} // for enter
+	k.rig = &rig{t: t} // needed by register
 	k.rig = newRig(t, func(node string) disk.Device {
 		if node == "format" {
 			return k.mem.Nexus(node)
@@ -99,9 +98,9 @@ func newKeyed(t *testing.T) *keyed {
 		if g := k.gates[node]; g != nil {
 			return g
 		}
-		return k.enter(node, 0xc0)
+		return k.register(node, 0xc0)
 	})
-	k.rig.gates = map[csv.NodeID]client.Gate{1: keyGate{k.enter(name(1), nodeKey)}}
+	k.rig.gates = map[csv.NodeID]client.Gate{1: keyGate{k.register(name(1), nodeKey)}}
 	k.supplanted = func(string) error { return k.fence(0xc0, nodeKey) }
 	return k
 }
@@ -111,9 +110,9 @@ func (k *keyed) fence(own, victim disk.Key) error {
 	return err
 }
 
-// TestPathIsLostAgainOnTheWayBack: before each command by which a node comes back in turn,
-// and after each. It is redirected again, and no write that is held back then lands either.
-func TestPathIsLostAgainOnTheWayBack(t *testing.T) {
+// TestPathIsLostDuringReadmission cuts the path before and after each command of a node's return to direct
+// access. The node must be redirected again, and no held-back write may take effect.
+func TestPathIsLostDuringReadmission(t *testing.T) {
 	for step := 1; step < 40; step++ {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -125,20 +124,20 @@ func TestPathIsLostAgainOnTheWayBack(t *testing.T) {
 				k.mu.Unlock()
 				for what := byte('d'); what < 'p'; what++ {
 					if what == 'e' {
-						k.path(true)
+						k.setPath(true)
 					}
 					must(t, c.Write(ino, bytes.Repeat([]byte{what}, 4096), 0))
 					reads(t, c, ino, what)
 				}
-				k.back(c, ino, 'o')
+				k.restorePath(c, ino, 'o')
 			})
 		})
 	}
 }
 
-// TestCoordinatorIsLostWhileItRedirects: before each of its commands to the LUN in turn, and
-// after each. The next one goes on; nothing of what the node's kernel held back lands, and the
-// node comes back with its key.
+// TestCoordinatorIsLostWhileItRedirects fails the coordinator before and after each of its commands to the
+// LUN. The next coordinator must finish the redirection, no write held back by the node's kernel may take
+// effect, and the node must return with its key.
 func TestCoordinatorIsLostWhileItRedirects(t *testing.T) {
 	for step := range 16 {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
@@ -154,7 +153,7 @@ func lostWhileItRedirects(t *testing.T, step int) {
 	k.mu.Lock()
 	k.left = step
 	k.mu.Unlock()
-	k.path(false)
+	k.setPath(false)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -170,17 +169,17 @@ func lostWhileItRedirects(t *testing.T, step int) {
 		k.coord = nil
 		k.rig.mu.Unlock()
 		old.Abandon()
-		k.enter("next", 0xc1)
+		k.register("next", 0xc1)
 		k.gates["coordinator"] = k.gates["next"]
 		must(t, k.fence(0xc1, 0xc0))
 		k.supplanted = func(string) error { return k.fence(0xc1, nodeKey) }
 		k.coordinate()
 		<-done
 	}
-	k.back(c, ino, 'c')
+	k.restorePath(c, ino, 'c')
 }
 
-// file is one on node 1.
+// file creates a file on node 1.
 func (k *keyed) file() (*node, uint64) {
 	c := k.clientOn(1, k.gates[name(1)])
 	i, err := c.CreateOpen(&csvpb.Create{Dir: 1, Name: []byte("x"), Mode: regular})
@@ -191,10 +190,10 @@ func (k *keyed) file() (*node, uint64) {
 	return c, i.Ino
 }
 
-// redirected is file on a node that has lost its path with a write under way.
+// redirected is like file, but the node then loses its path while a write is in progress.
 func (k *keyed) redirected() (*node, uint64) {
 	c, ino := k.file()
-	k.path(false)
+	k.setPath(false)
 	must(k.t, c.Write(ino, bytes.Repeat([]byte{'b'}, 4096), 0))
 	if s := c.Status(); s.Access != csv.Redirected {
 		k.t.Fatalf("status %+v", s)
@@ -202,13 +201,13 @@ func (k *keyed) redirected() (*node, uint64) {
 	return c, ino
 }
 
-// back gives node 1 its path back, and sees to it that all is as before.
-func (k *keyed) back(c *node, ino uint64, want byte) {
+// restorePath restores node 1's path, and checks that the node has direct access, its key and its data.
+func (k *keyed) restorePath(c *node, ino uint64, want byte) {
 	t := k.t
 	k.mu.Lock()
 	k.flap = 0
 	k.mu.Unlock()
-	k.path(true)
+	k.setPath(true)
 	reads(k.test, c, ino, want)
 	time.Sleep(time.Minute)
 	for _, what := range []byte("yz") {
@@ -223,6 +222,6 @@ func (k *keyed) back(c *node, ino uint64, want byte) {
 		r, err = k.mem.Nexus("look").Reservations(background)
 	}
 	if !r.Has(nodeKey) {
-		t.Fatalf("%+v", r)
+		t.Fatalf("reservations = %+v, want the node's key to be registered", r)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"quorate/csv/mount"
 )
 
-// counting counts how often a mount asks for an inode.
+// counting is a client that counts a mount's Stat and Lookup calls.
 type counting struct {
 	*client.Client
 	asked atomic.Int64
@@ -27,8 +27,8 @@ func (c *counting) Lookup(dir uint64, name string) (*csvpb.Inode, error) {
 	return c.Client.Lookup(dir, name)
 }
 
-// fill makes files in the root folder, and returns their names.
-func fill(t testing.TB, c *node, files int) (names []string) {
+// createFiles creates files in the root directory, and returns their names.
+func createFiles(t testing.TB, c *node, files int) (names []string) {
 	t.Helper()
 	for i := range files {
 		names = append(names, fmt.Sprintf("file-%06d", i))
@@ -38,12 +38,12 @@ func fill(t testing.TB, c *node, files int) (names []string) {
 	return names
 }
 
-// TestNamesAloneCostNothingEach: who lists names is not made to wait for the attributes of each
-// file, however many there are.
-func TestNamesAloneCostNothingEach(t *testing.T) {
+// TestListingNamesSkipsAttributes checks that listing only names does not fetch the attributes of every file,
+// regardless of the number of files.
+func TestListingNamesSkipsAttributes(t *testing.T) {
 	const files = 3000
 	r := newRig(t, memoryLUN(256<<20))
-	fill(t, r.client(1), files)
+	createFiles(t, r.client(1), files)
 	c := &counting{Client: r.client(2).Client}
 	dir := filepath.Join(r.base, "counted")
 	m, err := mount.New(mount.Options{Path: dir, Name: "Volume1", Volume: c, Log: r.log})
@@ -59,10 +59,11 @@ func TestNamesAloneCostNothingEach(t *testing.T) {
 	}
 }
 
-// TestManyNamesAreAskedForAtOnce: what a node has looked at ahead it knows without the coordinator.
-func TestManyNamesAreAskedForAtOnce(t *testing.T) {
+// TestPrefetchedNamesNeedNoCoordinator checks that a node can look up prefetched entries without the
+// coordinator.
+func TestPrefetchedNamesNeedNoCoordinator(t *testing.T) {
 	r := newRig(t, memoryLUN(256<<20))
-	names := fill(t, r.client(1), 300)
+	names := createFiles(t, r.client(1), 300)
 	c := r.client(2)
 	_, err := c.Stat(1)
 	must(t, err)

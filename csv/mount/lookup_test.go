@@ -12,13 +12,13 @@ import (
 	"quorate/csv/csvpb"
 )
 
-// names is what three nodes have made of a volume's names, as it must be seen by each.
+// names is a model of the directory tree that three nodes modify, and that each node must see.
 type names struct {
 	t     *testing.T
 	r     *rand.Rand
 	nodes []*node
-	of    map[uint64]map[string]uint64 // what is in each directory
-	up    map[uint64]uint64            // of each directory
+	of    map[uint64]map[string]uint64 // the entries of each directory
+	up    map[uint64]uint64            // the parent of each directory
 }
 
 func (m *names) dir() uint64 {
@@ -32,7 +32,7 @@ func (m *names) dir() uint64 {
 	panic("the root is always there")
 }
 
-// within tells whether directory d is top or lies below it.
+// within reports whether directory d is top or one of its descendants.
 func (m *names) within(d, top uint64) bool {
 	for ; d != top; d = m.up[d] {
 		if d == m.up[d] {
@@ -42,7 +42,7 @@ func (m *names) within(d, top uint64) bool {
 	return true
 }
 
-// change does one thing on one node.
+// change makes one random change on one node.
 func (m *names) change(c *node) {
 	dir, to := m.dir(), m.dir()
 	name, other := fmt.Sprint(m.r.IntN(6)), fmt.Sprint(m.r.IntN(6))
@@ -79,10 +79,9 @@ func (m *names) change(c *node) {
 	}
 }
 
-// TestNamesAreSeenEverywhere: whatever a node remembers of names, it finds what another has
-// just made, and nothing that another has just taken away, also from one coordinator to the
-// next.
-func TestNamesAreSeenEverywhere(t *testing.T) {
+// TestNamesAreCoherent checks that, despite its name cache, a node immediately sees the entries that another
+// node has created or removed, also across coordinator changes.
+func TestNamesAreCoherent(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	m := &names{t: t, r: rand.New(rand.NewPCG(1, 2)), of: map[uint64]map[string]uint64{1: {}}, up: map[uint64]uint64{1: 1}}
 	for n := range csv.NodeID(3) {
@@ -113,9 +112,9 @@ func TestNamesAreSeenEverywhere(t *testing.T) {
 	}
 }
 
-// TestNameIsSeenByWhoIsTold: while others look at a name without end, who is told that it
-// was made, or taken away, sees that.
-func TestNameIsSeenByWhoIsTold(t *testing.T) {
+// TestNamesAreCoherentUnderConcurrentLookups checks that a completed create or remove is visible on another
+// node while other goroutines look up the name continuously.
+func TestNamesAreCoherentUnderConcurrentLookups(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	a, b := r.client(1), r.client(2)
 	stop := make(chan struct{})

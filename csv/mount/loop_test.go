@@ -23,7 +23,7 @@ import (
 	"quorate/resources/filesystem"
 )
 
-// laggard is a disk that is slow with blocks that begin with "late", and counts them.
+// laggard is a disk that delays and counts writes of blocks that begin with "late".
 type laggard struct {
 	disk.Device
 	began, landed atomic.Int64
@@ -34,19 +34,19 @@ func (d *laggard) WriteAt(ctx context.Context, p []byte, off int64) error {
 		return d.Device.WriteAt(ctx, p, off)
 	}
 	d.began.Add(1)
-	time.Sleep(300 * time.Millisecond) // this is the disk's latency
+	time.Sleep(300 * time.Millisecond) // simulated disk latency
 	defer d.landed.Add(1)
 	return d.Device.WriteAt(ctx, p, off)
 }
 
-// groupDisk is a group's disk in a volume with the one file of a LUN, mounted.
+// groupDisk mounts a volume that holds a LUN's single file, and returns a group's disk backed by that file.
 func groupDisk(t testing.TB, volume mount.Volume) filesystem.Filesystem {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "l")
 	m, err := mount.New(mount.Options{Path: dir, Name: "l", Volume: volume, Log: zap.NewNop()})
 	must(t, err)
 	t.Cleanup(func() {
-		for err := m.Unmount(background, false); err != nil; err = m.Unmount(background, false) { // the loop device ends a moment later
+		for err := m.Unmount(background, false); err != nil; err = m.Unmount(background, false) { // the loop device is released asynchronously
 			time.Sleep(time.Millisecond)
 		}
 	})
@@ -58,7 +58,7 @@ func groupDisk(t testing.TB, volume mount.Volume) filesystem.Filesystem {
 	return f
 }
 
-// loopDevice is that of a disk, by its folder in /sys/block.
+// loopDevice returns the /sys/block directory of a disk's loop device.
 func loopDevice(t testing.TB, f filesystem.Filesystem) string {
 	t.Helper()
 	images, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
@@ -73,8 +73,8 @@ func loopDevice(t testing.TB, f filesystem.Filesystem) string {
 	return ""
 }
 
-// writing is how many writes a loop device has under way.
-func writing(t *testing.T, device string) (writes int) {
+// writesInFlight returns the number of writes in progress on a loop device.
+func writesInFlight(t *testing.T, device string) (writes int) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(device, "inflight"))
 	must(t, err)
@@ -84,7 +84,7 @@ func writing(t *testing.T, device string) (writes int) {
 	return writes
 }
 
-// ownCgroup is a new cgroup for a service, by which the kernel tells its I/O apart.
+// ownCgroup creates a cgroup for a service, so that the kernel handles the service's I/O separately.
 func ownCgroup(t *testing.T) string {
 	t.Helper()
 	root := "/sys/fs/cgroup/blkio"
@@ -97,15 +97,15 @@ func ownCgroup(t *testing.T) string {
 		t.Skip("needs cgroups that tell I/O apart:", err)
 	}
 	t.Cleanup(func() {
-		for err := os.Remove(dir); err != nil && !errors.Is(err, os.ErrNotExist); err = os.Remove(dir) { // its last process ends
+		for err := os.Remove(dir); err != nil && !errors.Is(err, os.ErrNotExist); err = os.Remove(dir) { // wait for the cgroup's last process to exit
 			time.Sleep(time.Millisecond)
 		}
 	})
 	return dir
 }
 
-// TestNothingLandsAfterForce: a service in a cgroup of its own has writes under way when its disk
-// is forced off. The next node may have the disk when Force returns.
+// TestNothingLandsAfterForce forces a disk offline while a service in its own cgroup has writes in progress.
+// No write may take effect after Force returns, because the next node may then own the disk.
 func TestNothingLandsAfterForce(t *testing.T) {
 	dev := &laggard{Device: disk.NewMemory(64<<20, 512)}
 	cgroup := ownCgroup(t)
@@ -117,12 +117,12 @@ func TestNothingLandsAfterForce(t *testing.T) {
 	}
 	out, err := exec.Command("sync", "-f", f.Mount).CombinedOutput()
 	if err != nil {
-		t.Fatal(string(out))
+		t.Fatalf("sync -f failed: %v: %s", err, out)
 	}
 	w := exec.Command("sh", "-c", "echo $$ > "+cgroup+"/cgroup.procs; for i in 0 1 2 3; do dd if="+late+" of="+f.Mount+"/$i bs=4096 count=1 seek=8 conv=notrunc oflag=direct & done; wait")
 	must(t, w.Start())
 	device := loopDevice(t, f)
-	for begin := time.Now(); writing(t, device) < 4; time.Sleep(time.Millisecond) {
+	for begin := time.Now(); writesInFlight(t, device) < 4; time.Sleep(time.Millisecond) {
 		if time.Since(begin) > time.Minute {
 			t.Fatal("the writes do not get to the loop device")
 		}
@@ -135,7 +135,7 @@ func TestNothingLandsAfterForce(t *testing.T) {
 	}
 }
 
-// gathering is a disk whose reads wait, once it is told to, until so many are under way.
+// gathering is a disk that, when enabled, blocks reads until a given number of them are in progress.
 type gathering struct {
 	disk.Device
 	want  atomic.Int64
@@ -157,8 +157,8 @@ func (d *gathering) ReadAt(ctx context.Context, p []byte, off int64) error {
 	return d.Device.ReadAt(ctx, p, off)
 }
 
-// TestDiskDoesManyThingsAtOnce: a group's disk passes on what it is asked for together.
-func TestDiskDoesManyThingsAtOnce(t *testing.T) {
+// TestDiskIssuesConcurrentIO checks that a group's disk forwards concurrent requests concurrently.
+func TestDiskIssuesConcurrentIO(t *testing.T) {
 	const many = 8
 	dev := &gathering{Device: disk.NewMemory(64<<20, 512), all: make(chan struct{})}
 	f := groupDisk(t, lun.New(dev))

@@ -27,7 +27,7 @@ type Options struct {
 	Name string
 	// Volume is the volume to present.
 	Volume Volume
-	// From returns Volume on behalf of one request of the kernel, with the request's number. It may be nil.
+	// From returns Volume bound to the kernel request with the given number. It may be nil.
 	From func(request uint64) Volume
 	// Keep records the open handles before the kernel gets them; it may be nil.
 	Keep Keep
@@ -58,15 +58,15 @@ func (o Options) Validate() error {
 type Mount struct {
 	path   string
 	served sync.WaitGroup
-	// traffic is filled by the file system.
+	// traffic is updated by fileSystem.
 	traffic traffic
 
-	// dev is the kernel's end, init the first message that came over it.
+	// dev is the /dev/fuse descriptor, and init is the FUSE_INIT message that was read from it.
 	dev  *os.File
 	init []byte
 }
 
-// New mounts the volume and starts to serve it, or continues what Inherited describes.
+// New mounts the volume and starts serving it, or takes over the mount that Inherited describes.
 func New(o Options) (*Mount, error) {
 	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("mount: %w", err)
@@ -78,7 +78,7 @@ func New(o Options) (*Mount, error) {
 	var err error
 	if in := o.Inherited; in != nil {
 		m.dev, m.init = in.Dev, in.Init
-	} else if m.dev, m.init, err = attach(o); err != nil {
+	} else if m.dev, m.init, err = mountFUSE(o); err != nil {
 		return nil, fmt.Errorf("mount %s: %w (does /dev/fuse exist, and is noded running as root?)", o.Path, err)
 	}
 	if err := m.serve(o); err != nil {
@@ -91,16 +91,16 @@ func New(o Options) (*Mount, error) {
 	return m, nil
 }
 
-// Path is where the volume is mounted.
+// Path returns the mount point.
 func (m *Mount) Path() string { return m.path }
 
 // lingerLimit is how long Unmount waits for the kernel to finish with a mount.
 const lingerLimit = time.Second
 
-// Unmount ends the mount. While files are in use it returns EBUSY, unless force is set: then the
-// mount disappears from the directory tree, and ends when the last file is closed; the client must
-// have been aborted. If another mount namespace has a copy of the mount, Volume continues to serve
-// requests from there.
+// Unmount unmounts the volume. While files are in use it returns EBUSY, unless force is set. A forced unmount
+// detaches the mount from the directory tree and completes when the last file is closed; the client must have
+// been aborted first. If another mount namespace has a copy of the mount, Volume continues to serve requests
+// from there.
 func (m *Mount) Unmount(ctx context.Context, force bool) error {
 	flags := 0
 	if force {
@@ -123,7 +123,7 @@ func (m *Mount) Unmount(ctx context.Context, force bool) error {
 	return nil
 }
 
-// zapWriter passes go-fuse's log on.
+// zapWriter forwards go-fuse's log to zap.
 type zapWriter struct{ log *zap.Logger }
 
 func (w zapWriter) Write(p []byte) (int, error) {

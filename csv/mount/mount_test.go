@@ -27,7 +27,7 @@ func run(t *testing.T, name string, args ...string) string {
 	}
 	out, err := exec.Command(name, args...).CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s %v: %v\n%s", name, args, err, out)
+		t.Fatalf("running %s %v failed: %v\n%s", name, args, err, out)
 	}
 	return string(out)
 }
@@ -39,7 +39,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// TestTwoMounts: what one node does, the other sees at once.
+// TestTwoMounts checks that each node sees the other node's changes immediately.
 func TestTwoMounts(t *testing.T) {
 	r := newRig(t, memoryLUN(256<<20))
 	a, b := r.mount(1), r.mount(2)
@@ -83,7 +83,7 @@ func TestTwoMounts(t *testing.T) {
 	}
 }
 
-// TestTrafficIsCounted: each operation of a file, with its size.
+// TestTrafficIsCounted checks that each file operation is counted with its size.
 func TestTrafficIsCounted(t *testing.T) {
 	a := newRig(t, memoryLUN(64<<20)).mount(1)
 	f, err := os.Create(filepath.Join(a.dir, "x"))
@@ -111,8 +111,7 @@ func TestTrafficIsCounted(t *testing.T) {
 	}
 }
 
-// slow is a LUN with an answer time, in which others come between a read and the write
-// that follows it.
+// slow is a LUN with enough latency for other I/O to interleave with a read-modify-write.
 type slow struct{ disk.Device }
 
 func (s slow) WriteAt(ctx context.Context, p []byte, off int64) error {
@@ -120,8 +119,8 @@ func (s slow) WriteAt(ctx context.Context, p []byte, off int64) error {
 	return s.Device.WriteAt(ctx, p, off)
 }
 
-// TestPartsOfABlock: two nodes that write different bytes of one block of the device
-// undo nothing of each other.
+// TestPartsOfABlock checks that two nodes that write different bytes of one device block do not undo each
+// other's writes.
 func TestPartsOfABlock(t *testing.T) {
 	open := memoryLUN(64 << 20)
 	r := newRig(t, open)
@@ -135,8 +134,8 @@ func TestPartsOfABlock(t *testing.T) {
 	for who, c := range nodes {
 		work.Go(func() {
 			for n := range rounds {
-				at := int64(2*n+who) * size                                      // neighbours: a block of 512 has 16 of each
-				if _, err := c.Read(i.Ino, make([]byte, size), at); err != nil { // both remember where it lies
+				at := int64(2*n+who) * size                                      // interleaved: a 512-byte block has 16 pieces from each node
+				if _, err := c.Read(i.Ino, make([]byte, size), at); err != nil { // both nodes cache the block's location
 					t.Error(err)
 				}
 				if err := c.Write(i.Ino, bytes.Repeat([]byte{byte(1 + who)}, size), at); err != nil {
@@ -159,7 +158,7 @@ func TestPartsOfABlock(t *testing.T) {
 	}
 }
 
-// TestUnlinkOpen: a file without a name lives while any node has it open.
+// TestUnlinkOpen checks that an unlinked file exists as long as any node has it open.
 func TestUnlinkOpen(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	a, b := r.mount(1), r.mount(2)
@@ -177,7 +176,7 @@ func TestUnlinkOpen(t *testing.T) {
 	must(t, f.Close())
 }
 
-// TestTools: what administrators and QEMU use.
+// TestTools runs the tools that administrators and QEMU use on a volume.
 func TestTools(t *testing.T) {
 	r := newRig(t, memoryLUN(512<<20))
 	a, b := r.mount(1), r.mount(2)
@@ -193,7 +192,7 @@ func TestTools(t *testing.T) {
 	run(t, "mv", filepath.Join(b.dir, "copy"), filepath.Join(b.dir, "moved"))
 	run(t, "rm", "-r", filepath.Join(a.dir, "moved"))
 	if out := run(t, "df", "--output=used", a.dir); !strings.Contains(out, "Used") {
-		t.Fatal(out)
+		t.Fatalf("df printed %q, want a Used column", out)
 	}
 	for _, format := range []string{"raw", "qcow2"} {
 		img := filepath.Join(a.dir, "disk."+format)
@@ -206,7 +205,7 @@ func TestTools(t *testing.T) {
 		out := run(t, "qemu-io", "-f", format, "--cache=none", "-c", "read -P 0x5a 1M 1M", "-c", "read -P 7 512 512",
 			"-c", "read -P 0 8M 1M", "-c", "read -P 0x5a 3M 1M", filepath.Join(b.dir, "disk."+format))
 		if strings.Contains(out, "verification failed") {
-			t.Fatal(out)
+			t.Fatalf("qemu-io read back the wrong data: %s", out)
 		}
 		run(t, "qemu-img", "convert", "-f", format, "-O", "raw", filepath.Join(b.dir, "disk."+format), filepath.Join(b.dir, "out"))
 		run(t, "qemu-img", "compare", "-f", format, "-F", "raw", img, filepath.Join(a.dir, "out"))
@@ -214,8 +213,8 @@ func TestTools(t *testing.T) {
 	}
 }
 
-// TestTimesAndGroups: times before 1970 and beyond what a volume can hold, and directories
-// whose group is that of what is in them.
+// TestTimesAndGroups checks timestamps before 1970 and beyond a volume's range, and that new files inherit
+// the group of a set-group-ID directory.
 func TestTimesAndGroups(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	a, b := r.mount(1), r.mount(2)
@@ -252,8 +251,8 @@ func TestTimesAndGroups(t *testing.T) {
 	}
 }
 
-// TestLocks: byte ranges and whole files are locked over both mounts, and QEMU's
-// own image locks with them.
+// TestLocks checks that byte-range locks, whole-file locks and QEMU's image locks are enforced across both
+// mounts.
 func TestLocks(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	a, b := r.mount(1), r.mount(2)
@@ -290,13 +289,13 @@ func TestLocks(t *testing.T) {
 	must(t, first.Start())
 	_, err = io.WriteString(in, "info status\n")
 	must(t, err)
-	for prompt := ""; !strings.Contains(prompt, "VM status"); { // its disk is there: the greeting may come before
+	for prompt := ""; !strings.Contains(prompt, "VM status"); { // wait until the disk is open: the greeting may be printed earlier
 		b := make([]byte, 4096)
 		n, err := out.Read(b)
 		must(t, err)
 		prompt += string(b[:n])
 	}
-	second.Stdin = strings.NewReader("quit\n") // it does not wait where it should have been refused
+	second.Stdin = strings.NewReader("quit\n") // do not hang if QEMU wrongly gets the lock
 	said, err := second.CombinedOutput()
 	if err == nil || !strings.Contains(string(said), "lock") {
 		t.Errorf("a second machine on the same image: %v %s", err, said)
@@ -307,8 +306,8 @@ func TestLocks(t *testing.T) {
 	must(t, first.Wait())
 }
 
-// qemuOn is a paused machine without anything but a disk, its monitor on standard
-// input and output.
+// qemuOn returns the command for a paused VM that has only a disk, with its monitor on standard input and
+// output.
 func qemuOn(img string) *exec.Cmd {
 	return exec.Command("qemu-system-x86_64", "-nodefaults", "-display", "none", "-S", "-accel", "tcg", "-m", "32",
 		"-monitor", "stdio", "-drive", "if=virtio,format=raw,cache=none,file="+img)
@@ -321,7 +320,7 @@ func TestWaitForALockEndsWithASignal(t *testing.T) {
 	must(t, err)
 	defer f.Close()
 	must(t, syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
-	// flock(1) ends its wait by a timer's signal.
+	// flock(1) interrupts its wait with a timer signal.
 	waiter := exec.Command("flock", "--timeout", "0.2", "--conflict-exit-code", "7", filepath.Join(b.dir, "x"), "true")
 	if out, err := waiter.CombinedOutput(); waiter.ProcessState.ExitCode() != 7 {
 		t.Errorf("flock: %v: %s", err, out)

@@ -9,7 +9,7 @@ import (
 )
 
 func (f *fileSystem) create(h *fuse.InHeader, m *csvpb.Create, out *fuse.EntryOut) fuse.Status {
-	i, err := f.on(h).Create(m)
+	i, err := f.forRequest(h).Create(m)
 	if err != nil {
 		return status(err)
 	}
@@ -48,19 +48,19 @@ func (f *fileSystem) Readlink(_ <-chan struct{}, h *fuse.InHeader) ([]byte, fuse
 }
 
 func (f *fileSystem) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
-	return status(f.on(h).Remove(h.NodeId, name, false))
+	return status(f.forRequest(h).Remove(h.NodeId, name, false))
 }
 
 func (f *fileSystem) Rmdir(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
-	return status(f.on(h).Remove(h.NodeId, name, true))
+	return status(f.forRequest(h).Remove(h.NodeId, name, true))
 }
 
 func (f *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, name, newName string) fuse.Status {
-	return status(f.on(&in.InHeader).Rename(in.NodeId, name, in.Newdir, newName, in.Flags))
+	return status(f.forRequest(&in.InHeader).Rename(in.NodeId, name, in.Newdir, newName, in.Flags))
 }
 
 func (f *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
-	i, err := f.on(&in.InHeader).Link(in.Oldnodeid, in.NodeId, name)
+	i, err := f.forRequest(&in.InHeader).Link(in.Oldnodeid, in.NodeId, name)
 	if err != nil {
 		return status(err)
 	}
@@ -72,15 +72,15 @@ func (f *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *
 }
 
 func (f *fileSystem) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	out.Fh = f.add(in.NodeId)
+	out.Fh = f.addHandle(in.NodeId)
 	return fuse.OK
 }
 
-func (f *fileSystem) ReleaseDir(in *fuse.ReleaseIn) { f.drop(in.Fh) }
+func (f *fileSystem) ReleaseDir(in *fuse.ReleaseIn) { f.dropHandle(in.Fh) }
 
 func (f *fileSystem) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return fuse.OK }
 
-// entries returns a directory as it was when the handle last read its start.
+// entries returns the directory's contents as of the handle's last read from offset 0.
 func (f *fileSystem) entries(in *fuse.ReadIn) ([]*csvpb.Entry, error) {
 	h := f.handle(in.Fh)
 	if h == nil { // a handle of an earlier process
@@ -140,14 +140,14 @@ func (f *fileSystem) ReadDirPlus(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.D
 	return fuse.OK
 }
 
-// How many entries of a directory are requested ahead: few at its start, where the kernel always
-// asks for attributes.
+// Limits on the number of directory entries to prefetch. The number is small at the start of a directory,
+// where the kernel always asks for attributes.
 const (
 	minLookAhead = 32
 	maxLookAhead = 256
 )
 
-// lookAhead requests the attributes of the next entries.
+// lookAhead prefetches the attributes of the next directory entries.
 func (f *fileSystem) lookAhead(in *fuse.ReadIn, es []*csvpb.Entry) {
 	c, ok := f.c.(LookAhead)
 	h := f.handle(in.Fh)
@@ -156,7 +156,7 @@ func (f *fileSystem) lookAhead(in *fuse.ReadIn, es []*csvpb.Entry) {
 	}
 	h.Lock()
 	defer h.Unlock()
-	from := max(in.Offset, 2) // "." and ".." are not names
+	from := max(in.Offset, 2) // skip "." and ".."
 	if in.Offset > 0 && from < h.ahead || from >= uint64(len(es)) {
 		return
 	}

@@ -11,16 +11,16 @@ import (
 	"quorate/disk"
 )
 
-// wire is a node's path to a LUN that can be cut, and can lose the answers to writes
-// that go on to land when the target feels like it.
+// wire is a node's path to a LUN. It can be cut, and can drop the responses to writes that then take effect
+// at an arbitrary later time.
 type wire struct {
-	disk.Device             // a session
-	late        disk.Device // another, whose writes the target holds back
+	disk.Device             // the normal session
+	late        disk.Device // a second session, whose writes the target holds back
 
 	mu       sync.Mutex
 	cut      bool
-	hang     chan struct{} // where it is not nil, a read is told there and gets no answer
-	lose     int           // answers of so many writes more are lost
+	hang     chan struct{} // if not nil, a read signals this channel and never completes
+	lose     int           // number of further writes whose responses are dropped
 	underway sync.WaitGroup
 	lost     int
 }
@@ -79,7 +79,7 @@ func (w *wire) Flush(ctx context.Context) error {
 	return w.Device.Flush(ctx)
 }
 
-// pathRig is a volume with node 1 behind a wire, and a file with one written block.
+// pathRig returns a volume with node 1 behind a wire, and a file with one written block.
 func pathRig(t *testing.T) (r *rig, mem *disk.Memory, w *wire, c *node, ino uint64) {
 	t.Helper()
 	mem = disk.NewMemory(64<<20, 512)
@@ -102,9 +102,9 @@ func reads(t *testing.T, c *node, ino uint64, want byte) {
 	}
 }
 
-// TestRedirected: a node that has lost its path goes on through the coordinator, which
-// first ends what it had under way; nobody sees an error, and it is direct again when
-// the path is back.
+// TestRedirected checks that a node that has lost its path continues through the coordinator, which first
+// terminates the node's outstanding commands. No I/O fails, and the node returns to direct access when the
+// path is back.
 func TestRedirected(t *testing.T) {
 	r, mem, w, c, ino := pathRig(t)
 	other := r.client(2)
@@ -139,12 +139,12 @@ func TestRedirected(t *testing.T) {
 	}
 	reads(t, c, ino, 'c')
 	reads(t, other, ino, 'c')
-	// The other writes; what is redirected sees that, and the other way round.
+	// The redirected node sees the other node's writes, and vice versa.
 	must(t, other.Write(ino, bytes.Repeat([]byte{'d'}, 4096), 0))
 	reads(t, c, ino, 'd')
 	must(t, c.Write(ino, bytes.Repeat([]byte{'e'}, 4096), 0))
 	reads(t, other, ino, 'e')
-	// A new coordinator in the middle of it.
+	// Replace the coordinator while the node is redirected.
 	r.mu.Lock()
 	old := r.coord
 	r.coord = nil
@@ -165,8 +165,8 @@ func TestRedirected(t *testing.T) {
 	}
 }
 
-// forgetful is the coordinator's path to a LUN. It has no answer to a write of what: the
-// first one is held back by the target, the others do not get there.
+// forgetful is a coordinator's path to a LUN on which writes of the data in the field what get no response.
+// The target holds the first such write back, and never receives the others.
 type forgetful struct {
 	disk.LUN
 	late disk.Device
@@ -181,16 +181,16 @@ func (f *forgetful) WriteAt(ctx context.Context, p []byte, off int64) error {
 	}
 	f.once.Do(func() {
 		p := bytes.Clone(p)
-		_ = f.late.ReadAt(background, make([]byte, 512), 0) // takes the unit attention of a reset
+		_ = f.late.ReadAt(background, make([]byte, 512), 0) // consume the unit attention of a reset
 		f.over.Go(func() { _ = f.late.WriteAt(background, p, off) })
 	})
 	return disk.ErrPathLost
 }
 
-// TestWayBackWaitsForWhatWasWrittenInItsName: the coordinator had no answer to a write that
-// it did for another node. That node does it itself when it has its path back, and then
-// another one: the first must not land after that.
-func TestWayBackWaitsForWhatWasWrittenInItsName(t *testing.T) {
+// TestReadmissionWaitsForRedirectedWrites covers a redirected write that got no response. Once its path is
+// back, the node repeats the write directly and then writes newer data. The redirected write must not take
+// effect after that.
+func TestReadmissionWaitsForRedirectedWrites(t *testing.T) {
 	mem := disk.NewMemory(64<<20, 512)
 	there := &forgetful{LUN: mem.Nexus("coordinator"), late: mem.Nexus("late"), what: 'c'}
 	r := newRig(t, func(node string) disk.Device {
@@ -234,10 +234,10 @@ func TestWayBackWaitsForWhatWasWrittenInItsName(t *testing.T) {
 	reads(t, c, i.Ino, 'd')
 }
 
-// TestReadLeavesAPathThatIsLost: I/O that waits for an answer, a session or others goes
-// through the coordinator as soon as anybody has found the path lost for long enough: it
-// does not wait for its own deadline, and try the path again.
-func TestReadLeavesAPathThatIsLost(t *testing.T) {
+// TestBlockedReadIsRedirected checks that I/O that is waiting for a response, a session or other I/O is
+// redirected as soon as the path is known to have been lost for long enough. The I/O does not wait for its
+// own deadline or retry the path.
+func TestBlockedReadIsRedirected(t *testing.T) {
 	r, _, w, c, ino := pathRig(t)
 	r.supplanted = func(string) error { return nil }
 	asked := make(chan struct{})
@@ -247,7 +247,7 @@ func TestReadLeavesAPathThatIsLost(t *testing.T) {
 	done := make(chan struct{})
 	go func() { defer close(done); reads(t, c, ino, 'a') }()
 	<-asked
-	r.lose(1, true) // as noded's probe finds it, in the meantime
+	r.lose(1, true) // simulate noded's probe detecting the lost path meanwhile
 	select {
 	case <-done:
 	case <-asked:
@@ -258,8 +258,8 @@ func TestReadLeavesAPathThatIsLost(t *testing.T) {
 	}
 }
 
-// TestEvictedNodeWritesNothingRedirected: what is done in the name of a node has ended
-// when it counts as evicted.
+// TestEvictedNodeWritesNothingRedirected checks that all I/O on a node's behalf has finished when its
+// eviction completes.
 func TestEvictedNodeWritesNothingRedirected(t *testing.T) {
 	r, mem, w, c, ino := pathRig(t)
 	r.supplanted = func(string) error { return nil }

@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-// skippedSuites are of what Linux does not have.
+// skippedSuites test features that Linux does not have.
 var skippedSuites = []string{"granular", "chflags"}
 
-// TestPOSIX runs pjdfstest, whose folder PJDFSTEST names (built there, with its program
-// beside its tests), on a mount of a volume. Nothing is known to fail.
+// TestPOSIX runs pjdfstest on a mounted volume. PJDFSTEST names the directory in which pjdfstest was built,
+// with the program next to the tests. There are no known failures.
 func TestPOSIX(t *testing.T) {
 	suite := os.Getenv("PJDFSTEST")
 	if suite == "" {
@@ -34,10 +34,10 @@ func TestPOSIX(t *testing.T) {
 			continue
 		}
 		t.Run(kind+"/"+filepath.Base(file), func(t *testing.T) {
-			p, f := posix(t, m.dir, file)
+			p, f := runTAPFile(t, m.dir, file)
 			passed, failed = passed+p, failed+len(f)
 			for _, line := range f {
-				t.Error(line)
+				t.Errorf("pjdfstest reported a failure: %s", line)
 			}
 		})
 	}
@@ -46,8 +46,8 @@ func TestPOSIX(t *testing.T) {
 
 var plan = regexp.MustCompile(`(?m)^1\.\.(\d+)`)
 
-// posix runs one file of tests (TAP), and returns what holds and what does not.
-func posix(t *testing.T, dir, file string) (passed int, failed []string) {
+// runTAPFile runs one TAP test file, and returns the number of passed checks and the failed checks.
+func runTAPFile(t *testing.T, dir, file string) (passed int, failed []string) {
 	t.Helper()
 	cmd := exec.Command("sh", file)
 	cmd.Dir = dir
@@ -63,7 +63,7 @@ func posix(t *testing.T, dir, file string) (passed int, failed []string) {
 			passed++
 		case strings.HasPrefix(line, "not ok") && !strings.Contains(line, "# TODO"):
 			failed = append(failed, line)
-		case strings.HasPrefix(line, "not ok"): // of Linux, as its authors know
+		case strings.HasPrefix(line, "not ok"): // a known deviation of Linux, marked by pjdfstest's authors
 			passed++
 		}
 	}

@@ -15,17 +15,17 @@ import (
 	"quorate/disk"
 )
 
-// world is a LUN with a volatile cache on which something dies between two I/Os.
+// world is a LUN with a volatile cache that injects crashes between I/Os.
 type world struct {
 	mu    sync.Mutex
 	dev   *disk.Crashing
-	lives map[string]int // of each user, ended by its death
-	left  int            // I/Os until the next death; 0: none is due
+	lives map[string]int // the generation of each user of the LUN, incremented by each crash
+	left  int            // number of I/Os until the next crash; 0 if none is scheduled
 	die   func()
 	fired chan struct{}
 }
 
-// handle is one life of one user of the LUN.
+// handle is a user's access to the LUN, valid until that user crashes.
 type handle struct {
 	w    *world
 	who  string
@@ -39,14 +39,14 @@ func (w *world) open(who string) disk.Device {
 	return &handle{w: w, who: who, life: w.lives[who], dev: w.dev}
 }
 
-// after has die called, with mu held, instead of the nth I/O from now.
+// after schedules die to be called, with mu held, instead of the nth I/O from now.
 func (w *world) after(n int, die func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.left, w.die, w.fired = n, die, make(chan struct{})
 }
 
-// do carries out one I/O, unless its user is dead.
+// do executes one I/O, unless the handle's user has crashed.
 func (h *handle) do(io func(*disk.Crashing) error) error {
 	h.w.mu.Lock()
 	defer h.w.mu.Unlock()
@@ -84,8 +84,7 @@ func (nowhere) ReadAt(context.Context, []byte, int64) error  { return disk.ErrPa
 func (nowhere) WriteAt(context.Context, []byte, int64) error { return disk.ErrPathLost }
 func (nowhere) Flush(context.Context) error                  { return disk.ErrPathLost }
 
-// history is a volume with two nodes, of which the first is redirected, and with two
-// writers on each.
+// history is a volume with two nodes and two writers on each node. The first node is redirected.
 type history struct {
 	*rig
 	w       *world
@@ -98,7 +97,7 @@ type history struct {
 	deaths  map[string]int
 }
 
-// life is a node from when it starts until it dies, and turn the process of its noded.
+// life is the state of a node from boot to crash; turn numbers its noded processes.
 type life struct {
 	incarnation uint64
 	turn        uint32
@@ -107,10 +106,10 @@ type life struct {
 
 var powerLosses = flag.Uint64("power-losses", 3, "how many `histories` of power losses and deaths are played")
 
-// TestPowerLoss: between any two I/Os the coordinator dies, a node dies, or its noded,
-// or all lose power, the disk with what is in its cache. What was synced is there
-// afterwards, what was not is there in part or not where its node or the disk lost power,
-// and there where they did not; nothing else is, and a check finds nothing.
+// TestPowerLoss injects a crash between any two I/Os: of the coordinator, a node, a node's noded, or of
+// everything including the disk's cache. Synced data must survive. Unsynced data may be partly or completely
+// lost if its node or the disk lost power, and must survive otherwise. No other data may appear, and the
+// volume check must find no errors.
 func TestPowerLoss(t *testing.T) {
 	seeds := *powerLosses
 	if testing.Short() {
@@ -125,7 +124,7 @@ func powerLoss(t *testing.T, seed uint64) {
 	mem := disk.NewMemory(128<<20, 512)
 	junk := make([]byte, 1<<20)
 	for i := range junk {
-		junk[i] = 0xa5 // what was on the LUN before
+		junk[i] = 0xa5 // the LUN's previous contents
 	}
 	for off := int64(2 << 20); off < 127<<20; off += int64(len(junk)) {
 		must(t, mem.WriteAt(background, junk, off))
@@ -142,10 +141,10 @@ func powerLoss(t *testing.T, seed uint64) {
 			h.writers[n] = append(h.writers[n], newWriter(int(n-1)*2+i, seed))
 		}
 	}
-	h.begin(1)
-	h.begin(2)
+	h.startNode(1)
+	h.startNode(2)
 	for range 10 {
-		h.death()
+		h.crashAndRecover()
 	}
 	close(h.stop)
 	for n, g := range h.running {
@@ -154,7 +153,7 @@ func powerLoss(t *testing.T, seed uint64) {
 			w.verify(t, h.clients[2], nothing)
 		}
 	}
-	h.sound()
+	h.checkVolume()
 	t.Logf("deaths %v, operations %d", h.deaths, h.operations())
 }
 
@@ -167,18 +166,18 @@ func (h *history) operations() (n int) {
 	return n
 }
 
-// begin starts a node, with its writers.
-func (h *history) begin(n csv.NodeID) {
+// startNode starts a node and its writers.
+func (h *history) startNode(n csv.NodeID) {
 	h.t.Helper()
-	keep, err := handover.Create(h.noted(n))
+	keep, err := handover.Create(h.handoverPath(n))
 	must(h.t, err)
 	h.lives[n] = &life{incarnation: h.rnd.Uint64() | 1, keep: keep}
 	h.attach(n, nil)
-	h.write(n)
+	h.startWriters(n)
 }
 
-// noted is where a node's processes find what those before have left.
-func (h *history) noted(n csv.NodeID) string { return filepath.Join(h.base, name(n)) }
+// handoverPath returns the path of a node's handover file.
+func (h *history) handoverPath(n csv.NodeID) string { return filepath.Join(h.base, name(n)) }
 
 // attach starts a process of a node.
 func (h *history) attach(n csv.NodeID, left *client.Resumed) {
@@ -190,20 +189,20 @@ func (h *history) attach(n csv.NodeID, left *client.Resumed) {
 	h.clients[n] = h.process(n, dev, h.lives[n].incarnation, h.lives[n].keep, left)
 }
 
-// another starts the process that goes on where one was killed.
-func (h *history) another(n csv.NodeID) {
+// startSuccessor starts the process that takes over from a killed one.
+func (h *history) startSuccessor(n csv.NodeID) {
 	h.t.Helper()
 	l := h.lives[n]
 	must(h.t, l.keep.Close())
 	var err error
-	l.keep, err = handover.Open(h.noted(n))
+	l.keep, err = handover.Open(h.handoverPath(n))
 	must(h.t, err)
 	l.turn++
 	h.attach(n, &client.Resumed{Turn: l.turn, Written: l.keep.Unrecorded()})
 }
 
-// write starts a node's writers.
-func (h *history) write(n csv.NodeID) {
+// startWriters starts a node's writers.
+func (h *history) startWriters(n csv.NodeID) {
 	c := h.clients[n]
 	g := &sync.WaitGroup{}
 	h.running[n] = g
@@ -212,48 +211,48 @@ func (h *history) write(n csv.NodeID) {
 	}
 }
 
-// death waits until one of them has died, and brings it back.
-func (h *history) death() {
+// crashAndRecover waits for the next injected crash, and recovers the crashed component.
+func (h *history) crashAndRecover() {
 	h.t.Helper()
 	switch kind := h.rnd.IntN(7); kind {
 	case 0, 1:
-		h.dies("coordinator", func() { h.w.lives["coordinator"]++ })
-		h.next()
+		h.injectCrash("coordinator", func() { h.w.lives["coordinator"]++ })
+		h.nextCoordinator()
 	case 2:
 		n := csv.NodeID(1 + h.rnd.IntN(2))
-		h.dies("node", func() { h.w.lives[name(n)]++ })
-		h.end(n)
+		h.injectCrash("node", func() { h.w.lives[name(n)]++ })
+		h.stopProcess(n)
 		h.coord.Evict(n)
 		must(h.t, h.clients[3-n].Sync(1, false))
 		for _, w := range h.writers[n] {
 			w.verify(h.t, h.clients[3-n], theNode)
 		}
-		h.begin(n)
+		h.startNode(n)
 	case 3, 4:
 		n := csv.NodeID(1 + h.rnd.IntN(2))
 		both := kind == 3
-		h.dies("noded", func() {
+		h.injectCrash("noded", func() {
 			h.w.lives[name(n)]++
 			if both {
 				h.w.lives["coordinator"]++
 			}
 		})
-		h.end(n)
+		h.stopProcess(n)
 		if both {
-			h.next()
+			h.nextCoordinator()
 		}
-		h.another(n)
+		h.startSuccessor(n)
 		for _, w := range h.writers[n] {
 			w.verify(h.t, h.clients[3-n], nothing)
 		}
-		h.write(n)
+		h.startWriters(n)
 	default:
 		var err error
-		h.dies("power", func() { h.w.dev, err = h.w.dev.Crash(background) })
+		h.injectCrash("power", func() { h.w.dev, err = h.w.dev.Crash(background) })
 		must(h.t, err)
-		h.end(1)
-		h.end(2)
-		h.next(1, 2)
+		h.stopProcess(1)
+		h.stopProcess(2)
+		h.nextCoordinator(1, 2)
 		reader := h.clientOn(3, h.w.open("node3"))
 		for _, ws := range h.writers {
 			for _, w := range ws {
@@ -261,27 +260,27 @@ func (h *history) death() {
 			}
 		}
 		must(h.t, reader.Close(background))
-		h.begin(1)
-		h.begin(2)
+		h.startNode(1)
+		h.startNode(2)
 	}
-	h.sound()
+	h.checkVolume()
 }
 
-// dies lets something die in the middle of what the writers do.
-func (h *history) dies(what string, die func()) {
+// injectCrash crashes a component while the writers are active.
+func (h *history) injectCrash(what string, die func()) {
 	h.deaths[what]++
 	h.w.after(1+h.rnd.IntN(400), die)
 	<-h.w.fired
 }
 
-// end is the end of a node's process.
-func (h *history) end(n csv.NodeID) {
+// stopProcess stops a node's process.
+func (h *history) stopProcess(n csv.NodeID) {
 	h.clients[n].Abort()
 	h.running[n].Wait()
 }
 
-// next is the coordinator after one that died.
-func (h *history) next(evicted ...csv.NodeID) {
+// nextCoordinator starts a coordinator to replace one that crashed.
+func (h *history) nextCoordinator(evicted ...csv.NodeID) {
 	h.t.Helper()
 	h.mu.Lock()
 	old := h.coord
@@ -291,8 +290,8 @@ func (h *history) next(evicted ...csv.NodeID) {
 	h.coordinate(evicted...)
 }
 
-// sound checks the volume while it is in use.
-func (h *history) sound() {
+// checkVolume checks the volume while it is in use.
+func (h *history) checkVolume() {
 	h.t.Helper()
 	found, err := h.coord.Check(background, false)
 	must(h.t, err)

@@ -14,7 +14,7 @@ import (
 // paused is a device whose writes wait while hold is set.
 type paused struct {
 	disk.Device
-	hold chan struct{} // closed: writes go on
+	hold chan struct{} // writes resume when the channel is closed
 }
 
 func (p *paused) WriteAt(ctx context.Context, b []byte, at int64) error {
@@ -24,9 +24,9 @@ func (p *paused) WriteAt(ctx context.Context, b []byte, at int64) error {
 	return p.Device.WriteAt(ctx, b, at)
 }
 
-// TestRecallDuringAWrite: a write to new space that was under way when another node
-// wanted to see the file is told at once when it is done. By the clock of the bubble,
-// which stands still while anything can go on, nobody has waited for a timer.
+// TestRecallDuringAWrite checks that a write to new space that is in progress when another node accesses the
+// file is reported as soon as it completes. The synctest clock only advances when all goroutines are blocked,
+// so it shows that no goroutine waited for a timer.
 func TestRecallDuringAWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dev *paused
@@ -49,6 +49,6 @@ func TestRecallDuringAWrite(t *testing.T) {
 			t.Errorf("the other node waited %v", waited)
 		}
 		g.want = append(g.want, p...)
-		g.holds(g.b)
+		g.checkContents(g.b)
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"quorate/csv/csvpb"
 )
 
-// life is one process of an incarnation of node 1; each has a connection of its own.
+// life starts one process of an incarnation of node 1. Each process has its own connection.
 func (r *rig) life(turn uint32, opens map[uint64]int, locks []csv.Lock) *node {
 	r.t.Helper()
 	o := client.Options{
@@ -31,10 +31,10 @@ func (r *rig) life(turn uint32, opens map[uint64]int, locks []csv.Lock) *node {
 	return n
 }
 
-// TestAskedAgain: what the kernel asks a second process for, since it has no answer of
-// the first, is not done twice; what was open and locked still is; and what the first
-// process waited for does not come to pass. So it is with a new coordinator too.
-func TestAskedAgain(t *testing.T) {
+// TestResentRequests checks a takeover by a second process, with and without a new coordinator. Requests that
+// the kernel resends are not executed twice, open files and locks are kept, and the requests that the first
+// process was blocked on are cancelled.
+func TestResentRequests(t *testing.T) {
 	for name, next := range map[string]func(*rig){
 		"the same coordinator": func(*rig) {},
 		"the next coordinator": func(r *rig) {
@@ -46,11 +46,11 @@ func TestAskedAgain(t *testing.T) {
 			r.coordinate()
 		},
 	} {
-		t.Run(name, func(t *testing.T) { askedAgain(t, next) })
+		t.Run(name, func(t *testing.T) { testResentRequests(t, next) })
 	}
 }
 
-func askedAgain(t *testing.T, next func(*rig)) {
+func testResentRequests(t *testing.T, next func(*rig)) {
 	r := newRig(t, memoryLUN(64<<20))
 	a, other := r.life(0, nil, nil), r.client(2)
 	do := func(c *node) (ino uint64) {
@@ -75,7 +75,7 @@ func askedAgain(t *testing.T, next func(*rig)) {
 	go func() {
 		waited <- a.SetLock(csv.Lock{Ino: ino, Type: csv.WriteLock, Start: 10, End: 19, Owner: csv.Owner{Owner: 7}}, true, nil)
 	}()
-	// The first process is killed: it says nothing more, not even goodbye.
+	// Kill the first process: it sends nothing more, not even a goodbye.
 	a.Abort()
 	<-waited
 	next(r)
@@ -91,7 +91,7 @@ func askedAgain(t *testing.T, next func(*rig)) {
 	if _, err := b.Lookup(1, "x"); !errors.Is(err, syscall.ENOENT) {
 		t.Errorf("x: %v", err)
 	}
-	// Asked for anew, not again, it is what it would be.
+	// A new request, as opposed to a resent one, is executed normally.
 	if err := b.From(22).Remove(1, "x", false); !errors.Is(err, syscall.ENOENT) {
 		t.Errorf("remove x: %v", err)
 	}
@@ -100,7 +100,7 @@ func askedAgain(t *testing.T, next func(*rig)) {
 	}
 	must(t, other.ReleaseLocks(ino, 6))
 	must(t, other.SetLock(csv.Lock{Ino: ino, Type: csv.WriteLock, Start: 10, End: 19, Owner: csv.Owner{Owner: 8}}, false, nil))
-	// Without its last name the file lives: it is open.
+	// The file survives the removal of its last link, because it is open.
 	must(t, other.Release(ino))
 	must(t, other.Remove(1, "z", false))
 	got := make([]byte, 8)

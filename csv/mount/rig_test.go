@@ -34,11 +34,11 @@ type rig struct {
 	coord *coordinator.Coordinator
 	epoch uint64
 	cut   map[csv.NodeID]bool         // nodes that cannot reach the coordinator
-	paths map[csv.NodeID]*client.Path // how nodes reach the LUN
+	paths map[csv.NodeID]*client.Path // each node's path to the LUN
 
-	supplanted func(node string) error    // ends a node's session
-	gates      map[csv.NodeID]client.Gate // of nodes that are kept off by their keys
-	resetting  atomic.Int32               // resets that were begun
+	supplanted func(node string) error    // terminates a node's session
+	gates      map[csv.NodeID]client.Gate // for nodes that are fenced by their reservation keys
+	resetting  atomic.Int32               // number of resets started
 	nodes      map[csv.NodeID]*node
 	base       string
 }
@@ -52,7 +52,7 @@ type node struct {
 
 var background = context.Background()
 
-// memoryLUN is a LUN of which each node has a nexus of its own.
+// memoryLUN returns an in-memory LUN with a separate nexus for each node.
 func memoryLUN(size int64) func(string) disk.Device {
 	m := disk.NewMemory(size, 512)
 	return func(node string) disk.Device { return m.Nexus(node) }
@@ -73,7 +73,7 @@ func newRig(t testing.TB, open func(string) disk.Device) *rig {
 	return r
 }
 
-// coordinate starts the next coordinator, over an own nexus.
+// coordinate starts the next coordinator, on its own nexus.
 func (r *rig) coordinate(evicted ...csv.NodeID) {
 	r.t.Helper()
 	r.mu.Lock()
@@ -95,7 +95,7 @@ func (r *rig) coordinate(evicted ...csv.NodeID) {
 	}
 }
 
-// reset ends what is under way on the LUN.
+// reset aborts the commands in progress on the LUN.
 func (r *rig) reset(ctx context.Context) error {
 	r.resetting.Add(1)
 	l, ok := r.open("coordinator").(disk.LUN)
@@ -103,12 +103,12 @@ func (r *rig) reset(ctx context.Context) error {
 		return nil
 	}
 	err := l.ResetUnit(ctx)
-	_ = l.ReadAt(ctx, make([]byte, 4096), 0) // a gate would take the unit attention
+	_ = l.ReadAt(ctx, make([]byte, 4096), 0) // consume the unit attention, as a gate would
 	return err
 }
 
-// supplant ends a node's session, and what came over it: its name is what the client was
-// given.
+// supplant terminates a node's session and its outstanding commands. session is the name that the client was
+// configured with.
 func (r *rig) supplant(ctx context.Context, session []byte) error {
 	r.mu.Lock()
 	end := r.supplanted
@@ -150,7 +150,7 @@ func (r *rig) dial(n csv.NodeID) func(context.Context, string) (net.Conn, error)
 
 func name(n csv.NodeID) string { return fmt.Sprintf("node%d", n) }
 
-// path is a node's, of all its processes.
+// path returns a node's path state, which all of its processes share.
 func (r *rig) path(n csv.NodeID) *client.Path {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -160,7 +160,7 @@ func (r *rig) path(n csv.NodeID) *client.Path {
 	return r.paths[n]
 }
 
-// lose is what a gate would have seen.
+// lose marks a node's path as lost or restored, as a gate would.
 func (r *rig) lose(n csv.NodeID, lost bool) {
 	if lost {
 		r.path(n).Lose()
@@ -180,8 +180,8 @@ func (r *rig) clientOn(n csv.NodeID, dev disk.Device) *node {
 	return r.process(n, dev, uint64(time.Now().UnixNano()), nil, nil)
 }
 
-// process is one process of a node's incarnation. What keep has is left by those before
-// it; left is nil where there was none.
+// process starts one process of a node's incarnation. keep holds the state of the earlier processes; left is
+// nil for the first process.
 func (r *rig) process(n csv.NodeID, dev disk.Device, incarnation uint64, keep client.Keep, left *client.Resumed) *node {
 	r.t.Helper()
 	c, err := client.New(client.Options{
@@ -219,9 +219,9 @@ func (r *rig) mount(n csv.NodeID) *node {
 	return nd
 }
 
-// pollOnce makes the kernel learn that files on a mount cannot be polled. Go's
-// runtime polls what it opens, and a process that serves the mount itself, as tests
-// do, could wait for its own answer.
+// pollOnce makes the kernel learn that files on a mount cannot be polled. Go's runtime polls every file that
+// it opens, so a process that serves the mount itself, as tests do, could deadlock waiting for its own
+// response.
 func pollOnce(t testing.TB, dir string) {
 	t.Helper()
 	fd, err := unix.Open(filepath.Join(dir, ".go-fuse-epoll-hack"), unix.O_RDONLY|unix.O_CLOEXEC, 0)

@@ -16,44 +16,44 @@ import (
 	"quorate/disk"
 )
 
-// server reads the kernel's requests and writes the answers; go-fuse decodes and encodes them.
+// server reads the kernel's requests and writes the responses; go-fuse decodes and encodes them.
 //
-// go-fuse's own Server starts a goroutine for almost every request, whose stack then has to grow, and
-// keeps several threads waiting in read. Here one goroutine waits in Go's network poller, in which the
-// SAN's answers arrive too, and starts small transfers itself. It hands other requests to goroutines that stay.
+// go-fuse's own Server starts a goroutine for almost every request, whose stack then has to grow, and keeps
+// several threads blocked in read. Here one goroutine waits in Go's network poller, where the SAN's responses
+// arrive too, and starts small transfers itself. It hands other requests to long-lived workers.
 type server struct {
 	protocol *fuse.ProtocolServer
 	fs       *fileSystem
-	starter  Starter // nil if the volume is none
+	starter  Starter // nil if the volume does not implement Starter
 	log      *zap.Logger
-	// dev is a descriptor of our own for the kernel's end. It must block: that flag is shared with the
-	// process that serves the mount next. So poller, an epoll instance, tells when to read.
+	// dev is a duplicate of the /dev/fuse descriptor. It must stay in blocking mode, because that flag is
+	// shared with the next process that serves the mount. So poller, an epoll instance, signals when to read.
 	dev    int
 	poller *os.File
-	batch  disk.Batch // of the goroutine that reads
+	batch  disk.Batch // owned by the reading goroutine
 
 	work    chan message
-	idle    atomic.Int32 // workers that wait for work
+	idle    atomic.Int32 // number of idle workers
 	workers sync.WaitGroup
 }
 
 // Sizes of buffers for messages, in bytes.
 const (
-	// smallSize has room for the largest extended attribute (XATTR_SIZE_MAX), with headers.
+	// smallSize fits the largest extended attribute (XATTR_SIZE_MAX), including headers.
 	smallSize = 64<<10 + 4<<10
 	// readSize is the buffer size that the kernel requires for a read (fuse_dev_do_read).
 	readSize = maxWrite + 64<<10
 )
 
-// maxBatch is after how many requests the started transfers are sent, although more are waiting:
-// the SAN then works while those are read. 8 is faster than 1 and 32 in test/bench/volume.
+// maxBatch is the number of requests after which the started transfers are sent even if more requests are
+// waiting, so that the SAN works while those are read. In test/bench/volume, 8 is faster than 1 and 32.
 const maxBatch = 8
 
-// maxIdle is how many workers wait for requests. Others end.
+// maxIdle is the maximum number of idle workers. Excess workers exit.
 const maxIdle = 64
 
-// Offsets in struct fuse_in_header and fuse_out_header, and that of the size in the fuse_read_in that
-// follows the first (include/uapi/linux/fuse.h).
+// Offsets in struct fuse_in_header and struct fuse_out_header, and the offset of the size field in the
+// fuse_read_in that follows a fuse_in_header (include/uapi/linux/fuse.h).
 const (
 	inOpcode, inUnique, inReadSize = 4, 8, 40 + 16
 	outError, outUnique, outHeader = 4, 8, 16
@@ -84,8 +84,8 @@ func buffersFor(size int) *sync.Pool {
 	return &largeBuffers
 }
 
-func takeBuffer(size int) *[]byte { return buffersFor(size).Get().(*[]byte) }
-func giveBuffer(b *[]byte)        { buffersFor(len(*b)).Put(b) }
+func getBuffer(size int) *[]byte { return buffersFor(size).Get().(*[]byte) }
+func putBuffer(b *[]byte)        { buffersFor(len(*b)).Put(b) }
 
 // newServer prepares to serve dev. Either serve or close must follow.
 func newServer(dev *os.File, fs *fileSystem, o Options) (*server, error) {
@@ -114,24 +114,24 @@ func newServer(dev *os.File, fs *fileSystem, o Options) (*server, error) {
 
 func (s *server) close() error { return errors.Join(s.poller.Close(), unix.Close(s.dev)) }
 
-// serve answers requests until the mount is gone, and all of them have ended.
+// serve handles requests until the file system is unmounted and all requests have finished.
 func (s *server) serve() {
 	if err := s.receive(); !errors.Is(err, unix.ENODEV) {
-		s.log.Error("the kernel's requests for a volume cannot be read", zap.Error(err))
+		s.log.Error("failed to read the kernel's requests for a volume", zap.Error(err))
 	}
 	close(s.fs.gone)
 	close(s.work)
 	s.workers.Wait()
-	_ = s.close() // nothing is left to lose
+	_ = s.close() // an error no longer matters
 }
 
-// receive hands out requests until it fails. ENODEV means that the mount is gone.
+// receive dispatches requests until a read fails. ENODEV means that the file system was unmounted.
 func (s *server) receive() (err error) {
 	raw, err := s.poller.SyscallConn()
 	if err != nil {
 		return err
 	}
-	buffer := takeBuffer(readSize)
+	buffer := getBuffer(readSize)
 	waitErr := raw.Read(func(uintptr) bool {
 		defer s.batch.Send()
 		for n := 1; err == nil && s.readable(); n++ {
@@ -144,13 +144,14 @@ func (s *server) receive() (err error) {
 	return errors.Join(err, waitErr)
 }
 
-// readable tells whether a read may have something to report. If it has not, it waits.
+// readable reports whether a read of dev may return a request or an error. Otherwise the read would block.
 func (s *server) readable() bool {
 	n, err := unix.Poll([]unix.PollFd{{Fd: int32(s.dev), Events: unix.POLLIN}}, 0)
 	return n > 0 || err != nil
 }
 
-// receiveOne reads a request into a large buffer, and returns the buffer for the next one.
+// receiveOne reads and dispatches one request, using a large buffer, and returns the buffer for the next
+// request.
 func (s *server) receiveOne(buffer *[]byte) (*[]byte, error) {
 	n, err := unix.Read(s.dev, *buffer)
 	switch {
@@ -160,9 +161,9 @@ func (s *server) receiveOne(buffer *[]byte) (*[]byte, error) {
 		return buffer, err
 	}
 	if op := binary.NativeEndian.Uint32((*buffer)[inOpcode:]); op == opForget || op == opBatchForget {
-		return buffer, nil // node numbers are inode numbers, so there is nothing to forget
+		return buffer, nil // FUSE node IDs are inode numbers, so there is nothing to forget
 	}
-	m := message{takeBuffer(n), n}
+	m := message{getBuffer(n), n}
 	if n <= smallSize {
 		copy(*m.buffer, (*buffer)[:n])
 	} else {
@@ -179,11 +180,11 @@ func (s *server) receiveOne(buffer *[]byte) (*[]byte, error) {
 	return buffer, nil
 }
 
-// worker answers a request, and then others.
+// worker handles m, and then further requests from the work channel.
 func (s *server) worker(m message) {
 	for more := true; more; {
-		s.report(s.answer((*m.buffer)[:m.n], true))
-		giveBuffer(m.buffer)
+		s.logSendError(s.handleRequest((*m.buffer)[:m.n], true))
+		putBuffer(m.buffer)
 		if more = s.idle.Add(1) <= maxIdle; more {
 			m, more = <-s.work
 		}
@@ -191,34 +192,34 @@ func (s *server) worker(m message) {
 	}
 }
 
-// answer executes a request, and sends its answer if it has one and send is set.
-func (s *server) answer(request []byte, send bool) error {
+// handleRequest executes a request. If send is set and the request has a response, it sends the response.
+func (s *server) handleRequest(request []byte, send bool) error {
 	size := smallSize
 	if op := binary.NativeEndian.Uint32(request[inOpcode:]); op == opRead || op == opReadDir || op == opReadDirPlus {
 		size = outHeader + int(binary.NativeEndian.Uint32(request[inReadSize:]))
 	}
-	buffer := takeBuffer(size)
-	defer giveBuffer(buffer)
+	buffer := getBuffer(size)
+	defer putBuffer(buffer)
 	out := *buffer
 	n, failure := s.protocol.HandleRequest([][]byte{request}, [][]byte{out})
 	switch {
 	case !send:
 		return nil
 	case !failure.Ok():
-		return s.send(headed(out[:outHeader], request, failure))
+		return s.send(fillHeader(out[:outHeader], request, failure))
 	}
 	return s.send(out[:n])
 }
 
-// headed fills in the header of the answer to a request.
-func headed(answer, request []byte, status fuse.Status) []byte {
+// fillHeader fills in the header of the response to a request.
+func fillHeader(answer, request []byte, status fuse.Status) []byte {
 	binary.NativeEndian.PutUint32(answer, uint32(len(answer)))
 	binary.NativeEndian.PutUint32(answer[outError:], uint32(-status))
 	copy(answer[outUnique:outHeader], request[inUnique:])
 	return answer
 }
 
-// send gives an answer to the kernel, unless it is empty.
+// send writes a response to the kernel, unless the response is empty.
 func (s *server) send(answer []byte) error {
 	for len(answer) > 0 {
 		if _, err := unix.Write(s.dev, answer); !errors.Is(err, unix.EINTR) {
@@ -228,23 +229,24 @@ func (s *server) send(answer []byte) error {
 	return nil
 }
 
-// report logs why an answer was not sent. ENOENT means that the kernel has given the request up.
-func (s *server) report(err error) {
+// logSendError logs why a response was not sent. It ignores ENOENT, which means that the kernel has abandoned
+// the request.
+func (s *server) logSendError(err error) {
 	if err != nil && !errors.Is(err, unix.ENOENT) {
-		s.log.Debug("an answer did not reach the kernel", zap.Error(err))
+		s.log.Debug("failed to send a response to the kernel", zap.Error(err))
 	}
 }
 
-// serve starts a server. It gets the kernel's first message, whose answer is sent only if the mount is new.
+// serve starts a server and passes it the FUSE_INIT message. The response is sent only if the mount is new.
 func (m *Mount) serve(o Options) error {
 	s, err := newServer(m.dev, newFileSystem(o, &m.traffic), o)
 	if err == nil {
-		if err = s.answer(m.init, o.Inherited == nil); err != nil {
+		if err = s.handleRequest(m.init, o.Inherited == nil); err != nil {
 			err = errors.Join(err, s.close())
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("start to serve the mount: %w", err)
+		return fmt.Errorf("start serving the mount: %w", err)
 	}
 	m.served.Go(s.serve)
 	return nil

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// TestAppend: two nodes append lines to one file that both keep open; each line is
-// there once, and whole.
+// TestAppend has two nodes append lines to a file that both keep open, and checks that each line appears
+// exactly once and intact.
 func TestAppend(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	a, b := r.mount(1), r.mount(2)
@@ -49,8 +49,8 @@ func TestAppend(t *testing.T) {
 	}
 }
 
-// TestFull: a full volume says so, harms nothing, and has its space back when
-// files are removed.
+// TestFull checks that a full volume returns ENOSPC, stays consistent, and regains its space when files are
+// removed.
 func TestFull(t *testing.T) {
 	r := newRig(t, memoryLUN(32<<20))
 	a := r.mount(1)
@@ -78,7 +78,7 @@ func TestFull(t *testing.T) {
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("filling up with small files: %v", err)
 	}
-	must(t, r.coord.Relinquish(background)) // a checkpoint still has room
+	must(t, r.coord.Relinquish(background)) // there is still space for a checkpoint
 	r.coordinate()
 	got, err := os.ReadFile(filepath.Join(a.dir, "precious"))
 	must(t, err)

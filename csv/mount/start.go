@@ -10,15 +10,15 @@ import (
 	"quorate/disk"
 )
 
-// Offsets in a request that has a fuse_read_in or a fuse_write_in, which are laid out alike, and the
-// size of fuse_write_out (include/uapi/linux/fuse.h).
+// Offsets in a request with a fuse_read_in or a fuse_write_in, which have the same layout, and the size of
+// fuse_write_out (include/uapi/linux/fuse.h).
 const (
 	inNode, inOffset, inWriteFlags, inOpenFlags, inData = 16, 40 + 8, 40 + 20, 40 + 32, 40 + 40
 	writeOutSize                                        = 8
 )
 
-// start begins a read or a write that is answered from where the SAN's answer arrives. It returns
-// false if a worker must execute the request.
+// start begins a read or write whose response is sent by the goroutine that receives the SAN's response. It
+// returns false if a worker must execute the request.
 func (s *server) start(m message) bool {
 	t, ok := s.transferOf(m)
 	if !ok {
@@ -28,8 +28,8 @@ func (s *server) start(m message) bool {
 	began := time.Now()
 	s.workers.Add(1)
 	started := s.starter.Start(binary.NativeEndian.Uint64((*m.buffer)[inNode:]), t, func(err error) {
-		s.report(s.send(s.answerTo(m, t, began, err)))
-		giveBuffer(m.buffer)
+		s.logSendError(s.send(s.transferResponse(m, t, began, err)))
+		putBuffer(m.buffer)
 		s.workers.Done()
 	})
 	if !started {
@@ -38,8 +38,8 @@ func (s *server) start(m message) bool {
 	return started
 }
 
-// transferOf returns the transfer that is all that a request asks for. The data of a read goes to
-// where a write has it in the request's buffer.
+// transferOf converts a request that is a plain read or write to a transfer. A read stores its data in the
+// request's buffer, at the offset where a write has its payload.
 func (s *server) transferOf(m message) (t disk.Transfer, ok bool) {
 	b := *m.buffer
 	op, size := binary.NativeEndian.Uint32(b[inOpcode:]), int(binary.NativeEndian.Uint32(b[inReadSize:]))
@@ -53,25 +53,25 @@ func (s *server) transferOf(m message) (t disk.Transfer, ok bool) {
 	if m.n != inData+size || binary.NativeEndian.Uint32(b[inOpenFlags:])&(syscall.O_APPEND|syscall.O_SYNC|syscall.O_DSYNC) != 0 {
 		return t, false
 	}
-	// The kernel sets this flag for every process without CAP_FSETID, such as a machine's QEMU.
+	// The kernel sets this flag for every process without CAP_FSETID, such as a VM's QEMU.
 	drops := binary.NativeEndian.Uint32(b[inWriteFlags:])&fuse.WRITE_KILL_SUIDGID != 0
 	return t, !drops || s.starter.LacksSetID(binary.NativeEndian.Uint64(b[inNode:]))
 }
 
-// answerTo counts a transfer that has ended, and makes its answer in the request's buffer.
-func (s *server) answerTo(m message, t disk.Transfer, began time.Time, err error) []byte {
+// transferResponse counts a completed transfer, and builds its response in the request's buffer.
+func (s *server) transferResponse(m message, t disk.Transfer, began time.Time, err error) []byte {
 	out := (*m.buffer)[inData-outHeader:]
 	n := outHeader
 	switch {
 	case err != nil:
 	case t.Write:
-		s.fs.done.writes.add(began, len(t.Data))
+		s.fs.traffic.writes.add(began, len(t.Data))
 		n += writeOutSize
 		clear(out[outHeader:n])
 		binary.NativeEndian.PutUint32(out[outHeader:], uint32(len(t.Data)))
 	default:
-		s.fs.done.reads.add(began, len(t.Data))
+		s.fs.traffic.reads.add(began, len(t.Data))
 		n += len(t.Data)
 	}
-	return headed(out[:n], *m.buffer, status(err))
+	return fillHeader(out[:n], *m.buffer, status(err))
 }

@@ -14,7 +14,7 @@ import (
 	"quorate/disk"
 )
 
-// starter is a disk.Starter that counts, and whose next transfer can fail.
+// starter is a disk.Starter that counts transfers, and can fail the next transfer.
 type starter struct {
 	disk.Device
 	started atomic.Int32
@@ -109,7 +109,7 @@ func TestStartedTransferThatFails(t *testing.T) {
 	}
 }
 
-// A machine's QEMU has no privileges either.
+// A VM's QEMU is unprivileged too.
 func TestWriteWithoutPrivilegesIsStartedUnlessItDropsSetID(t *testing.T) {
 	_, s, f := startingMount(t)
 	for mode, started := range map[os.FileMode]int32{0o777: 2, 0o777 | os.ModeSetuid: 1} {

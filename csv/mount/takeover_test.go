@@ -20,9 +20,8 @@ import (
 // regular is S_IFREG with permissions.
 const regular = 0o100644
 
-// TestTakeover kills the coordinator again and again under writers on two nodes.
-// What was flushed, what was written (the nodes live on), and every name that was
-// acknowledged must be there; nobody sees an error.
+// TestTakeover repeatedly kills the coordinator while two nodes write. All flushed data, all written data
+// (the nodes survive) and every acknowledged name must be present, and no operation may fail.
 func TestTakeover(t *testing.T) {
 	r := newRig(t, memoryLUN(1<<30))
 	nodes := []*node{r.client(1), r.client(2)}
@@ -43,7 +42,7 @@ func TestTakeover(t *testing.T) {
 					return
 				default:
 				}
-				// Interleaved units: neighbours are written by other writers.
+				// The units are interleaved: adjacent units belong to other writers.
 				unit := int64(rnd.IntN(64))*4 + int64(w)
 				p := bytes.Repeat(binary.BigEndian.AppendUint32(nil, uint32(w<<24|n)), 20000/4)
 				must(t, c.Write(shared.Ino, p, unit*20000))
@@ -63,7 +62,7 @@ func TestTakeover(t *testing.T) {
 		})
 	}
 	for range 12 {
-		time.Sleep(40 * time.Millisecond) // how long each coordinator lives
+		time.Sleep(40 * time.Millisecond) // the lifetime of each coordinator
 		r.mu.Lock()
 		old := r.coord
 		r.coord = nil
@@ -113,8 +112,8 @@ func verify(t testing.TB, nodes []*node, ino uint64, results []map[int64][]byte,
 	}
 }
 
-// TestGrace: a new coordinator lets nobody change anything before the nodes that
-// used the volume are back, or evicted.
+// TestGrace checks that a new coordinator allows no changes until all nodes that used the volume have
+// reconnected or been evicted.
 func TestGrace(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	core, said := observer.New(zap.InfoLevel)
@@ -133,7 +132,7 @@ func TestGrace(t *testing.T) {
 	r.coordinate()
 	done := make(chan error, 1)
 	go func() { _, err := a.Create(&csvpb.Create{Dir: 1, Name: []byte("y"), Mode: regular}); done <- err }()
-	must(t, a.Write(i.Ino, make([]byte, 512), 4096)) // whole blocks in place need nobody
+	must(t, a.Write(i.Ino, make([]byte, 512), 4096)) // overwriting whole blocks needs no coordinator
 	waitFor(t, func() bool { return len(r.coord.Status().Sessions) == 1 })
 	if got := r.coord.Status().Awaited; len(got) != 1 || got[0] != 2 {
 		t.Fatalf("awaited: %v", got)
@@ -150,7 +149,7 @@ func TestGrace(t *testing.T) {
 	if err := a.SetLock(csv.Lock{Ino: i.Ino, Type: csv.ReadLock, End: 1, Owner: csv.Owner{Owner: 9}}, false, nil); err == nil {
 		t.Fatal("the lock of node 2 was not claimed again")
 	}
-	// Evicted instead: its lock goes, and it may not come back with its claims.
+	// If the node is evicted instead, its lock is released, and it may not reconnect with its claims.
 	r.mu.Lock()
 	r.cut[2] = true
 	r.mu.Unlock()
@@ -167,7 +166,7 @@ func TestGrace(t *testing.T) {
 	waitFor(t, func() bool { return b.Status().Access == csv.Fenced })
 }
 
-// TestHandover: a planned move of the coordinator loses nothing and is short.
+// TestHandover checks that a planned coordinator move is fast and loses no data.
 func TestHandover(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	a := r.client(1)

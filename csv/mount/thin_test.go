@@ -11,7 +11,7 @@ import (
 	"quorate/csv/volume"
 )
 
-// openSparse creates an open file of that size without data.
+// openSparse creates and opens a sparse file of the given size.
 func openSparse(t *testing.T, n *node, name string, size int64) uint64 {
 	t.Helper()
 	i, err := n.CreateOpen(&csvpb.Create{Dir: 1, Name: []byte(name), Mode: regular})
@@ -21,7 +21,8 @@ func openSparse(t *testing.T, n *node, name string, size int64) uint64 {
 	return i.Ino
 }
 
-// TestSpaceWithinAFileIsReturned writes as cp does for a thin disk: islands of data, each behind the file's end.
+// TestSpaceWithinAFileIsReturned writes as cp does for a thin disk: islands of data, each past the current
+// end of the file.
 func TestSpaceWithinAFileIsReturned(t *testing.T) {
 	islands, data := []int64{1 * mib, 130 * mib, 260 * mib, 390 * mib}, bytes.Repeat([]byte("data"), 32<<10)
 	for name, end := range map[string]func(*rig, *node, uint64){
@@ -65,7 +66,8 @@ func TestSpaceWithinAFileIsReturned(t *testing.T) {
 	}
 }
 
-// TestScatteredWritesTakeOneBlockEach also while the file is open, as the disk of a running VM is.
+// TestScatteredWritesTakeOneBlockEach checks that each scattered write allocates one block, even while the
+// file is open, as a running VM's disk is.
 func TestScatteredWritesTakeOneBlockEach(t *testing.T) {
 	const writes = 200
 	n := newRig(t, memoryLUN(256*mib)).client(1)
@@ -79,7 +81,8 @@ func TestScatteredWritesTakeOneBlockEach(t *testing.T) {
 	}
 }
 
-// TestReservedSpaceBetweenWritesStays: fallocate keeps its space, also if a writer had got it in advance.
+// TestReservedSpaceBetweenWritesStays checks that space reserved by fallocate is kept, even if it was first
+// preallocated for a writer.
 func TestReservedSpaceBetweenWritesStays(t *testing.T) {
 	r := newRig(t, memoryLUN(256*mib))
 	n := r.client(1)
@@ -97,7 +100,8 @@ func TestReservedSpaceBetweenWritesStays(t *testing.T) {
 	waitFor(t, func() bool { return blocksOn(t, other, ino) == volume.Blocks(10*mib) })
 }
 
-// TestHolesNeedNoRequests: once a node has seen the start of a hole, it needs no coordinator to cross or punch it.
+// TestHolesNeedNoRequests checks that once a node has mapped the start of a hole, it can cross or punch the
+// hole without the coordinator.
 func TestHolesNeedNoRequests(t *testing.T) {
 	const size, punchHole = 1 << 40, 3
 	r := newRig(t, memoryLUN(64*mib))

@@ -8,14 +8,15 @@ import (
 	"quorate/csv"
 )
 
-// operations counts those of one kind. Every read and write of a machine passes here, so it locks nothing.
+// operations counts the operations of one kind. It is lock-free, because every read and write of a VM updates
+// it.
 type operations struct {
 	counts [len(csv.LatencyBounds) + 1]atomic.Uint64
 	bytes  atomic.Uint64
 	time   atomic.Int64
 }
 
-// add counts one that has succeeded.
+// add counts a successful operation.
 func (o *operations) add(began time.Time, bytes int) {
 	took := time.Since(began)
 	at, _ := slices.BinarySearch(csv.LatencyBounds[:], took)
@@ -24,7 +25,7 @@ func (o *operations) add(began time.Time, bytes int) {
 	o.time.Add(int64(took))
 }
 
-func (o *operations) now() (out csv.Operations) {
+func (o *operations) snapshot() (out csv.Operations) {
 	for i := range o.counts {
 		out.Counts[i] = o.counts[i].Load()
 	}
@@ -35,7 +36,7 @@ func (o *operations) now() (out csv.Operations) {
 // traffic counts the operations of a mount.
 type traffic struct{ reads, writes, syncs operations }
 
-// Traffic returns what this process has done since it began to serve the mount.
+// Traffic returns the I/O statistics since this process began serving the mount.
 func (m *Mount) Traffic() csv.Traffic {
-	return csv.Traffic{Reads: m.traffic.reads.now(), Writes: m.traffic.writes.now(), Syncs: m.traffic.syncs.now()}
+	return csv.Traffic{Reads: m.traffic.reads.snapshot(), Writes: m.traffic.writes.snapshot(), Syncs: m.traffic.syncs.snapshot()}
 }

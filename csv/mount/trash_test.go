@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// TestWriteToAFullVolumeWaitsForTheTrash plays clusterd on another node, which deletes an entry when nothing is free.
+// TestWriteToAFullVolumeWaitsForTheTrash simulates clusterd on another node, which deletes a trash entry when
+// the volume is full.
 func TestWriteToAFullVolumeWaitsForTheTrash(t *testing.T) {
 	r := newRig(t, memoryLUN(128<<20))
 	writer, janitor := r.mount(2), r.mount(3)
@@ -37,7 +38,8 @@ func TestWriteToAFullVolumeWaitsForTheTrash(t *testing.T) {
 	}
 }
 
-// TestWriteDoesNotWaitForATrashWithoutContent writes the description of an entry, as a deletion on a full volume does.
+// TestWriteDoesNotWaitForATrashWithoutContent writes only the description of a trash entry, as a deletion on
+// a full volume does.
 func TestWriteDoesNotWaitForATrashWithoutContent(t *testing.T) {
 	n := newRig(t, memoryLUN(128<<20)).mount(2)
 	entry := filepath.Join(n.dir, ".trash", "0123abcd")

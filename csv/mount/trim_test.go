@@ -13,8 +13,8 @@ import (
 	"quorate/disk"
 )
 
-// BenchmarkTrim tells what a machine notices of its own trim: how much slower its writes are
-// while the rest of its disk is given back, in pieces of a size, and the longest of them.
+// BenchmarkTrim measures how a VM's trim affects its own writes: their mean and worst latency while the rest
+// of the disk is discarded in pieces of a given size.
 func BenchmarkTrim(b *testing.B) {
 	const size = 256 << 20
 	r := newRig(b, memoryLUN(1<<30))
@@ -23,7 +23,7 @@ func BenchmarkTrim(b *testing.B) {
 	must(b, err)
 	defer unix.Close(fd)
 	fill, p := aligned(1<<20), aligned(4096)
-	// write writes to the first megabyte until done, and tells how long one took.
+	// write writes to the first megabyte until done is signalled, and returns the mean and worst latency.
 	write := func(done <-chan error) (mean, worst time.Duration) {
 		began := time.Now()
 		for i := int64(0); ; i++ {
@@ -67,7 +67,7 @@ func BenchmarkTrim(b *testing.B) {
 	}
 }
 
-// punched is a disk whose space is given back, slowly.
+// punched is a disk with slow hole punching.
 type punched struct {
 	*lun.File
 	began atomic.Int64
@@ -75,12 +75,12 @@ type punched struct {
 
 func (p *punched) Allocate(uint64, uint32, int64, int64) error {
 	p.began.Add(1)
-	time.Sleep(200 * time.Millisecond) // this is the disk's latency
+	time.Sleep(200 * time.Millisecond) // simulated disk latency
 	return nil
 }
 
-// TestNothingIsTrimmedAfterForce: the next node may have the disk when Force returns, and data
-// where space was free.
+// TestNothingIsTrimmedAfterForce checks that no discard takes effect after Force returns, because the next
+// node may then own the disk and write to the free space.
 func TestNothingIsTrimmedAfterForce(t *testing.T) {
 	d := &punched{File: lun.New(disk.NewMemory(512<<20, 512))}
 	f := groupDisk(t, d)

@@ -18,8 +18,8 @@ const (
 	small = 16 * mib
 )
 
-// growing is a file of 2 MiB that node 1 writes, with space for another MiB behind its
-// end, on a LUN that holds something else everywhere.
+// growing is a 2 MiB file that node 1 writes, with another MiB preallocated past its end, on a LUN that is
+// filled with other data.
 type growing struct {
 	*rig
 	a, b *node
@@ -46,7 +46,7 @@ func newGrowing(t *testing.T, size int64, first func(*rig) *node) *growing {
 	return g
 }
 
-// grow writes a MiB at the end.
+// grow appends one MiB.
 func (g *growing) grow(v byte) {
 	g.t.Helper()
 	p := bytes.Repeat([]byte{v}, mib)
@@ -54,8 +54,8 @@ func (g *growing) grow(v byte) {
 	g.want = append(g.want, p...)
 }
 
-// away ends the coordinator; there is none until coordinate.
-func (g *growing) away() {
+// stopCoordinator stops the coordinator. The volume has no coordinator until coordinate is called.
+func (g *growing) stopCoordinator() {
 	g.mu.Lock()
 	old := g.coord
 	g.coord = nil
@@ -63,8 +63,8 @@ func (g *growing) away() {
 	old.Abandon()
 }
 
-// holds tells that a node sees the file as it was written.
-func (g *growing) holds(n *node) {
+// checkContents checks that a node sees the file as it was written.
+func (g *growing) checkContents(n *node) {
 	g.t.Helper()
 	i, err := n.Stat(g.ino)
 	must(g.t, err)
@@ -78,38 +78,38 @@ func (g *growing) holds(n *node) {
 
 func attached(r *rig) *node { return r.client(1) }
 
-// TestGrowingFileWaitsForNobody: where there is space, the end of a file is written
-// without a coordinator; and the next one is told.
-func TestGrowingFileWaitsForNobody(t *testing.T) {
+// TestAppendNeedsNoCoordinator checks that an append to preallocated space works without a coordinator, and
+// is reported to the next coordinator.
+func TestAppendNeedsNoCoordinator(t *testing.T) {
 	g := newGrowing(t, small, attached)
-	g.away()
+	g.stopCoordinator()
 	g.grow(3)
-	g.holds(g.a)
+	g.checkContents(g.a)
 	g.coordinate()
-	g.holds(g.b)
-	g.holds(g.a)
+	g.checkContents(g.b)
+	g.checkContents(g.a)
 }
 
-// TestWhatWasNotSyncedGoesWithItsNode: a file that got longer and was not synced is as it
-// was, and what its blocks held before is not seen when it gets longer again.
-func TestWhatWasNotSyncedGoesWithItsNode(t *testing.T) {
+// TestUnsyncedAppendIsLostWithItsNode checks that an unsynced append is rolled back when its node is lost,
+// and that the blocks' old contents are not exposed when the file grows again.
+func TestUnsyncedAppendIsLostWithItsNode(t *testing.T) {
 	g := newGrowing(t, small, attached)
-	g.away()
+	g.stopCoordinator()
 	before := g.want
 	g.grow(3)
 	g.a.Abort()
 	g.coordinate(1)
 	g.want = before
-	g.holds(g.b)
+	g.checkContents(g.b)
 	must(t, g.b.Write(g.ino, []byte{7}, 3*mib-1))
 	g.want = append(bytes.Clone(before), make([]byte, mib)...)
 	g.want[3*mib-1] = 7
-	g.holds(g.b)
+	g.checkContents(g.b)
 }
 
-// TestWhatIsPromisedOutlivesItsNode: what was synced, by whomever, and what was written
-// to a file before it got another name or its length was changed.
-func TestWhatIsPromisedOutlivesItsNode(t *testing.T) {
+// TestDurableWritesSurviveNodeLoss checks that data survives the loss of its node if any node synced the
+// file, or if the file was renamed or resized after the write.
+func TestDurableWritesSurviveNodeLoss(t *testing.T) {
 	for name, promise := range map[string]func(*growing) error{
 		"synced":               func(g *growing) error { return g.a.Sync(g.ino, true) },
 		"synced by another":    func(g *growing) error { return g.b.Sync(g.ino, true) },
@@ -120,7 +120,7 @@ func TestWhatIsPromisedOutlivesItsNode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newGrowing(t, small, attached)
-			g.away()
+			g.stopCoordinator()
 			g.grow(3)
 			done := make(chan error, 1)
 			go func() { done <- promise(g) }()
@@ -128,15 +128,15 @@ func TestWhatIsPromisedOutlivesItsNode(t *testing.T) {
 			must(t, <-done)
 			g.a.Abort()
 			g.coord.Evict(1)
-			g.holds(g.b)
+			g.checkContents(g.b)
 		})
 	}
 }
 
-// TestNextProcessRecordsWhatWasWritten: what a process had answered and not told when it
-// was killed is there for all, be the coordinator killed with it; and nobody saw the file
-// without it meanwhile.
-func TestNextProcessRecordsWhatWasWritten(t *testing.T) {
+// TestNextProcessRecordsPendingWrites checks that writes that a killed process had acknowledged but not
+// reported are visible to all nodes, even if the coordinator was killed too, and that no node sees the file
+// without them meanwhile.
+func TestNextProcessRecordsPendingWrites(t *testing.T) {
 	for name, both := range map[string]bool{"killed alone": false, "killed with the coordinator": true} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "open")
@@ -153,7 +153,7 @@ func TestNextProcessRecordsWhatWasWritten(t *testing.T) {
 			go func() { _, err := g.b.Stat(g.ino); seen <- err }()
 			g.a.Abort()
 			if both {
-				g.away()
+				g.stopCoordinator()
 				g.coordinate()
 			}
 			must(t, keep.Close())
@@ -170,9 +170,9 @@ func TestNextProcessRecordsWhatWasWritten(t *testing.T) {
 			g.a = g.process(1, g.open("another"), 77, keep, &client.Resumed{
 				Turn: 1, Opens: map[uint64]int{g.ino: 1}, Written: keep.Unrecorded(),
 			})
-			g.holds(g.b)
+			g.checkContents(g.b)
 			must(t, <-seen)
-			g.holds(g.a)
+			g.checkContents(g.a)
 			if left := keep.Unrecorded(); len(left) > 0 {
 				t.Errorf("still not recorded: %+v", left)
 			}
@@ -180,9 +180,9 @@ func TestNextProcessRecordsWhatWasWritten(t *testing.T) {
 	}
 }
 
-// TestTimeThatIsSetIsNotUndone: a file's time is what it was set to, though what was
-// written before was told later.
-func TestTimeThatIsSetIsNotUndone(t *testing.T) {
+// TestSetTimeSurvivesPendingWrites checks that an explicitly set timestamp is kept, even if earlier writes
+// are reported later.
+func TestSetTimeSurvivesPendingWrites(t *testing.T) {
 	g := newGrowing(t, small, attached)
 	g.grow(3)
 	at := time.Date(2001, 2, 3, 4, 5, 6, 7, time.UTC).UnixNano()
@@ -198,7 +198,7 @@ func TestTimeThatIsSetIsNotUndone(t *testing.T) {
 	}
 }
 
-// TestManyNewBlocks: more blocks are written here and there than are told at once.
+// TestManyNewBlocks writes more scattered blocks than fit in one report to the coordinator.
 func TestManyNewBlocks(t *testing.T) {
 	const n = 700
 	g := newGrowing(t, 128*mib, attached)
@@ -206,7 +206,7 @@ func TestManyNewBlocks(t *testing.T) {
 	for k := range int64(n) {
 		must(t, g.a.Write(g.ino, bytes.Repeat([]byte{byte(k)}, 4096), (2*k+1)*volume.BlockSize))
 	}
-	g.away()
+	g.stopCoordinator()
 	g.coordinate()
 	for k := range int64(n) {
 		got, off := make([]byte, 4096), (2*k+1)*volume.BlockSize

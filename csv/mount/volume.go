@@ -6,8 +6,8 @@ import (
 	"quorate/disk"
 )
 
-// Volume is what a mount presents: csv/client. Errors wrap the error number for the kernel; without
-// one it gets EIO.
+// Volume is the file system that a mount presents; csv/client implements it. Errors wrap the errno for the
+// kernel; other errors become EIO.
 type Volume interface {
 	Attributes
 	Names
@@ -16,7 +16,7 @@ type Volume interface {
 	Locks
 }
 
-// Attributes of inodes and of the volume.
+// Attributes accesses the attributes of inodes and of the volume.
 type Attributes interface {
 	Stat(ino uint64) (*csvpb.Inode, error)
 	SetAttr(m *csvpb.SetAttr) (*csvpb.Inode, error)
@@ -27,7 +27,7 @@ type Attributes interface {
 	RemoveXattr(ino uint64, name string) error
 }
 
-// Names in directories.
+// Names accesses directory entries.
 type Names interface {
 	Lookup(dir uint64, name string) (*csvpb.Inode, error)
 	ReadDir(dir uint64) ([]*csvpb.Entry, error)
@@ -37,13 +37,13 @@ type Names interface {
 	Rename(dir uint64, name string, newDir uint64, newName string, flags uint32) error
 }
 
-// LookAhead is for a Volume that requests names from elsewhere: it gets the names that will be
-// looked up next.
+// LookAhead is an optional interface for a Volume with remote lookups. It receives the entries that will be
+// looked up next, so that it can prefetch them.
 type LookAhead interface {
 	LookAhead(dir uint64, entries []*csvpb.Entry)
 }
 
-// Data of files. A Write at a negative offset is at the end.
+// Data accesses file contents. A Write at a negative offset appends.
 type Data interface {
 	Read(ino uint64, p []byte, off int64) (int, error)
 	Write(ino uint64, p []byte, off int64) error
@@ -52,22 +52,23 @@ type Data interface {
 	Allocate(ino uint64, mode uint32, off, n int64) error
 }
 
-// Starter is for a Volume whose usual reads and writes need no goroutine that waits for them.
+// Starter is an optional interface for a Volume that can do ordinary reads and writes asynchronously, without
+// a waiting goroutine.
 type Starter interface {
-	// Start is that of a disk.Starter, for a file. It never starts a read beyond the file's end.
+	// Start is like disk.Starter.Start, but for a file. It never starts a read beyond the end of the file.
 	Start(ino uint64, t disk.Transfer, done func(error)) bool
-	// LacksSetID tells whether a file is known to have neither the set-user-ID nor the set-group-ID bit.
+	// LacksSetID reports whether a file is known to have neither the set-user-ID nor the set-group-ID bit.
 	LacksSetID(ino uint64) bool
 }
 
-// Handles are files in use.
+// Handles opens and releases files.
 type Handles interface {
 	Open(ino uint64) error
 	CreateOpen(m *csvpb.Create) (*csvpb.Inode, error)
 	Release(ino uint64) error
 }
 
-// Locks on files, over all nodes.
+// Locks manages cluster-wide file locks.
 type Locks interface {
 	SetLock(l csv.Lock, wait bool, stop <-chan struct{}) error
 	TestLock(l csv.Lock) (held csv.Lock, conflict bool, err error)

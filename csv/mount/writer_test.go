@@ -14,20 +14,20 @@ import (
 	"quorate/csv/volume"
 )
 
-// content is what a file should hold: what was durable when it was synced last, and
-// what was written since, oldest first.
+// content is the expected content of a file: the data as of the last sync, and the writes since then, oldest
+// first.
 type content struct {
 	base  []byte
 	later []patch
-	// solid are the blocks of the volume that were written and are recorded: what is
-	// written there is there, whoever dies. touched are those written since.
+	// solid is the set of blocks that were written and recorded, so that overwrites of them survive the loss
+	// of a node. touched is the set of blocks written since.
 	solid, touched blocks
 }
 
 // blocks is a set of the first blocks of a file.
 type blocks uint64
 
-// blocksOf are those that [lo, hi) touches.
+// blocksOf returns the blocks that [lo, hi) touches.
 func blocksOf(lo, hi int64) (b blocks) {
 	for n := lo / volume.BlockSize; n*volume.BlockSize < hi; n++ {
 		b |= 1 << n
@@ -35,24 +35,24 @@ func blocksOf(lo, hi int64) (b blocks) {
 	return b
 }
 
-// within are those that lie within [lo, hi) whole.
+// within returns the blocks that are entirely within [lo, hi).
 func within(lo, hi int64) blocks {
 	return blocksOf((lo+volume.BlockSize-1)/volume.BlockSize*volume.BlockSize, hi/volume.BlockSize*volume.BlockSize)
 }
 
-// recorded is c when the coordinator has been told.
+// recorded returns c as it is once the coordinator has recorded its writes.
 func (c content) recorded() content {
 	c.solid, c.touched = c.solid|c.touched, 0
 	return c
 }
 
-// loss is what has died since something was written.
+// loss describes which components have crashed since a write.
 type loss int
 
 const (
-	nothing  loss = iota // or a coordinator, or a process for which another goes on
-	theNode              // that wrote it
-	allPower             // and the LUN's cache
+	nothing  loss = iota // at most a coordinator, or a process that has a successor
+	theNode              // the node that did the write
+	allPower             // all nodes and the LUN's cache
 )
 
 type patch struct {
@@ -60,7 +60,7 @@ type patch struct {
 	data []byte
 }
 
-// latest is the file as it reads while nobody loses power.
+// latest returns the file's contents if there was no power loss.
 func (c content) latest() []byte {
 	b := slices.Clone(c.base)
 	for _, p := range c.later {
@@ -72,7 +72,7 @@ func (c content) latest() []byte {
 	return b
 }
 
-// resized is the file with another length, which is durable at once.
+// resized returns the file with a new length. A resize is durable immediately.
 func (c content) resized(size int64) content {
 	fit := func(b []byte) []byte {
 		b = b[:min(size, int64(len(b)))]
@@ -88,24 +88,23 @@ func (c content) resized(size int64) content {
 	return out
 }
 
-// writer does random things in a directory of its own, one at a time, and knows what
-// must be there.
+// writer runs random operations in its own directory, one at a time, and tracks the expected contents.
 type writer struct {
 	n     int
 	rnd   *rand.Rand
 	files map[string]content
 	count int
 
-	// pending is what was under way when the writer's node died.
+	// pending is the operation that was in progress when the writer's node crashed.
 	pending pending
 }
 
-// pending is an operation of which some may have been done.
+// pending is an operation that may have been partly executed.
 type pending struct {
 	path  string
-	data  patch              // bytes that may be there
-	sizes [2]int64           // between which the file's length may be
-	names map[string]content // the files, if it was done; nil: names do not change
+	data  patch              // bytes that may have been written
+	sizes [2]int64           // the minimum and maximum file length
+	names map[string]content // the files if the operation completed; nil if it changes no names
 }
 
 func newWriter(n int, seed uint64) *writer {
@@ -114,7 +113,7 @@ func newWriter(n int, seed uint64) *writer {
 
 func (w *writer) dir() string { return fmt.Sprintf("w%d", w.n) }
 
-// run works until stop is closed or the client ends.
+// run executes operations until stop is closed or the client stops.
 func (w *writer) run(t testing.TB, c *node, stop <-chan struct{}) {
 	dir, err := c.Lookup(1, w.dir())
 	if errors.Is(err, syscall.ENOENT) {
@@ -135,10 +134,10 @@ func (w *writer) run(t testing.TB, c *node, stop <-chan struct{}) {
 	}
 }
 
-// maxFile is how long the files get, in bytes.
+// maxFile is the maximum file size, in bytes.
 const maxFile = 300_000
 
-// step does one thing. What it may leave half done is noted before.
+// step runs one operation. It first records the operation as pending, since a crash may interrupt it.
 func (w *writer) step(c *node, dir uint64) error {
 	name := fmt.Sprint("f", w.rnd.IntN(3))
 	old, is := w.files[name]
@@ -222,7 +221,7 @@ func (w *writer) punch(c *node, ino uint64, name string, old content) error {
 	if err := c.Allocate(ino, keepSizePunchHole, off, size); err != nil {
 		return err
 	}
-	now := old.latest() // durable, but for what was not synced around it
+	now := old.latest() // durable, except for unsynced data around the hole
 	old = old.recorded()
 	next := content{base: slices.Clone(old.base), solid: old.solid &^ within(off, off+size)}
 	for _, p := range old.later {
@@ -234,7 +233,7 @@ func (w *writer) punch(c *node, ino uint64, name string, old content) error {
 	return nil
 }
 
-// cutOut is p without [lo, hi).
+// cutOut returns p without the range [lo, hi).
 func cutOut(p patch, lo, hi int64) (out []patch) {
 	end := p.off + int64(len(p.data))
 	if p.off < lo {
@@ -263,8 +262,8 @@ func (w *writer) rename(c *node, dir uint64, name string) error {
 	return nil
 }
 
-// verify compares what is there with what may be, and goes on from there. c is a
-// client that reads.
+// verify checks that the files are in an allowed state, and adopts that state as the new model. It reads
+// through the client c.
 func (w *writer) verify(t testing.TB, c *node, lost loss) {
 	t.Helper()
 	got := w.read(t, c)
@@ -302,7 +301,7 @@ func (w *writer) read(t testing.TB, c *node) map[string][]byte {
 	return got
 }
 
-// differs says what is not as it may be, "" where nothing is.
+// differs describes how got deviates from the allowed states, or returns "" if it does not.
 func (w *writer) differs(got map[string][]byte, want map[string]content, lost loss) string {
 	for name := range got {
 		if _, ok := want[name]; !ok {
@@ -318,21 +317,21 @@ func (w *writer) differs(got map[string][]byte, want map[string]content, lost lo
 		if w.pending.path == name {
 			may = w.pending
 		}
-		if why := c.allows(b, may, lost); why != "" {
+		if why := c.mismatch(b, may, lost); why != "" {
 			return name + ": " + why
 		}
 	}
 	return ""
 }
 
-// allows says why b cannot be the file, "" where it can.
-func (c content) allows(b []byte, may pending, lost loss) string {
+// mismatch explains why b is not an allowed content of the file, or returns "" if it is allowed.
+func (c content) mismatch(b []byte, may pending, lost loss) string {
 	now := c.latest()
 	lo, hi := int64(len(now)), int64(len(now))
 	if may.path != "" {
 		lo, hi = may.sizes[0], may.sizes[1]
 	}
-	if lost != nothing { // that it got longer since may be lost
+	if lost != nothing { // appends since the last sync may be lost
 		lo = min(lo, int64(len(c.base)))
 	}
 	if n := int64(len(b)); n < lo || n > hi {

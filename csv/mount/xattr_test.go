@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attribute reads one.
+// attribute reads one extended attribute.
 func attribute(t *testing.T, path, name string) (string, error) {
 	t.Helper()
 	b := make([]byte, 64<<10)
@@ -25,7 +25,7 @@ func attribute(t *testing.T, path, name string) (string, error) {
 	return string(b[:n]), nil
 }
 
-// attributes lists their names.
+// attributes lists the names of a file's extended attributes.
 func attributes(t *testing.T, path string) []string {
 	t.Helper()
 	b := make([]byte, 64<<10)
@@ -34,8 +34,8 @@ func attributes(t *testing.T, path string) []string {
 	return strings.FieldsFunc(string(b[:n]), func(r rune) bool { return r == 0 })
 }
 
-// TestXattrs: attributes that one node sets are seen by the other at once, and by the
-// next coordinator; what is not kept is refused.
+// TestXattrs checks that extended attributes set by one node are immediately visible to the other node and to
+// the next coordinator, and that unsupported attributes are rejected.
 func TestXattrs(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	a, b := r.mount(1), r.mount(2)
@@ -73,7 +73,7 @@ func TestXattrs(t *testing.T) {
 		"too large":            {unix.Lsetxattr(there, "user.b", make([]byte, 16<<10+1), 0), unix.ERANGE},
 		"capabilities":         {unix.Lsetxattr(there, "security.capability", make([]byte, 20), 0), unix.EOPNOTSUPP},
 	} {
-		if c.got == nil || !errors.Is(c.got, c.want) && what != "capabilities" { // those the kernel looks at itself
+		if c.got == nil || !errors.Is(c.got, c.want) && what != "capabilities" { // the kernel validates capabilities itself
 			t.Errorf("%s: %v, want %v", what, c.got, c.want)
 		}
 	}
@@ -92,7 +92,7 @@ func TestXattrs(t *testing.T) {
 	}
 }
 
-// TestNamesAreBytes: a name, and what a symbolic link points to, need not be UTF-8.
+// TestNamesAreBytes checks that file names and symbolic link targets need not be UTF-8.
 func TestNamesAreBytes(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	a, b := r.mount(1), r.mount(2)
@@ -101,7 +101,7 @@ func TestNamesAreBytes(t *testing.T) {
 	must(t, os.Rename(filepath.Join(b.dir, name), filepath.Join(b.dir, to)))
 	must(t, os.Symlink(to, filepath.Join(b.dir, "link")))
 	if got, err := os.ReadFile(filepath.Join(a.dir, "link")); err != nil || string(got) != "data" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("ReadFile through the link = %q, %v; want \"data\"", got, err)
 	}
 	es, err := os.ReadDir(a.dir)
 	must(t, err)
@@ -111,12 +111,12 @@ func TestNamesAreBytes(t *testing.T) {
 	must(t, os.Remove(filepath.Join(a.dir, to)))
 }
 
-// TestPrivilegesEndWithAWrite: what another user writes to no longer runs as its owner or
-// group, on any node.
-func TestPrivilegesEndWithAWrite(t *testing.T) {
+// TestWriteClearsSetID checks that a write by another user clears the set-user-ID and set-group-ID bits on
+// all nodes.
+func TestWriteClearsSetID(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	a, b := r.mount(1), r.mount(2)
-	for _, dir := range []string{r.base, filepath.Dir(r.base)} { // for the other user
+	for _, dir := range []string{r.base, filepath.Dir(r.base)} { // make the path accessible to the other user
 		must(t, unix.Chmod(dir, 0o755))
 	}
 	path := filepath.Join(a.dir, "x")
@@ -136,12 +136,12 @@ func TestPrivilegesEndWithAWrite(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != strings.Repeat("more\n", 4) {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("ReadFile = %q, %v; want 4 appended lines", got, err)
 	}
 }
 
-// TestMapped: a file can be mapped to be read, with what another node wrote before; a
-// mapping by which writers share memory is refused.
+// TestMapped checks that a private mapping shows another node's earlier writes, and that a shared mapping is
+// rejected.
 func TestMapped(t *testing.T) {
 	r := newRig(t, memoryLUN(64<<20))
 	a, b := r.mount(1), r.mount(2)
@@ -164,11 +164,11 @@ func TestMapped(t *testing.T) {
 		must(t, f.Close())
 	}
 	must(t, os.WriteFile(filepath.Join(b.dir, "program"), readAll(t, "/bin/true"), 0o755))
-	run(t, "sh", "-c", filepath.Join(a.dir, "program")) // not by this process, which serves it
+	run(t, "sh", "-c", filepath.Join(a.dir, "program")) // use a shell, because this process serves the mount
 }
 
-// viaKernel copies a mapping within a system call. A page fault in Go's own code would hold
-// up the collector of garbage, and with it the server of the mount, which is this process.
+// viaKernel copies a mapping inside a system call. A page fault in Go code would block the garbage collector,
+// and with it this process, which serves the mount.
 func viaKernel(t *testing.T, mapping []byte) []byte {
 	t.Helper()
 	fd, err := unix.MemfdCreate("mapped", unix.MFD_CLOEXEC)

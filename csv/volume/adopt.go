@@ -7,8 +7,8 @@ import (
 	"quorate/disk"
 )
 
-// Inspect reads an unused volume with its journal, and writes nothing. The result is for Check
-// without repair, and for reading.
+// Inspect loads a volume that is not in use, including its journal, without writing. The result supports
+// reads, and Check without repair.
 func Inspect(ctx context.Context, dev disk.Device) (*Volume, error) {
 	l, err := ReadLabel(ctx, dev)
 	if err != nil {
@@ -21,21 +21,21 @@ func Inspect(ctx context.Context, dev disk.Device) (*Volume, error) {
 	return v, nil
 }
 
-// AdoptOptions say to which cluster a volume will belong.
+// AdoptOptions specify the cluster that a volume will belong to.
 type AdoptOptions struct {
 	// Name is the new name.
 	Name, Cluster string
-	// Force also takes a volume of another cluster.
+	// Force allows adopting a volume that belongs to another cluster.
 	Force bool
 }
 
-// Adopt assigns an unused volume, with all its contents, to another cluster, or again to its own.
-// It removes the list of nodes that used it. The next coordinator needs an epoch above the returned
-// one. It returns ErrForeign for another cluster's volume if Force is not set. After a crash, the
-// volume has either the old or the new name, and can be adopted again.
+// Adopt assigns a volume that is not in use, with all its contents, to another cluster or again to its own.
+// It clears the volume's session list. The next coordinator needs an epoch above the returned one. Adopt
+// returns ErrForeign for another cluster's volume unless Force is set. After a crash, the volume has either
+// the old or the new name, and can be adopted again.
 func Adopt(ctx context.Context, dev disk.Device, o AdoptOptions) (Label, uint64, error) {
 	if o.Name == "" || len(o.Name) > maxText || len(o.Cluster) > maxText {
-		return Label{}, 0, fmt.Errorf("add the existing volume on %s: its name %q must have 1 to %d bytes, the cluster's at most as many", dev.Info().URL, o.Name, maxText)
+		return Label{}, 0, fmt.Errorf("add the existing volume on %s: its name %q must be 1 to %d bytes long, and the cluster name must not exceed that limit", dev.Info().URL, o.Name, maxText)
 	}
 	v, err := Inspect(ctx, dev)
 	if err != nil {
@@ -59,7 +59,7 @@ func Adopt(ctx context.Context, dev disk.Device, o AdoptOptions) (Label, uint64,
 	next := v.label
 	next.Name, next.Cluster = o.Name, o.Cluster
 	if at := tailOffset(dev.Info().Size); at >= next.Size {
-		// The LUN has grown, and if the first copy is incomplete, the one at the end is used.
+		// The LUN has grown. Write a label at its new end, which is the fallback if the first copy is torn.
 		if err := dev.WriteAt(ctx, next.encode(), at); err != nil {
 			return Label{}, 0, fmt.Errorf("add the existing volume %q: %w", v.label.Name, err)
 		}

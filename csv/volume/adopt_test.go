@@ -8,9 +8,8 @@ import (
 	"quorate/disk"
 )
 
-// TestCrashWhileAdopting loses power between any two I/Os: the volume holds what it
-// held, under its old name or the new, and can be adopted then. It was left with a node
-// that uses it, which is forgotten.
+// TestCrashWhileAdopting cuts the power between any two I/Os. The volume must keep its contents under either
+// the old or the new name, and be adoptable again. A leftover session must be dropped.
 func TestCrashWhileAdopting(t *testing.T) {
 	to := AdoptOptions{Name: "Archive", Cluster: "d", Force: true}
 	for seed := range uint64(4) {
@@ -42,7 +41,7 @@ func TestCrashWhileAdopting(t *testing.T) {
 			}
 			_, _, err = Adopt(background, &fuse{Device: dev, left: left}, to)
 			if done = err == nil; !done && !errors.Is(err, errPower) {
-				t.Fatal(err)
+				t.Fatalf("Adopt = %v, want nil or the injected power loss", err)
 			}
 			if dev, err = dev.Crash(background); err != nil {
 				t.Fatal(err)
@@ -65,7 +64,7 @@ func adopted(t *testing.T, dev disk.Device, m model, to AdoptOptions) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sound(t, seen)
+	checkClean(t, seen)
 	v, err := Open(background, dev, epoch+1)
 	if err != nil {
 		t.Fatal(err)
@@ -78,9 +77,9 @@ func adopted(t *testing.T, dev disk.Device, m model, to AdoptOptions) {
 		t.Fatal(err)
 	}
 	if !same(got, m) {
-		t.Fatal(differ(got, m))
+		t.Fatalf("the adopted volume differs from the model: %s", differ(got, m))
 	}
-	sound(t, v)
+	checkClean(t, v)
 }
 
 // TestInspectWritesNothing looks at a volume whose journal was not replayed.
@@ -96,7 +95,7 @@ func TestInspectWritesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sound(t, seen)
+	checkClean(t, seen)
 	if _, err := seen.Lookup(RootIno, "late"); err != nil {
 		t.Errorf("what is in the journal: %v", err)
 	}

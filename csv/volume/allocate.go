@@ -7,21 +7,22 @@ import (
 	"syscall"
 )
 
-// How much space a writer gets beyond the blocks that it writes.
+// Preallocation: how much space a writer gets beyond the blocks that it writes.
 const (
-	// maxAhead limits the blocks behind the end of a growing file, and aheadShare their part of the free space.
+	// maxAhead limits the blocks preallocated past the end of a growing file. They are also limited to
+	// 1/aheadShare of the free space.
 	maxAhead   = (64 << 20) / BlockSize
 	aheadShare = 16
 	// chunk is an aligned range of a file, in blocks, that is kept contiguous on the LUN where possible.
 	chunk = (1 << 20) / BlockSize
-	// denseChunk is the number of blocks with space from which a chunk is filled at once.
+	// denseChunk is the number of allocated blocks at which the rest of a chunk is allocated too.
 	denseChunk = chunk / 4
 )
 
-// Allocate gives space to every hole in [from, to) of a file's blocks. The space reads as zeros until
-// Commit. With ahead, it is for a writer: it is provisional, and there may be more of it for the next
-// writes. Without, the whole range is reserved, as fallocate(2) promises. If the volume fills up,
-// the file keeps what it got, and the error is ENOSPC.
+// Allocate allocates space for every hole in the blocks [from, to) of a file. The space reads as zeros until
+// Commit. If ahead is set, the space is for a writer: it is provisional, and more may be preallocated for the
+// next writes. Otherwise the whole range is reserved, as fallocate(2) guarantees. If the volume fills up, the
+// file keeps the space allocated so far, and the error is ENOSPC.
 func (v *Volume) Allocate(ino, from, to uint64, ahead bool) (Inode, error) {
 	i, err := v.regular(ino)
 	if err != nil {
@@ -36,29 +37,30 @@ func (v *Volume) Allocate(ino, from, to uint64, ahead bool) (Inode, error) {
 	v.space.kept = v.kept()
 	for _, e := range v.overlapping(ino, from, to) {
 		e = e.cut(from, to)
-		if err := v.fill(&i, from, e.File, ahead); err != nil {
+		if err := v.fillHole(&i, from, e.File, ahead); err != nil {
 			return i, err
 		}
 		if from = e.end(); e.provisional && !ahead {
 			e.provisional = false
 			v.replace(ino, e.File, e.end(), []Extent{e})
-			v.end()
+			v.endOp()
 		}
 	}
-	err = v.fill(&i, from, to, ahead)
+	err = v.fillHole(&i, from, to, ahead)
 	return i, err
 }
 
-// fill gives space to the hole [from, to). Each extent is an operation of its own, so that a record holds it.
-func (v *Volume) fill(i *Inode, from, to uint64, provisional bool) error {
+// fillHole allocates space for the hole [from, to). Each extent is a separate operation, so that it fits in a
+// journal record.
+func (v *Volume) fillHole(i *Inode, from, to uint64, provisional bool) error {
 	for from < to {
-		goal, firstInChunk := v.goal(*i, from)
+		goal, firstInChunk := v.preferredBlock(*i, from)
 		hint := v.space.hint
 		r, err := v.space.allocData(min(to-from, 1<<32-1), goal)
 		if err != nil {
 			return fmt.Errorf("allocate for inode %d: %w", i.Ino, err)
 		}
-		if firstInChunk { // others take the chunk's remaining blocks only when the search comes round again
+		if firstInChunk { // other files take the chunk's remaining blocks only after the search wraps around
 			v.space.hint = min(v.space.hint+chunk-(from+r.n-1)%chunk-1, v.space.total)
 		} else if r.block == goal {
 			v.space.hint = max(hint, v.space.hint)
@@ -66,15 +68,16 @@ func (v *Volume) fill(i *Inode, from, to uint64, provisional bool) error {
 		v.replace(i.Ino, from, from+r.n, []Extent{{File: from, N: uint32(r.n), Phys: r.block, provisional: provisional}})
 		i.Blocks += r.n
 		v.putInode(*i)
-		v.end()
+		v.endOp()
 		from += r.n
 	}
 	return nil
 }
 
-// goal returns the best place on the LUN for a block of a file: the one that makes it contiguous with its
-// chunk or with the block before it. So a chunk that is written in any order becomes one extent.
-func (v *Volume) goal(i Inode, block uint64) (phys uint64, firstInChunk bool) {
+// preferredBlock returns the best location on the LUN for a block of a file: the one that is contiguous with
+// the block's chunk or with the preceding block. A chunk thus becomes one extent, in whatever order it is
+// written.
+func (v *Volume) preferredBlock(i Inode, block uint64) (phys uint64, firstInChunk bool) {
 	ino, size := i.Ino, Blocks(i.Size)
 	start := block / chunk * chunk
 	neighbors := v.overlapping(ino, start, start+chunk)
@@ -92,8 +95,8 @@ func (v *Volume) goal(i Inode, block uint64) (phys uint64, firstInChunk bool) {
 	return v.space.hint + block - start, true
 }
 
-// widen adds space for the next writes to a range. A sequential writer gets as much as it has directly
-// before the range; a scattered write gets nothing, unless its chunk is well filled.
+// widen extends a range to preallocate space for the next writes. A sequential writer gets as many extra
+// blocks as are allocated directly before the range. A scattered write gets none, unless its chunk is dense.
 func (v *Volume) widen(i Inode, from, to uint64) (uint64, uint64) {
 	end := Blocks(i.Size)
 	if to > end {
@@ -111,7 +114,7 @@ func (v *Volume) widen(i Inode, from, to uint64) (uint64, uint64) {
 	return from, min(to+v.allocatedBefore(i.Ino, from, chunk), chunkEnd)
 }
 
-// allocatedBefore counts the blocks with space directly before a block, up to limit.
+// allocatedBefore counts the allocated blocks directly before a block, up to limit.
 func (v *Volume) allocatedBefore(ino, block, limit uint64) uint64 {
 	first, start := block-min(block, limit), block
 	es := v.overlapping(ino, first, block)
@@ -144,14 +147,15 @@ func (v *Volume) Provisionals() map[uint64]Provisional {
 	return found
 }
 
-// MayHaveProvisional is false if a range of a file has no provisional space. It looks at a limited number of extents.
+// MayHaveProvisional reports whether a range of a file may have provisional space. It inspects a limited
+// number of extents, so only false is certain.
 func (v *Volume) MayHaveProvisional(ino uint64, p Provisional) bool {
 	es := v.firstOverlapping(ino, p.From, p.To, stepExtents)
 	return len(es) == stepExtents || slices.ContainsFunc(es, func(e Extent) bool { return e.provisional })
 }
 
-// FreeProvisional frees the provisional extents that touch a range of a file, in steps: it is called with
-// the rest until that is empty. Nobody may use the file's extents meanwhile.
+// FreeProvisional frees the provisional extents that overlap a range of a file. It works in steps: call it
+// again with rest until rest is empty. No node may use the file's extents meanwhile.
 func (v *Volume) FreeProvisional(ino uint64, p Provisional) (rest Provisional, err error) {
 	i, err := v.regular(ino)
 	if err != nil {
@@ -168,7 +172,7 @@ func (v *Volume) FreeProvisional(ino uint64, p Provisional) (rest Provisional, e
 	if freed > 0 {
 		i.Blocks -= freed
 		v.putInode(i)
-		v.end()
+		v.endOp()
 	}
 	if len(es) == v.stepLimit() && es[len(es)-1].end() < p.To {
 		rest = Provisional{From: es[len(es)-1].end(), To: p.To}

@@ -9,7 +9,7 @@ import (
 	"quorate/disk"
 )
 
-// sparseFile returns a new volume with a file of that many blocks without space.
+// sparseFile returns a new volume with a sparse file of the given number of blocks.
 func sparseFile(t *testing.T, blocks int64) (*Volume, uint64) {
 	t.Helper()
 	dev := disk.NewMemory(1<<30, 512).Nexus("node")

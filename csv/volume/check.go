@@ -10,11 +10,11 @@ import (
 	"syscall"
 )
 
-// Finding is one error of a volume.
+// Finding is one error that Check found.
 type Finding struct {
 	// What describes the error for an operator.
 	What string
-	// Mended tells whether it was repaired.
+	// Mended reports whether the error was repaired.
 	Mended bool
 }
 
@@ -27,17 +27,17 @@ type Checked struct {
 // maxFindings limits how many errors a check lists.
 const maxFindings = 1000
 
-// Check compares all of the volume's metadata with itself, and every metadata block on the LUN with
-// its checksum. With repair it rewrites damaged copies of the label and the roots, and corrects
-// counters that follow from other data: the names and the blocks of an inode. Other errors need a
-// backup. It also checks changes that are not durable yet. The caller makes repairs durable (Sync),
-// and lets nobody use the volume meanwhile.
+// Check verifies that the volume's metadata is consistent, and that every metadata block on the LUN matches
+// its checksum. With repair, it rewrites damaged copies of the label and the roots, and corrects an inode's
+// link and block counts. Other errors require a restore from backup. Changes that are not durable yet are
+// checked too. The caller must make repairs durable (Sync), and prevent any other use of the volume
+// meanwhile.
 func (v *Volume) Check(ctx context.Context, repair bool) (Checked, error) {
 	c := &checker{v: v, repair: repair, inodes: map[uint64]Inode{}, names: map[uint64]uint32{}, blocks: map[uint64]uint64{}, xattrs: map[uint64]bool{}}
 	c.collect()
 	c.compare()
-	v.end()
-	if err := c.copies(ctx); err != nil {
+	v.endOp()
+	if err := c.checkOnDisk(ctx); err != nil {
 		return c.Checked, fmt.Errorf("check volume %q: %w", v.label.Name, err)
 	}
 	return c.Checked, nil
@@ -49,13 +49,13 @@ type checker struct {
 	repair bool
 
 	inodes  map[uint64]Inode
-	names   map[uint64]uint32 // entries that name an inode; for directories also those of their children
+	names   map[uint64]uint32 // link counts by inode; for a directory, this includes the ".." of its subdirectories
 	blocks  map[uint64]uint64 // allocated, by inode
 	orphans map[uint64]bool
 	xattrs  map[uint64]bool // inodes with attributes
 }
 
-func (c *checker) found(mended bool, format string, a ...any) {
+func (c *checker) addFinding(mended bool, format string, a ...any) {
 	if len(c.Findings) < maxFindings {
 		c.Findings = append(c.Findings, Finding{What: fmt.Sprintf(format, a...), Mended: mended})
 	}
@@ -71,10 +71,10 @@ type dirent struct {
 // collect reads the whole tree once.
 func (c *checker) collect() {
 	c.orphans = map[uint64]bool{}
-	c.names[RootIno] = 1 // no entry names it
+	c.names[RootIno] = 1 // no directory entry refers to the root
 	var entries []dirent
 	used := newSpace(c.v.label)
-	last := uint64(0) // where the last extent of the inode before ended
+	last := uint64(0) // the end of the previous extent
 	lastIno := uint64(0)
 	c.v.tree.ascend("", func(k string, val []byte) bool {
 		switch {
@@ -82,14 +82,14 @@ func (c *checker) collect() {
 			ino, ok := keyNum(k, 0)
 			i, err := decodeInode(ino, val)
 			if !ok || err != nil {
-				c.found(false, "the inode of key %q cannot be read", k)
+				c.addFinding(false, "the inode of key %q cannot be read", k)
 				break
 			}
 			c.inodes[ino] = i
 		case strings.HasPrefix(k, prefixDirent):
 			dir, ok := keyNum(k, 0)
 			if !ok || len(val) != 12 {
-				c.found(false, "the directory entry of key %q cannot be read", k)
+				c.addFinding(false, "the directory entry of key %q cannot be read", k)
 				break
 			}
 			entries = append(entries, dirent{dir, binary.LittleEndian.Uint64(val), k[9:], binary.LittleEndian.Uint32(val[8:])})
@@ -99,7 +99,7 @@ func (c *checker) collect() {
 			}
 		case strings.HasPrefix(k, prefixXattr):
 			if err := c.xattr(k, val); err != nil {
-				c.found(false, "the attribute of key %q: %v", k, err)
+				c.addFinding(false, "the attribute of key %q: %v", k, err)
 			}
 		case strings.HasPrefix(k, prefixExtent):
 			c.Extents++
@@ -108,11 +108,11 @@ func (c *checker) collect() {
 				err = used.take(run{e.Phys, uint64(e.N)})
 			}
 			if err != nil {
-				c.found(false, "extent at block %d of inode %d: %v", e.File, ino, err)
+				c.addFinding(false, "extent at block %d of inode %d: %v", e.File, ino, err)
 				break
 			}
 			if ino == lastIno && e.File < last {
-				c.found(false, "extents of inode %d overlap at block %d", ino, e.File)
+				c.addFinding(false, "extents of inode %d overlap at block %d", ino, e.File)
 			}
 			lastIno, last = ino, e.end()
 			c.blocks[ino] += uint64(e.N)
@@ -122,27 +122,27 @@ func (c *checker) collect() {
 	for _, l := range c.v.tree.leaves {
 		if l.block != 0 {
 			if err := used.take(run{l.block, 1}); err != nil {
-				c.found(false, "metadata: %v", err)
+				c.addFinding(false, "metadata: %v", err)
 			}
 		}
 	}
 	for _, e := range entries {
-		c.entry(e)
+		c.checkEntry(e)
 	}
 }
 
-// entry compares a directory entry with the inodes that it joins, and counts it.
-func (c *checker) entry(e dirent) {
+// checkEntry checks a directory entry against its parent and child inodes, and counts the link.
+func (c *checker) checkEntry(e dirent) {
 	child, ok := c.inodes[e.ino]
 	switch parent, is := c.inodes[e.dir]; {
 	case !is || !parent.IsDir():
-		c.found(false, "%q is an entry of inode %d, which is not a directory", e.name, e.dir)
+		c.addFinding(false, "%q is an entry of inode %d, which is not a directory", e.name, e.dir)
 	case !ok:
-		c.found(false, "%q in directory %d refers to inode %d, which does not exist", e.name, e.dir, e.ino)
+		c.addFinding(false, "%q in directory %d refers to inode %d, which does not exist", e.name, e.dir, e.ino)
 	case child.Mode&syscall.S_IFMT != e.kind:
-		c.found(false, "%q in directory %d has another type than its inode %d", e.name, e.dir, e.ino)
+		c.addFinding(false, "%q in directory %d has a different type than its inode %d", e.name, e.dir, e.ino)
 	case child.IsDir() && child.Parent != e.dir:
-		c.found(false, "%q is in directory %d, but its parent is recorded as %d", e.name, e.dir, child.Parent)
+		c.addFinding(false, "%q is in directory %d, but its parent is recorded as %d", e.name, e.dir, child.Parent)
 	}
 	c.names[e.ino]++
 	if e.kind == syscall.S_IFDIR {
@@ -150,7 +150,7 @@ func (c *checker) entry(e dirent) {
 	}
 }
 
-// xattr looks at an extended attribute.
+// xattr checks an extended attribute.
 func (c *checker) xattr(k string, val []byte) error {
 	ino, ok := keyNum(k, 0)
 	if !ok {
@@ -160,10 +160,10 @@ func (c *checker) xattr(k string, val []byte) error {
 	return checkXattr(k[len(key(prefixXattr, ino)):], val, 0)
 }
 
-// compare checks each inode against what the others say of it.
+// compare checks each inode against the collected entries, extents and attributes.
 func (c *checker) compare() {
 	if root, ok := c.inodes[RootIno]; !ok || !root.IsDir() {
-		c.found(false, "there is no root directory")
+		c.addFinding(false, "there is no root directory")
 	}
 	for _, ino := range slices.Sorted(maps.Keys(c.inodes)) {
 		i := c.inodes[ino]
@@ -178,23 +178,23 @@ func (c *checker) compare() {
 		}
 		switch {
 		case want == 0 && !c.orphans[ino]:
-			c.found(false, "inode %d has no name, but is not on the list of inodes to remove", ino)
+			c.addFinding(false, "inode %d has no links, but is not on the list of inodes to remove", ino)
 		case i.Nlink != want:
-			c.found(c.repair, "inode %d has %d names, but its counter says %d", ino, want, i.Nlink)
-			c.mend(ino, func(i *Inode) { i.Nlink = want })
+			c.addFinding(c.repair, "inode %d has %d names, but its counter says %d", ino, want, i.Nlink)
+			c.repairInode(ino, func(i *Inode) { i.Nlink = want })
 		}
 		if have := c.blocks[ino]; i.Blocks != have {
-			c.found(c.repair, "inode %d has %d blocks, but its counter says %d", ino, have, i.Blocks)
-			c.mend(ino, func(i *Inode) { i.Blocks = have })
+			c.addFinding(c.repair, "inode %d has %d blocks, but its counter says %d", ino, have, i.Blocks)
+			c.repairInode(ino, func(i *Inode) { i.Blocks = have })
 		}
 		delete(c.blocks, ino)
 	}
 	for _, ino := range slices.Sorted(maps.Keys(c.blocks)) {
-		c.found(false, "%d blocks belong to inode %d, which does not exist", c.blocks[ino], ino)
+		c.addFinding(false, "%d blocks belong to inode %d, which does not exist", c.blocks[ino], ino)
 	}
 	for _, ino := range slices.Sorted(maps.Keys(c.xattrs)) {
-		if _, ok := c.inodes[ino]; !ok { // left by a version that does not know attributes
-			c.found(c.repair, "attributes belong to inode %d, which does not exist", ino)
+		if _, ok := c.inodes[ino]; !ok { // left by a version without support for extended attributes
+			c.addFinding(c.repair, "attributes belong to inode %d, which does not exist", ino)
 			if c.repair {
 				c.v.dropXattrs(ino)
 			}
@@ -202,21 +202,21 @@ func (c *checker) compare() {
 	}
 	for _, ino := range slices.Sorted(maps.Keys(c.orphans)) {
 		if _, ok := c.inodes[ino]; !ok {
-			c.found(false, "inode %d is on the list of inodes to remove, but does not exist", ino)
+			c.addFinding(false, "inode %d is on the list of inodes to remove, but does not exist", ino)
 		}
 	}
 }
 
-func (c *checker) mend(ino uint64, change func(*Inode)) {
+func (c *checker) repairInode(ino uint64, change func(*Inode)) {
 	if i, err := c.v.Stat(ino); err == nil && c.repair {
 		change(&i)
 		c.v.putInode(i)
 	}
 }
 
-// copies reads every metadata block that lies on the LUN: all labels, both copies of
-// the last two roots, index and leaves.
-func (c *checker) copies(ctx context.Context) error {
+// checkOnDisk reads and verifies every metadata block on the LUN: all labels, both copies of the last two
+// roots, the index and the leaves.
+func (c *checker) checkOnDisk(ctx context.Context) error {
 	v := c.v
 	buf := make([]byte, metaAlign)
 	for n, at := range []int64{0, tailOffset(v.label.Size), spareLabel} {
@@ -226,7 +226,7 @@ func (c *checker) copies(ctx context.Context) error {
 		if l, err := decodeLabel(buf); err == nil && l == v.label {
 			continue
 		}
-		c.found(c.repair, "copy %d of the label is damaged", n+1)
+		c.addFinding(c.repair, "copy %d of the label is damaged", n+1)
 		if c.repair {
 			if err := writeLabels(ctx, v.dev, v.label); err != nil {
 				return err
@@ -241,15 +241,15 @@ func (c *checker) copies(ctx context.Context) error {
 				return err
 			}
 			if _, err := decodeRoot(buf, v.label); err != nil {
-				c.found(c.repair, "copy %d of root slot %d is damaged", n+1, slot)
+				c.addFinding(c.repair, "copy %d of root slot %d is damaged", n+1, slot)
 				damaged = true
 			}
 		}
 	}
-	if err := c.leaves(ctx); err != nil || !damaged || !c.repair {
+	if err := c.checkLeaves(ctx); err != nil || !damaged || !c.repair {
 		return err
 	}
-	for range 2 { // each writes both copies of a slot
+	for range 2 { // each checkpoint writes both copies of one slot
 		if err := v.Checkpoint(ctx); err != nil {
 			return err
 		}
@@ -257,9 +257,8 @@ func (c *checker) copies(ctx context.Context) error {
 	return nil
 }
 
-// leaves reads index and leaves. One that is damaged is written anew by the next
-// checkpoint: what it should hold is in memory.
-func (c *checker) leaves(ctx context.Context) error {
+// checkLeaves verifies the index and the leaves. The next checkpoint rewrites a damaged block from memory.
+func (c *checker) checkLeaves(ctx context.Context) error {
 	v := c.v
 	buf := make([]byte, BlockSize)
 	for n, block := range v.index {
@@ -267,7 +266,7 @@ func (c *checker) leaves(ctx context.Context) error {
 			if err != nil && !isCorrupt(err) {
 				return err
 			}
-			c.found(c.repair, "index block %d is damaged", n)
+			c.addFinding(c.repair, "index block %d is damaged", n)
 		}
 	}
 	for n, l := range v.tree.leaves {
@@ -281,7 +280,7 @@ func (c *checker) leaves(ctx context.Context) error {
 		if err == nil && h.kind == kindLeaf && h.a == l.gen {
 			continue
 		}
-		c.found(c.repair, "leaf %d of the metadata, in block %d, is damaged", n, l.block)
+		c.addFinding(c.repair, "leaf %d of the metadata, in block %d, is damaged", n, l.block)
 		l.dirty = l.dirty || c.repair
 	}
 	if c.repair && len(c.Findings) > 0 {

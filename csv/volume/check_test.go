@@ -9,8 +9,8 @@ import (
 	"quorate/disk"
 )
 
-// sound fails where a check finds something.
-func sound(t *testing.T, v *Volume) {
+// checkClean fails the test if Check reports any finding.
+func checkClean(t *testing.T, v *Volume) {
 	t.Helper()
 	c, err := v.Check(background, false)
 	if err != nil {
@@ -24,7 +24,7 @@ func sound(t *testing.T, v *Volume) {
 	}
 }
 
-// What checkRig makes first: a directory, and two of the files in it.
+// The first inodes that checkRig creates: a directory and two of its files.
 const rigDir, rigFile, rigOther = RootIno + 1, RootIno + 2, RootIno + 3
 
 // checkRig is a volume with two directories and some files.
@@ -54,7 +54,7 @@ func checkRig(t *testing.T) (*disk.Memory, *Volume) {
 			t.Fatal(err)
 		}
 	}
-	sound(t, v)
+	checkClean(t, v)
 	return mem, v
 }
 
@@ -84,7 +84,7 @@ func changed(ino uint64, do func(*Inode)) func(*testing.T, *disk.Memory, *Volume
 	}
 }
 
-// damages are all that a check knows, and what it says of each.
+// damages lists every kind of damage that Check detects, with the expected finding.
 var damages = []struct {
 	name, want string
 	mended     bool
@@ -121,8 +121,8 @@ var damages = []struct {
 	{"space of nothing", "which does not exist", false, func(_ *testing.T, _ *disk.Memory, v *Volume) { v.del(key(prefixInode, rigFile)) }},
 }
 
-// TestCheck damages a volume in each way that a check knows; what can be mended is,
-// and the next check finds only the rest.
+// TestCheck damages a volume in each way that Check detects. Repairable damage must be repaired, and the next
+// check must find only the rest.
 func TestCheck(t *testing.T) {
 	for _, c := range damages {
 		t.Run(c.name, func(t *testing.T) {
@@ -156,7 +156,7 @@ func TestCheck(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			sound(t, again)
+			checkClean(t, again)
 		})
 	}
 }

@@ -5,20 +5,20 @@ import (
 	"fmt"
 )
 
-// NeedCheckpoint tells whether the journal is half full, or has no room for waiting changes.
+// NeedCheckpoint reports whether the journal is more than half full.
 func (v *Volume) NeedCheckpoint() bool { return v.log.used > uint64(v.label.Journal)/2 }
 
-// Checkpoint writes the changed leaves and a root, and empties the journal. After nil, everything
-// in memory is durable, including pending operations. No record may be in progress. After an error
-// the volume must be closed.
+// Checkpoint writes the changed leaves and a root, and empties the journal. On success, all state in memory
+// is durable, including pending operations. No journal write may be in progress. After an error the volume
+// must be closed.
 func (v *Volume) Checkpoint(ctx context.Context) error { return v.checkpoint(ctx, false) }
 
-// Close makes a last Checkpoint, after which nothing is written: the next one to open the volume
-// has no journal to read.
+// Close writes a final checkpoint, after which nothing is written. The next Open then has no journal to
+// replay.
 func (v *Volume) Close(ctx context.Context) error { return v.checkpoint(ctx, true) }
 
 func (v *Volume) checkpoint(ctx context.Context, last bool) error {
-	v.end()
+	v.endOp()
 	session := v.session()
 	r := root{gen: v.gen + 1, epoch: v.epoch, logPos: v.log.pos, logSeq: v.log.seq, closed: last}
 	old := append([]uint64(nil), v.tree.dropped...)

@@ -8,10 +8,10 @@ import (
 
 // Sizes of the format, in bytes.
 const (
-	// BlockSize is the unit of allocation, and of what is known to be written.
+	// BlockSize is the unit of allocation, and the granularity at which space is marked as written.
 	BlockSize = 64 << 10
-	// metaAlign is what metadata is padded to; it is a multiple of every
-	// device's block size.
+	// metaAlign is the size that metadata is padded to a multiple of. It is a multiple of every device's
+	// block size.
 	metaAlign = 4 << 10
 	// headerSize is the size of the header of every metadata block.
 	headerSize = 64
@@ -101,8 +101,8 @@ func checksum(b []byte) uint32 {
 
 func alignUp(n, to int) int { return (n + to - 1) / to * to }
 
-// decoder reads a metadata block's content. After the first fault everything it
-// returns is zero, and err is set.
+// decoder reads a metadata block's content. After the first error, err is set and all methods return zero
+// values.
 type decoder struct {
 	b   []byte
 	err error

@@ -12,7 +12,7 @@ import (
 
 var errPower = errors.New("power lost")
 
-// fuse is a device that fails for good after a number of writes and flushes.
+// fuse is a device that fails permanently after a number of writes and flushes.
 type fuse struct {
 	disk.Device
 	left int
@@ -64,7 +64,7 @@ func formatted(t *testing.T, dev disk.Device) {
 	}
 }
 
-// TestModel does random things and compares all of the volume with the model.
+// TestModel runs random operations and compares the whole volume with the model.
 func TestModel(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -93,7 +93,7 @@ func TestModel(t *testing.T) {
 				if !same(got, m) {
 					t.Fatalf("epoch %d: %s", epoch, differ(got, m))
 				}
-				sound(t, r.v)
+				checkClean(t, r.v)
 				if epoch%2 == 1 {
 					if err := r.v.Close(background); err != nil {
 						t.Fatal(err)
@@ -115,9 +115,9 @@ func (c *counting) ReadAt(ctx context.Context, p []byte, off int64) error {
 	return c.Device.ReadAt(ctx, p, off)
 }
 
-// TestClosedVolumeIsOpenedAtOnce: a hand-over in good order leaves no journal to be
-// read; where a root is damaged, which might be a newer one, it is read all the same.
-func TestClosedVolumeIsOpenedAtOnce(t *testing.T) {
+// TestClosedVolumeSkipsReplay checks that the journal is not read after a clean handover, unless a root,
+// which might be a newer one, is damaged.
+func TestClosedVolumeSkipsReplay(t *testing.T) {
 	mem := disk.NewMemory(1<<30, 4096)
 	formatted(t, mem)
 	var l Label
@@ -153,8 +153,8 @@ func TestClosedVolumeIsOpenedAtOnce(t *testing.T) {
 	}
 }
 
-// TestCrash loses power at random I/Os, torn and reordered writes included; what
-// was synced must be there, and what was not must be whole operations.
+// TestCrash cuts the power at random I/Os, with torn and reordered writes. Synced operations must survive,
+// and unsynced operations must be atomic.
 func TestCrash(t *testing.T) {
 	crashes := 0
 	for seed := range uint64(4) {
@@ -192,7 +192,7 @@ func crashRun(t *testing.T, seed uint64) int {
 		if err != nil {
 			t.Fatalf("seed %d epoch %d: after the crash: %v", seed, epoch, err)
 		}
-		sound(t, v)
+		checkClean(t, v)
 		if m = match(got, states, w.blur); m == nil {
 			t.Fatalf("seed %d epoch %d: the volume is in none of the %d states that it may be in", seed, epoch, len(states))
 		}
@@ -226,7 +226,7 @@ func runUntilPowerLost(t *testing.T, r *rig, rnd *rand.Rand, m model) []model {
 		}
 		if err != nil {
 			if !errors.Is(err, errPower) {
-				t.Fatal(err)
+				t.Fatalf("operation failed with %v, want nil or the injected power loss", err)
 			}
 			return states
 		}

@@ -10,8 +10,8 @@ import (
 	"quorate/disk"
 )
 
-// TestDamage flips bytes in the metadata: the volume opens with what was there,
-// or says what is wrong; it never panics and never shows something else.
+// TestDamage flips bytes in the metadata. Open must return either the original contents or an error, and must
+// never panic.
 func TestDamage(t *testing.T) {
 	mem := dirtyMemory(t)
 	formatted(t, mem)
@@ -64,10 +64,9 @@ func TestDamage(t *testing.T) {
 	t.Logf("%d opened, %d refused", opened, refused)
 }
 
-// TestDamageAnywhereInMetadata flips bytes in every kind of metadata of volumes that hold
-// files with data, holes, sizes, attributes and directories, at any place within it: the
-// volume is refused, or shows exactly what was there. The last record of the journal is
-// spared: damaged it cannot be told from one that was torn.
+// TestDamageAnywhereInMetadata flips bytes anywhere in every kind of metadata of volumes with data, holes,
+// sizes, attributes and directories. The volume must either be rejected or show exactly the original
+// contents. The last journal record is excluded, because damage there is indistinguishable from a torn write.
 func TestDamageAnywhereInMetadata(t *testing.T) {
 	opened, refused := 0, 0
 	for seed := range uint64(6) {
@@ -131,7 +130,7 @@ func TestDamageAnywhereInMetadata(t *testing.T) {
 // place is n bytes of a LUN.
 type place struct{ at, n int64 }
 
-// metadata is where a volume's metadata lies: labels and roots with their copies, index,
+// metadata returns the locations of a volume's metadata: labels and roots with their copies, the index, the
 // leaves, and the journal up to the record that begins at last.
 func metadata(v *Volume, last uint64) []place {
 	var ps []place
@@ -155,7 +154,7 @@ func metadata(v *Volume, last uint64) []place {
 	return ps
 }
 
-// damaged changes bytes on their way in, and takes no writes.
+// damaged is a device that corrupts bytes as they are read, and discards writes.
 type damaged struct {
 	disk.Device
 	at map[int64]byte
@@ -176,7 +175,7 @@ func (d *damaged) ReadAt(ctx context.Context, p []byte, off int64) error {
 func (d *damaged) WriteAt(context.Context, []byte, int64) error { return nil }
 func (d *damaged) Flush(context.Context) error                  { return nil }
 
-// TestForeign knows what others leave on a LUN, and takes none of it.
+// TestForeign checks that foreign signatures on a LUN are recognized and not overwritten.
 func TestForeign(t *testing.T) {
 	for _, s := range disk.Marks() {
 		mem := disk.NewMemory(MinSize, 512)

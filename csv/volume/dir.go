@@ -10,7 +10,7 @@ import (
 // MaxName is the longest name of a directory entry, in bytes.
 const MaxName = 255
 
-// maxTarget is the longest symbolic link, in bytes (PATH_MAX less its end).
+// maxTarget is the maximum length of a symbolic link's target, in bytes (PATH_MAX minus the terminating NUL).
 const maxTarget = 4095
 
 // Entry is one entry of a directory.
@@ -21,7 +21,7 @@ type Entry struct {
 	Type uint32
 }
 
-// New says what Create makes.
+// New describes the inode that Create makes.
 type New struct {
 	// Mode is type and permissions.
 	Mode, UID, GID, Rdev uint32
@@ -52,7 +52,7 @@ func (v *Volume) directory(ino uint64) (Inode, error) {
 
 func direntKey(dir uint64, name string) string { return key(prefixDirent, dir) + name }
 
-// entry finds a name in a directory; ok is false where it is not there.
+// entry looks up a name in a directory; ok is false if the name does not exist.
 func (v *Volume) entry(dir uint64, name string) (ino uint64, ok bool) {
 	val, ok := v.tree.get(direntKey(dir, name))
 	if !ok || len(val) != 12 {
@@ -87,8 +87,8 @@ func (v *Volume) Lookup(dir uint64, name string) (Inode, error) {
 	return v.Stat(ino)
 }
 
-// ReadDir lists up to limit entries of a directory whose names come after after,
-// in the order of their bytes; "." and ".." are left out.
+// ReadDir lists up to limit directory entries whose names sort after the argument after, in byte order. "."
+// and ".." are omitted.
 func (v *Volume) ReadDir(dir uint64, after string, limit int) ([]Entry, error) {
 	if _, err := v.directory(dir); err != nil {
 		return nil, err
@@ -130,10 +130,10 @@ func (v *Volume) Create(dir uint64, name string, n New, now int64) (Inode, error
 	if len(n.Target) > maxTarget {
 		return Inode{}, fmt.Errorf("symbolic link of %d bytes: %w", len(n.Target), syscall.ENAMETOOLONG)
 	}
-	if err := v.roomForMetadata(); err != nil {
+	if err := v.checkMetadataSpace(); err != nil {
 		return Inode{}, err
 	}
-	defer v.end()
+	defer v.endOp()
 	i := Inode{
 		Ino: v.newIno(), Mode: n.Mode, Nlink: 1, UID: n.UID, GID: n.GID, Rdev: n.Rdev,
 		Atime: now, Mtime: now, Ctime: now, Target: n.Target, Size: int64(len(n.Target)),
@@ -142,7 +142,7 @@ func (v *Volume) Create(dir uint64, name string, n New, now int64) (Inode, error
 		i.Nlink, i.Parent = 2, dir
 		d.Nlink++
 	}
-	if d.Mode&syscall.S_ISGID != 0 { // what is in a directory of a group belongs to that
+	if d.Mode&syscall.S_ISGID != 0 { // new entries inherit the group of a set-group-ID directory
 		i.GID = d.GID
 		if i.IsDir() {
 			i.Mode |= syscall.S_ISGID
@@ -155,9 +155,8 @@ func (v *Volume) Create(dir uint64, name string, n New, now int64) (Inode, error
 	return i, nil
 }
 
-// roomForMetadata refuses new inodes and names when a checkpoint could soon find
-// no place.
-func (v *Volume) roomForMetadata() error {
+// checkMetadataSpace rejects new inodes and names when a checkpoint could soon run out of space.
+func (v *Volume) checkMetadataSpace() error {
 	if v.space.free < uint64(len(v.tree.leaves))+minKept/2 {
 		return fmt.Errorf("the volume is full: %w", syscall.ENOSPC)
 	}
@@ -185,7 +184,7 @@ func (v *Volume) Link(ino, dir uint64, name string, now int64) (Inode, error) {
 	case i.Nlink == 0 || d.Nlink == 0:
 		return Inode{}, fmt.Errorf("inode %d was removed: %w", ino, syscall.ENOENT)
 	}
-	defer v.end()
+	defer v.endOp()
 	i.Nlink++
 	i.Ctime, d.Mtime, d.Ctime = now, now, now
 	v.putInode(i)
@@ -194,8 +193,8 @@ func (v *Volume) Link(ino, dir uint64, name string, now int64) (Inode, error) {
 	return i, nil
 }
 
-// Unlink removes a name that does not belong to a directory. After its last name, the inode becomes
-// an orphan.
+// Unlink removes a name that does not refer to a directory. An inode whose last name is removed becomes an
+// orphan.
 func (v *Volume) Unlink(dir uint64, name string, now int64) (Inode, error) {
 	i, err := v.Lookup(dir, name)
 	if err != nil {
@@ -204,8 +203,8 @@ func (v *Volume) Unlink(dir uint64, name string, now int64) (Inode, error) {
 	if i.IsDir() {
 		return Inode{}, fmt.Errorf("%q in directory %d is a directory: %w", name, dir, syscall.EISDIR)
 	}
-	defer v.end()
-	return v.drop(dir, name, i, now), nil
+	defer v.endOp()
+	return v.removeEntry(dir, name, i, now), nil
 }
 
 // Rmdir removes an empty directory.
@@ -223,12 +222,12 @@ func (v *Volume) Rmdir(dir uint64, name string, now int64) (Inode, error) {
 	if !v.empty(i.Ino) {
 		return Inode{}, fmt.Errorf("%q in directory %d: %w", name, dir, syscall.ENOTEMPTY)
 	}
-	defer v.end()
-	return v.drop(dir, name, i, now), nil
+	defer v.endOp()
+	return v.removeEntry(dir, name, i, now), nil
 }
 
-// drop removes a name and counts down what it named.
-func (v *Volume) drop(dir uint64, name string, i Inode, now int64) Inode {
+// removeEntry removes a directory entry and decrements the link count of its inode.
+func (v *Volume) removeEntry(dir uint64, name string, i Inode, now int64) Inode {
 	d, err := v.Stat(dir)
 	if err == nil {
 		d.Mtime, d.Ctime = now, now

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestFormatIsAsDocumented: the numbers in docs/volume-format.md are those of the code.
+// TestFormatIsAsDocumented checks that the numbers in docs/volume-format.md match the code.
 func TestFormatIsAsDocumented(t *testing.T) {
 	b, err := os.ReadFile("../../docs/volume-format.md")
 	if err != nil {

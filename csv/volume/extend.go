@@ -11,9 +11,8 @@ import (
 // ErrNotGrown means that a LUN is not larger than its volume.
 var ErrNotGrown = errors.New("the LUN has not grown")
 
-// Larger reads the LUN's size again and returns the size that the volume can have on
-// it, in bytes. It returns ErrNotGrown where that is not a MiB more than it has, and
-// writes nothing.
+// Larger rereads the LUN's size and returns the size in bytes to which the volume can be extended. It returns
+// ErrNotGrown unless that is at least 1 MiB more than the current size. It writes nothing.
 func (v *Volume) Larger(ctx context.Context) (int64, error) {
 	info, err := disk.Rescan(ctx, v.dev)
 	if err != nil {
@@ -29,11 +28,10 @@ func (v *Volume) Larger(ctx context.Context) (int64, error) {
 	return size, nil
 }
 
-// Extend makes the volume as large as Larger said. The copies of label and roots are
-// written at the new end first, then the label at the start of the LUN: until that is
-// there the volume has its old size, and nothing that it uses was touched. No record
-// may be under way. After an error the volume must be given up: which of the two sizes
-// it has is known by who opens it next.
+// Extend grows the volume to the size that Larger returned. It first writes the copies of the label and roots
+// at the new end, and then the label at the start of the LUN. Until that last write, the volume keeps its old
+// size, and no block in use is touched. No journal write may be in progress. After an error the volume must
+// be abandoned: only the next Open can tell which of the two sizes it has.
 func (v *Volume) Extend(ctx context.Context, size int64) error {
 	old, next := v.label, v.label
 	if size < old.Size+reserve || size > MaxSize || size%BlockSize != 0 {
@@ -67,7 +65,7 @@ func (v *Volume) Extend(ctx context.Context, size int64) error {
 	return nil
 }
 
-// rawRoot is a root slot as it lies on the LUN, or zeros where it holds none.
+// rawRoot returns the bytes of a root slot on the LUN, or zeros if the slot holds no valid root.
 func (v *Volume) rawRoot(ctx context.Context, slot uint64) ([]byte, error) {
 	best, gen := make([]byte, metaAlign), uint64(0)
 	for _, at := range v.label.rootOffsets(slot) {
@@ -82,8 +80,7 @@ func (v *Volume) rawRoot(ctx context.Context, slot uint64) ([]byte, error) {
 	return best, nil
 }
 
-// extend adds the blocks between two sizes, and those of the old copies, to the free
-// ones.
+// extend adds the blocks between the old and new sizes, and those of the old tail copies, to the free space.
 func (s *space) extend(old, next Label) {
 	total := uint64(next.Size / BlockSize)
 	s.bits = append(s.bits, make([]uint64, (total+63)/64-uint64(len(s.bits)))...)

@@ -11,8 +11,8 @@ import (
 
 const grownSize = MinSize + 4<<20
 
-// TestExtend takes a grown LUN in: what was there is there, what came has room, and a
-// node that knew the old size opens the volume.
+// TestExtend extends a volume to a grown LUN. The contents must be kept, the new space must be usable, and a
+// node that cached the old size must be able to open the volume.
 func TestExtend(t *testing.T) {
 	mem := dirtyMemory(t)
 	formatted(t, mem)
@@ -39,7 +39,7 @@ func TestExtend(t *testing.T) {
 	mem.Resize(grownSize + 4096)
 	size, err := v.Larger(background)
 	if err != nil || size != grownSize {
-		t.Fatal(size, err)
+		t.Fatalf("Larger() = %d, %v; want %d", size, err, grownSize)
 	}
 	if err := v.Extend(background, size); err != nil {
 		t.Fatal(err)
@@ -51,7 +51,7 @@ func TestExtend(t *testing.T) {
 	if _, err := v.Larger(background); !errors.Is(err, ErrNotGrown) {
 		t.Errorf("once more: %v", err)
 	}
-	sound(t, v)
+	checkClean(t, v)
 	fill(t, v)
 	if err := v.Sync(background); err != nil {
 		t.Fatal(err)
@@ -61,7 +61,7 @@ func TestExtend(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	sound(t, v)
+	checkClean(t, v)
 	next, err := Open(background, other, 2)
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func TestExtend(t *testing.T) {
 	if next.Label().Size != grownSize || next.Usage().Size != after.Size {
 		t.Errorf("the other node sees %+v", next.Usage())
 	}
-	sound(t, next)
+	checkClean(t, next)
 }
 
 // fill takes all space that files may have.
@@ -88,9 +88,8 @@ func fill(t *testing.T, v *Volume) {
 	}
 }
 
-// TestCrashWhileExtending loses power between any two I/Os, with torn and reordered
-// writes: the volume has the old size or the new one, holds what it held, and can be
-// extended then.
+// TestCrashWhileExtending cuts the power between any two I/Os, with torn and reordered writes. The volume
+// must have either the old or the new size, keep its contents, and be extendable afterwards.
 func TestCrashWhileExtending(t *testing.T) {
 	grown := 0
 	for seed := range uint64(6) {
@@ -121,7 +120,7 @@ func TestCrashWhileExtending(t *testing.T) {
 			v.dev = &fuse{Device: dev, left: left}
 			err = v.Extend(background, size)
 			if done = err == nil; !done && !errors.Is(err, errPower) {
-				t.Fatal(err)
+				t.Fatalf("Extend = %v, want nil or the injected power loss", err)
 			}
 			if dev, err = dev.Crash(background); err != nil {
 				t.Fatal(err)
@@ -134,8 +133,8 @@ func TestCrashWhileExtending(t *testing.T) {
 	}
 }
 
-// extended opens a volume after a crash, looks at it and extends it, if it was not. It
-// returns 1 if it was.
+// extended opens and verifies a volume after a crash, and extends it if necessary. It returns 1 if the volume
+// was already extended.
 func extended(t *testing.T, dev disk.Device, m model, done bool) int {
 	t.Helper()
 	v, err := Open(background, dev, 2)
@@ -149,9 +148,9 @@ func extended(t *testing.T, dev disk.Device, m model, done bool) int {
 			t.Fatal(err)
 		}
 		if !same(got, m) {
-			t.Fatal(differ(got, m))
+			t.Fatalf("the volume differs from the model after the crash: %s", differ(got, m))
 		}
-		sound(t, v)
+		checkClean(t, v)
 	}
 	was := v.Label().Size
 	if was != grownSize && (was != MinSize || done) {

@@ -7,14 +7,14 @@ import (
 	"syscall"
 )
 
-// Extent says where blocks of a file lie. File, N and Phys count blocks of
-// BlockSize: in the file, how many, on the LUN.
+// Extent maps a range of a file to the LUN. File is the first block in the file, N the length, and Phys the
+// first block on the LUN, all in units of BlockSize.
 type Extent struct {
 	File uint64
 	N    uint32
 	// Phys is 0 for a hole.
 	Phys uint64
-	// Written is false where the space is allocated, and reads as zeros.
+	// Written is false if the space is allocated but unwritten, and reads as zeros.
 	Written bool
 	// provisional marks unwritten space that fallocate did not ask for. It is set only within this package.
 	provisional bool
@@ -27,7 +27,7 @@ const (
 	stateProvisional = 2
 )
 
-// Hole tells that nothing is allocated there.
+// Hole reports whether the extent has no allocated space.
 func (e Extent) Hole() bool { return e.Phys == 0 }
 
 func (e Extent) end() uint64 { return e.File + uint64(e.N) }
@@ -47,7 +47,7 @@ func (e Extent) cut(from, to uint64) Extent {
 	return e
 }
 
-// joins tells whether b can be one extent with e.
+// joins reports whether b can be merged into e.
 func (e Extent) joins(b Extent) bool {
 	return e.Written == b.Written && e.provisional == b.provisional && e.end() == b.File && e.Phys+uint64(e.N) == b.Phys &&
 		uint64(e.N)+uint64(b.N) <= math.MaxUint32
@@ -79,12 +79,12 @@ func decodeExtent(k string, val []byte) (uint64, Extent, error) {
 	return ino, e, nil
 }
 
-// overlapping returns the extents of ino that touch [from, to), whole.
+// overlapping returns the extents of ino that overlap [from, to), without trimming them.
 func (v *Volume) overlapping(ino, from, to uint64) []Extent {
 	return v.firstOverlapping(ino, from, to, math.MaxInt)
 }
 
-// firstOverlapping is overlapping for at most limit extents.
+// firstOverlapping is like overlapping, but returns at most limit extents.
 func (v *Volume) firstOverlapping(ino, from, to uint64, limit int) []Extent {
 	var out []Extent
 	start := key(prefixExtent, ino, from)
@@ -104,7 +104,8 @@ func (v *Volume) firstOverlapping(ino, from, to uint64, limit int) []Extent {
 	return out
 }
 
-// HoleEnd returns the first block of a file from block on that has space, or the limit of a file's blocks.
+// HoleEnd returns the first allocated block of a file at or after block, or the maximum number of blocks in a
+// file if there is none.
 func (v *Volume) HoleEnd(ino, block uint64) uint64 {
 	if es := v.firstOverlapping(ino, block, MaxFileSize/BlockSize, 1); len(es) > 0 {
 		return max(block, es[0].File)
@@ -112,8 +113,8 @@ func (v *Volume) HoleEnd(ino, block uint64) uint64 {
 	return MaxFileSize / BlockSize
 }
 
-// replace puts with (sorted, within [from, to)) in place of what ino had there,
-// and joins neighbours.
+// replace replaces the extents of ino in [from, to) by with, which must be sorted and within that range, and
+// merges adjacent extents.
 func (v *Volume) replace(ino, from, to uint64, with []Extent) {
 	wide := from
 	if wide > 0 {
@@ -158,11 +159,11 @@ func (v *Volume) replace(ino, from, to uint64, with []Extent) {
 	}
 }
 
-// MaxMap is the most extents that Map returns at once.
+// MaxMap is the maximum number of extents that Map returns.
 const MaxMap = 1024
 
-// Map returns what [from, to) of a file's blocks is, holes included, without a
-// gap from from on; it may stop before to when that is more than MaxMap extents.
+// Map returns the extents, including holes, that cover the blocks [from, to) of a file. The result starts at
+// from and has no gaps, but may end before to if the range has more than MaxMap extents.
 func (v *Volume) Map(ino, from, to uint64) ([]Extent, error) {
 	if to > MaxFileSize/BlockSize || from >= to {
 		return nil, fmt.Errorf("map blocks %d to %d of inode %d: %w", from, to, ino, syscall.EFBIG)

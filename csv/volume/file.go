@@ -9,9 +9,9 @@ import (
 const (
 	// stepExtents bounds how many extents one step of Shrink removes.
 	stepExtents = 2048
-	// minKept blocks, twice as many as there are leaves, and this part of the
-	// volume stay free for checkpoints: the last for what extents may still be
-	// split into when space that was allocated is written here and there.
+	// File data leaves space free for checkpoints: minKept blocks, plus twice the number of leaves, plus
+	// 1/keptShare of the volume. The last part covers the extra extents that scattered writes to allocated
+	// space create.
 	minKept   = 16
 	keptShare = 512
 )
@@ -33,11 +33,12 @@ func (v *Volume) regular(ino uint64) (Inode, error) {
 	return i, nil
 }
 
-// GiveBack frees the space of [from, to) of a file's blocks that lies behind its end and
-// was never written. Nobody may use the file's extents meanwhile. Of more extents than an
-// operation may remove it leaves the first.
+// GiveBack frees the unwritten space in the blocks [from, to) that is past the end of a file. No node may use
+// the file's extents meanwhile. If there are more extents than one operation may remove, the first ones are
+// kept.
 //
-// Deprecated: use FreeProvisional, which also frees space within a file and spares that of fallocate.
+// Deprecated: use FreeProvisional, which also frees space within a file and keeps space reserved by
+// fallocate.
 func (v *Volume) GiveBack(ino, from, to uint64) (Inode, error) {
 	i, err := v.regular(ino)
 	if err != nil {
@@ -55,20 +56,19 @@ func (v *Volume) GiveBack(ino, from, to uint64) (Inode, error) {
 	if freed > 0 {
 		i.Blocks -= freed
 		v.putInode(i)
-		v.end()
+		v.endOp()
 	}
 	return i, nil
 }
 
-// kept is how many blocks file data may not have.
+// kept returns the number of blocks that are reserved for metadata.
 func (v *Volume) kept() uint64 {
 	return minKept + 2*uint64(len(v.tree.leaves)) + v.space.total/keptShare
 }
 
-// Commit records what a client has written: that extents which were unwritten now
-// hold data, and that the file is at least size bytes long (0: as it was). It
-// returns ESTALE, and changes nothing, where an extent is no longer where the
-// client wrote it. What was written becomes durable before the record that says so.
+// Commit records a client's writes: the given extents now hold data, and the file is at least size bytes long
+// (0 keeps the size). It returns ESTALE, and changes nothing, if an extent is no longer mapped where the
+// client wrote it. The data is made durable before the journal record that exposes it.
 func (v *Volume) Commit(ino uint64, written []Extent, size, mtime int64) (Inode, error) {
 	i, err := v.regular(ino)
 	if err != nil {
@@ -82,7 +82,7 @@ func (v *Volume) Commit(ino uint64, written []Extent, size, mtime int64) (Inode,
 			return Inode{}, fmt.Errorf("blocks %d+%d of inode %d are not where they were written: %w", w.File, w.N, ino, syscall.ESTALE)
 		}
 	}
-	defer v.end()
+	defer v.endOp()
 	for _, w := range written {
 		w.Written = true
 		v.replace(ino, w.File, w.end(), []Extent{w})
@@ -94,7 +94,7 @@ func (v *Volume) Commit(ino uint64, written []Extent, size, mtime int64) (Inode,
 	return i, nil
 }
 
-// maps tells whether all of w lies where it says, written or not.
+// maps reports whether all of w is mapped to the location that w gives, written or not.
 func (v *Volume) maps(ino uint64, w Extent) bool {
 	at := w.File
 	for _, e := range v.overlapping(ino, w.File, w.end()) {
@@ -107,14 +107,13 @@ func (v *Volume) maps(ino uint64, w Extent) bool {
 	return at == w.end()
 }
 
-// Grow makes a file size bytes long. The caller has zeroed the rest of what was
-// its last block.
+// Grow extends a file to size bytes. The caller must have zeroed the rest of the old last block.
 func (v *Volume) Grow(ino uint64, size, now int64) (Inode, error) {
 	return v.Commit(ino, nil, size, now)
 }
 
-// Shrink makes a file size bytes long, in steps that each leave a whole file: it
-// is called until done. Nobody may use the file's extents meanwhile.
+// Shrink truncates a file to size bytes, in steps that each leave a consistent file. Call it until done is
+// true. No node may use the file's extents meanwhile.
 func (v *Volume) Shrink(ino uint64, size, now int64) (i Inode, done bool, err error) {
 	if i, err = v.regular(ino); err != nil {
 		return Inode{}, false, err
@@ -122,7 +121,7 @@ func (v *Volume) Shrink(ino uint64, size, now int64) (i Inode, done bool, err er
 	if size < 0 || size > i.Size {
 		return Inode{}, false, fmt.Errorf("shrink inode %d from %d to %d bytes: %w", ino, i.Size, size, syscall.EINVAL)
 	}
-	defer v.end()
+	defer v.endOp()
 	freed, from, done := v.freeFrom(ino, Blocks(size))
 	i.Blocks -= freed
 	if i.Size = size; !done {
@@ -133,8 +132,8 @@ func (v *Volume) Shrink(ino uint64, size, now int64) (i Inode, done bool, err er
 	return i, done, nil
 }
 
-// freeFrom frees the blocks of ino from block first on, from the end, up to
-// stepExtents extents; from is the first block that is free now.
+// freeFrom frees the blocks of ino from block first on, working backwards from the end, at most stepExtents
+// extents at a time. from is the first block that is now free.
 func (v *Volume) freeFrom(ino, first uint64) (freed, from uint64, done bool) {
 	all := v.overlapping(ino, first, MaxFileSize/BlockSize+1)
 	from, done = first, true
@@ -158,7 +157,7 @@ func (v *Volume) free(es []Extent, from, to uint64, count *uint64) {
 	}
 }
 
-// stepLimit is how many extents one operation may remove: a record holds it.
+// stepLimit returns how many extents one operation may remove and still fit in a journal record.
 func (v *Volume) stepLimit() int { return min(stepExtents, v.maxRecord()/128) }
 
 // Punch makes holes of whole blocks [from, to) of a file, in steps like Shrink.
@@ -170,7 +169,7 @@ func (v *Volume) Punch(ino, from, to uint64, keep bool, now int64) (i Inode, don
 	if to > MaxFileSize/BlockSize || from >= to {
 		return i, true, nil
 	}
-	defer v.end()
+	defer v.endOp()
 	done = true
 	es := v.overlapping(ino, from, to)
 	if limit := v.stepLimit(); len(es) > limit {

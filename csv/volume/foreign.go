@@ -8,7 +8,7 @@ import (
 	"quorate/disk"
 )
 
-// ErrForeign means that a LUN contains data that does not belong to us.
+// ErrForeign means that a LUN contains foreign data.
 var ErrForeign = errors.New("the LUN contains data")
 
 // Foreign describes the data on a LUN, or returns "" if its first 128 KiB and the label in its last

@@ -59,10 +59,10 @@ type Inode struct {
 	Target string
 }
 
-// IsDir tells whether it is a directory.
+// IsDir reports whether the inode is a directory.
 func (i Inode) IsDir() bool { return i.Mode&syscall.S_IFMT == syscall.S_IFDIR }
 
-// IsRegular tells whether it is a regular file.
+// IsRegular reports whether the inode is a regular file.
 func (i Inode) IsRegular() bool { return i.Mode&syscall.S_IFMT == syscall.S_IFREG }
 
 func (i Inode) encode() []byte {
@@ -101,14 +101,13 @@ func (v *Volume) Stat(ino uint64) (Inode, error) {
 	return i, nil
 }
 
-// Change says which attributes SetAttr sets; nil leaves one as it is.
+// Change lists the attributes that SetAttr sets. A nil field is left unchanged.
 type Change struct {
 	Mode, UID, GID *uint32
 	Atime, Mtime   *int64
 }
 
-// SetAttr changes attributes other than the size. Only the permission bits of
-// Mode count.
+// SetAttr changes attributes other than the size. Only the permission bits of Mode are used.
 func (v *Volume) SetAttr(ino uint64, c Change, now int64) (Inode, error) {
 	i, err := v.Stat(ino)
 	if err != nil {
@@ -131,11 +130,11 @@ func (v *Volume) SetAttr(ino uint64, c Change, now int64) (Inode, error) {
 	}
 	i.Ctime = now
 	v.putInode(i)
-	v.end()
+	v.endOp()
 	return i, nil
 }
 
-// newIno draws the next inode number; numbers are never used again.
+// newIno allocates the next inode number. Numbers are never reused.
 func (v *Volume) newIno() uint64 {
 	next := uint64(RootIno + 1)
 	if val, ok := v.tree.get(keyNextIno); ok && len(val) == 8 {

@@ -8,11 +8,10 @@ import (
 	"quorate/disk"
 )
 
-// TestEveryFailedOperationIsTold lets each operation on the LUN fail in turn, before
-// and after it is done: whoever asked is told, nothing panics, and whoever opens the
-// volume afterwards finds all that was made durable, or a volume that is not there
-// yet.
-func TestEveryFailedOperationIsTold(t *testing.T) {
+// TestEveryIOErrorIsReported fails each LUN operation in turn, before and after it is executed. The caller
+// must get the error without a panic, and a later Open must find all durable data, or no volume if formatting
+// was interrupted.
+func TestEveryIOErrorIsReported(t *testing.T) {
 	lost := errors.New("the path is lost")
 	for _, after := range []bool{false, true} {
 		for at, more := 0, true; more; at++ {
@@ -29,7 +28,7 @@ func TestEveryFailedOperationIsTold(t *testing.T) {
 				failed = true
 				return lost
 			})
-			durable, err := story(dev)
+			durable, err := runWorkload(dev)
 			more = failed
 			if failed != errors.Is(err, lost) {
 				t.Fatalf("operation %d failed: %v, and the user was told %v", at, failed, err)
@@ -50,9 +49,9 @@ func TestEveryFailedOperationIsTold(t *testing.T) {
 	}
 }
 
-// story formats a volume and makes files on it, over two coordinators and two
-// checkpoints. It returns how many were durable when it ended.
-func story(dev disk.Device) (durable int, err error) {
+// runWorkload formats a volume and creates files, across two coordinators and two checkpoints. It returns how
+// many files were durable at the end.
+func runWorkload(dev disk.Device) (durable int, err error) {
 	if _, err := Format(background, dev, FormatOptions{UUID: UUID{1}, Name: "Volume1", Cluster: "c", Now: 1}); err != nil {
 		return 0, err
 	}

@@ -11,15 +11,14 @@ const (
 	opDel byte = 2
 )
 
-// journal is where the next record goes.
+// journal is the write position in the journal.
 type journal struct {
 	pos  uint64 // byte within the journal's area
 	seq  uint64 // number of the next record
 	used uint64 // bytes since the last checkpoint
 }
 
-// Batch is one record of the journal: a group of operations that becomes durable
-// as a whole.
+// Batch is one journal record: a group of operations that becomes durable atomically.
 type Batch struct {
 	writes  []placed
 	freed   []run
@@ -34,14 +33,13 @@ type placed struct {
 // maxRecord is the largest content of a record, in bytes.
 func (v *Volume) maxRecord() int { return int(v.label.Journal/4) - headerSize }
 
-// Pending tells whether changes wait for a record.
-func (v *Volume) Pending() bool { v.end(); return len(v.marks) > 0 }
+// Pending reports whether there are changes that are not in a journal record yet.
+func (v *Volume) Pending() bool { v.endOp(); return len(v.marks) > 0 }
 
-// Take forms a record of the operations that wait, oldest first, or returns nil
-// where there are none. Each batch must have been written, and given to Done,
-// before the next is taken; NeedCheckpoint is asked first.
+// Take builds a record from the pending operations, oldest first, or returns nil if there are none. Check
+// NeedCheckpoint first. Each batch must be written and passed to Done before the next is taken.
 func (v *Volume) Take() *Batch {
-	v.end()
+	v.endOp()
 	if len(v.marks) == 0 {
 		return nil
 	}
@@ -75,17 +73,17 @@ func (v *Volume) Take() *Batch {
 	for i := range v.marks {
 		v.marks[i] -= cut
 	}
-	if len(v.txn) == 0 { // else some of it is freed by what is not in this record
+	if len(v.txn) == 0 { // otherwise some of the blocks are freed by operations that are not in this record
 		b.freed, v.freed = v.freed, nil
 		v.ordered = false
 	}
 	return b
 }
 
-// Write makes a batch durable, and before it the data that it makes visible: a record
-// that outlived a loss of power without that data would show what the LUN held before,
-// of a file that is gone or of another cluster. It touches no memory that other methods use. After
-// an error it may be called again with the same batch, and with no other.
+// Write makes a batch durable, after first flushing the data that the batch exposes. A record that survived a
+// power loss without that data would expose the LUN's old contents, such as a deleted file or another
+// cluster's data. Write touches no memory that other methods use. After an error it may be retried, but only
+// with the same batch.
 func (v *Volume) Write(ctx context.Context, b *Batch) error {
 	session := v.session()
 	if b.ordered {
@@ -107,15 +105,14 @@ func (v *Volume) Write(ctx context.Context, b *Batch) error {
 	return nil
 }
 
-// Done takes note that a batch is durable: what it freed can be given out.
+// Done records that a batch is durable, so that the space that it freed can be reused.
 func (v *Volume) Done(b *Batch) {
 	for _, r := range b.freed {
 		v.space.release(r)
 	}
 }
 
-// Sync makes everything durable that is in memory: for callers that do one thing
-// at a time.
+// Sync makes all changes in memory durable. It is for callers that run one operation at a time.
 func (v *Volume) Sync(ctx context.Context) error {
 	for v.Pending() {
 		if v.NeedCheckpoint() {

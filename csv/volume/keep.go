@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// Orphans lists inodes that have no name any more, up to limit.
+// Orphans lists up to limit inodes that have no links.
 func (v *Volume) Orphans(limit int) []uint64 {
 	var out []uint64
 	v.tree.ascend(prefixOrphan, func(k string, _ []byte) bool {
@@ -22,8 +22,8 @@ func (v *Volume) Orphans(limit int) []uint64 {
 	return out
 }
 
-// Reap removes an orphan and frees its space, in steps that are called until
-// done. Nobody may have it open, or use its extents.
+// Reap removes an orphan and frees its space. It works in steps: call it until done is true. No node may have
+// the file open or use its extents.
 func (v *Volume) Reap(ino uint64) (done bool, err error) {
 	i, err := v.Stat(ino)
 	if err != nil {
@@ -32,7 +32,7 @@ func (v *Volume) Reap(ino uint64) (done bool, err error) {
 	if i.Nlink != 0 {
 		return false, fmt.Errorf("inode %d still has %d names: %w", ino, i.Nlink, syscall.EINVAL)
 	}
-	defer v.end()
+	defer v.endOp()
 	freed, _, done := v.freeFrom(ino, 0)
 	if !done {
 		i.Blocks -= freed
@@ -45,11 +45,11 @@ func (v *Volume) Reap(ino uint64) (done bool, err error) {
 	return true, nil
 }
 
-// Session is a node that uses the volume. It is kept on the LUN so that a new
-// coordinator knows whom it has to wait for.
+// Session is a node that uses the volume. It is stored on the LUN so that a new coordinator knows which nodes
+// to wait for.
 type Session struct {
 	Node uint64
-	// Incarnation tells one process of that node from the next.
+	// Incarnation distinguishes successive processes of the node.
 	Incarnation uint64
 }
 
@@ -73,28 +73,27 @@ func (v *Volume) Sessions() []Session {
 // PutSession records that a node uses the volume.
 func (v *Volume) PutSession(s Session) {
 	v.put(key(prefixSession, s.Node), putU64(nil, s.Incarnation))
-	v.end()
+	v.endOp()
 }
 
 // DropSession forgets a node, and the results kept for that incarnation.
 func (v *Volume) DropSession(s Session) {
 	v.del(key(prefixSession, s.Node))
 	v.forget(s.Incarnation, ^uint64(0))
-	v.end()
+	v.endOp()
 }
 
-// Record keeps the result of a request in the same record as what the request
-// did, so that a repeated request is answered and not done twice. It is called
-// right after the operation, and before anything else.
+// Record stores the result of a request in the same journal record as the request's changes, so that a resent
+// request is not executed twice. It must be called immediately after the operation.
 func (v *Volume) Record(client, request, ino uint64) {
 	v.put(key(prefixResult, client, request), putU64(nil, ino))
 	if n := len(v.marks); n > 0 {
 		v.marks = v.marks[:n-1]
 	}
-	v.end()
+	v.endOp()
 }
 
-// Result returns what Record has kept.
+// Result returns the result that Record stored for a request.
 func (v *Volume) Result(client, request uint64) (ino uint64, ok bool) {
 	val, ok := v.tree.get(key(prefixResult, client, request))
 	if !ok {
@@ -104,8 +103,7 @@ func (v *Volume) Result(client, request uint64) (ino uint64, ok bool) {
 	return d.u64(), d.err == nil
 }
 
-// Results lists the requests of a client, from one on, whose results are kept, up to
-// limit.
+// Results lists up to limit requests of a client that have stored results, starting at request from.
 func (v *Volume) Results(client, from uint64, limit int) []uint64 {
 	prefix := key(prefixResult, client)
 	var out []uint64
@@ -125,14 +123,14 @@ func (v *Volume) Results(client, from uint64, limit int) []uint64 {
 // ForgetOne drops the result of one request.
 func (v *Volume) ForgetOne(client, request uint64) {
 	v.del(key(prefixResult, client, request))
-	v.end()
+	v.endOp()
 }
 
-// Forget drops the results of a client's requests below one, which it will not
-// repeat.
+// Forget drops the results of a client's requests with numbers less than below. The client will not resend
+// them.
 func (v *Volume) Forget(client, below uint64) {
 	v.forget(client, below)
-	v.end()
+	v.endOp()
 }
 
 func (v *Volume) forget(client, below uint64) {

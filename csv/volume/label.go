@@ -12,7 +12,7 @@ import (
 const (
 	// MinSize is the smallest LUN that can be formatted, in bytes.
 	MinSize = 16 << 20
-	// MaxSize is the largest, in bytes.
+	// MaxSize is the largest LUN that can be formatted, in bytes.
 	MaxSize = 16 << 40
 	// MaxFileSize is the longest file, in bytes.
 	MaxFileSize = 8 << 40
@@ -28,7 +28,7 @@ const (
 // ErrNotVolume means that a LUN does not contain a volume.
 var ErrNotVolume = errors.New("no cluster shared volume on this LUN")
 
-// Label is what a volume is: written when it is formatted, and when it is extended.
+// Label identifies a volume. It is written when the volume is formatted, adopted or extended.
 type Label struct {
 	UUID    UUID
 	Name    string
@@ -68,9 +68,9 @@ func decodeLabel(buf []byte) (Label, error) {
 	return l, nil
 }
 
-// ReadLabel reads the label of the volume on dev, from another copy where the first is
-// damaged: that at the LUN's end, or where that has moved away, since the LUN has grown,
-// the spare one. It returns ErrNotVolume where there is none.
+// ReadLabel reads the label of the volume on dev. If the first copy is damaged, it falls back to the copy at
+// the end of the LUN, and then to the spare copy, which is needed if the LUN has grown. It returns
+// ErrNotVolume if there is no label.
 func ReadLabel(ctx context.Context, dev disk.Device) (Label, error) {
 	buf := make([]byte, metaAlign)
 	if err := dev.ReadAt(ctx, buf, 0); err != nil {
@@ -90,7 +90,7 @@ func ReadLabel(ctx context.Context, dev disk.Device) (Label, error) {
 		return Label{}, err
 	}
 	size := dev.Info().Size
-	if l.Size > size { // another node may have taken a grown LUN in
+	if l.Size > size { // another node may have extended the volume to a grown LUN
 		info, err := disk.Rescan(ctx, dev)
 		if err != nil {
 			return Label{}, fmt.Errorf("read the size of %s: %w", dev.Info().URL, err)
@@ -104,18 +104,17 @@ func ReadLabel(ctx context.Context, dev disk.Device) (Label, error) {
 	return l, nil
 }
 
-// spareLabel is where the third copy of the label lies, which is found whatever the size
-// of the LUN.
+// spareLabel is the offset of the third copy of the label, which does not depend on the LUN's size.
 const spareLabel = 3 * BlockSize
 
-// labelOffsets are where the copies of the label lie, in the order in which they are
-// written: the first decides, so it is written last.
+// labelOffsets returns the offsets of the label's copies, in write order. The copy at offset 0 is
+// authoritative, so it is written last.
 func (l Label) labelOffsets() [3]int64 { return [3]int64{tailOffset(l.Size), spareLabel, 0} }
 
 // tailOffset is where the copies at the end of a LUN begin.
 func tailOffset(size int64) int64 { return size/BlockSize*BlockSize - reserve }
 
-// rootOffsets are the two places of root slot n (0 or 1).
+// rootOffsets returns the offsets of the two copies of root slot n (0 or 1).
 func (l Label) rootOffsets(n uint64) [2]int64 {
 	at := int64(n+1) * BlockSize
 	return [2]int64{at, tailOffset(l.Size) + at}

@@ -17,9 +17,9 @@ func zap(t *testing.T, dev disk.Device, at int64) {
 	}
 }
 
-// TestGrownLUNWithADamagedLabel: a LUN that has grown has its second label where its end
-// was. With the first one damaged the volume is opened all the same, shows what it held,
-// can be checked, mended and extended, and has labels at both ends then.
+// TestGrownLUNWithADamagedLabel damages the first label of a grown LUN, whose second label is at the old end.
+// The volume must still open with its contents, allow check, repair and extension, and then have labels at
+// both ends.
 func TestGrownLUNWithADamagedLabel(t *testing.T) {
 	for name, mendFirst := range map[string]bool{"mended, then extended": true, "extended at once": false} {
 		t.Run(name, func(t *testing.T) {
@@ -45,7 +45,7 @@ func TestGrownLUNWithADamagedLabel(t *testing.T) {
 			}
 			got, err := v.Check(background, mendFirst)
 			if err != nil || len(got.Findings) != 1 || got.Findings[0].Mended != mendFirst {
-				t.Fatalf("%+v, %v", got.Findings, err)
+				t.Fatalf("Check = %+v, %v; want one finding with Mended = %v", got.Findings, err, mendFirst)
 			}
 			size, err := v.Larger(background)
 			if err == nil {
@@ -54,8 +54,8 @@ func TestGrownLUNWithADamagedLabel(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			sound(t, v)
-			for _, at := range v.label.labelOffsets() { // each alone would do
+			checkClean(t, v)
+			for _, at := range v.label.labelOffsets() { // each copy must suffice on its own
 				left := &damaged{Device: mem, at: map[int64]byte{}}
 				for _, other := range v.label.labelOffsets() {
 					if other != at {
@@ -78,8 +78,8 @@ func TestGrownLUNWithADamagedLabel(t *testing.T) {
 	}
 }
 
-// TestNoLabelIsLeft: without any copy there is no volume, and none of before is found
-// under a new one's labels.
+// TestNoLabelIsLeft checks that a LUN without any label is not a volume, and that formatting leaves no label
+// of a previous volume.
 func TestNoLabelIsLeft(t *testing.T) {
 	mem := disk.NewMemory(MinSize, 512)
 	formatted(t, mem)

@@ -12,7 +12,7 @@ import (
 	"quorate/disk"
 )
 
-// sparse is a device as large as a volume can be: what was never written is zeros.
+// sparse is a device of the maximum volume size. Unwritten blocks read as zeros.
 type sparse struct{ blocks map[int64][]byte }
 
 const sparseBlock = 4096
@@ -41,7 +41,7 @@ func (s *sparse) Close() error                { return nil }
 
 var limitFiles = flag.Int("files", 50_000, "how many files TestLimits makes; a million takes a minute")
 
-// longestFile has one block, its last.
+// longestFile creates a file of the maximum size, with only its last block allocated.
 func longestFile(t *testing.T, v *Volume, last uint64) Inode {
 	t.Helper()
 	long, err := v.Create(RootIno, "long", New{Mode: syscall.S_IFREG | 0o600}, 1)
@@ -123,10 +123,10 @@ func TestLimits(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	found, err := v.Check(background, false)
 	if err != nil || len(found.Findings) > 0 {
-		t.Fatalf("%v %v", found.Findings, err)
+		t.Fatalf("Check = %v, %v; want no findings", found.Findings, err)
 	}
 	if i, err := v.Lookup(RootIno, "long"); err != nil || i.Size != MaxFileSize {
-		t.Errorf("%+v %v", i, err)
+		t.Errorf("Lookup of the longest file = %+v, %v; want the maximum file size", i, err)
 	}
 	if es, err := v.Map(long.Ino, last, last+1); err != nil || len(es) != 1 || es[0].Hole() {
 		t.Errorf("the last block of the longest file: %v %v", es, err)

@@ -15,28 +15,26 @@ import (
 	"quorate/disk"
 )
 
-// model is what a volume should hold: paths to bytes; nil bytes are a directory. An
-// extended attribute is a path of its own, see attr.
-// Bytes are replaced and never changed in place, so that models share them.
+// model is the expected content of a volume. It maps paths to bytes; nil means a directory. An extended
+// attribute has its own path (see attr). Byte slices are never modified in place, so models can share them.
 type model map[string][]byte
 
 func (m model) clone() model { return maps.Clone(m) }
 
-// attr is the path of the attribute of a path.
+// attr returns the model path of the extended attribute of p.
 func attr(p string) string { return p + "\x00user.a" }
 
-// rig does with a volume what coordinator and client do, one thing at a time.
+// rig drives a volume as the coordinator and a client do, one operation at a time.
 type rig struct {
 	t   *testing.T
 	dev disk.Device
 	v   *Volume
 	now int64
-	// exact makes each write stand alone between two syncs; blur is what of
-	// it may be half there after a crash.
+	// exact surrounds each write with syncs; blur is the range that may be partly written after a crash.
 	exact bool
 	blur  blur
-	// based and synced tell that everything before, and after, the last step
-	// is durable.
+	// based means that everything before the last step is durable, and synced that the last step is durable
+	// too.
 	based, synced bool
 }
 
@@ -45,7 +43,7 @@ type blur struct {
 	lo, hi int64
 }
 
-// clear hides what may be half there.
+// clear zeroes the range that may be partly written.
 func (b blur) clear(m model) model {
 	c := m[b.path]
 	if lo, hi := min(b.lo, int64(len(c))), min(b.hi, int64(len(c))); lo < hi {
@@ -74,7 +72,7 @@ func (r *rig) split(p string) (uint64, string, error) {
 	return d.Ino, p[at+1:], err
 }
 
-// write writes whole blocks around data, zeros where nothing was written.
+// write writes the whole blocks that cover data, padding unwritten blocks with zeros.
 func (r *rig) write(ino uint64, off int64, data []byte) error {
 	end := off + int64(len(data))
 	from, to := uint64(off/BlockSize), Blocks(end)
@@ -111,7 +109,7 @@ func (r *rig) write(ino uint64, off int64, data []byte) error {
 	return err
 }
 
-// zeroTail clears what lies behind a file's end in its last block.
+// zeroTail zeroes the part of a file's last block that is past the end of the file.
 func (r *rig) zeroTail(i Inode, end int64) error {
 	if i.Size%BlockSize == 0 || end <= i.Size || i.Size/BlockSize == (end-1)/BlockSize {
 		return nil
@@ -128,7 +126,7 @@ func (r *rig) zeroTail(i Inode, end int64) error {
 	return r.dev.WriteAt(background, b, int64(es[0].Phys)*BlockSize)
 }
 
-// read returns n bytes at off, zeros for what was not written or lies behind size.
+// read returns n bytes at off, with zeros for unwritten space and past size.
 func (r *rig) read(ino uint64, off int64, n int, size int64) ([]byte, error) {
 	out := make([]byte, n)
 	es, err := r.v.Map(ino, uint64(off/BlockSize), Blocks(off+int64(n)))
@@ -193,7 +191,7 @@ func (r *rig) tree() (model, error) {
 	return m, walk(RootIno, "")
 }
 
-// step does one random thing to the volume, and to the model what it should do.
+// step applies one random operation to both the volume and the model.
 func (r *rig) step(rnd *rand.Rand, m model) error {
 	r.now++
 	names := []string{"/a", "/b", "/c", "/d/a", "/d/b", "/d", "/e", "/e/a", "/e/b/c", "/e/b"}
@@ -406,7 +404,7 @@ func same(a, b model) bool {
 	return maps.EqualFunc(a, b, func(x, y []byte) bool { return (x == nil) == (y == nil) && bytes.Equal(x, y) })
 }
 
-// differ says in what two models differ first.
+// differ describes the first difference between two models.
 func differ(got, want model) string {
 	for _, p := range slices.Sorted(maps.Keys(want)) {
 		g, ok := got[p]

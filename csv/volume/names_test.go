@@ -11,7 +11,7 @@ import (
 	"quorate/disk"
 )
 
-// opened is a new volume.
+// opened returns a new, open volume.
 func opened(t *testing.T) (*Volume, *disk.Memory) {
 	t.Helper()
 	mem := disk.NewMemory(MinSize, 4096)
@@ -23,7 +23,7 @@ func opened(t *testing.T) (*Volume, *disk.Memory) {
 	return v, mem
 }
 
-// reopened is what another coordinator finds.
+// reopened opens the volume again, as the next coordinator would.
 func reopened(t *testing.T, v *Volume, mem *disk.Memory) *Volume {
 	t.Helper()
 	if err := v.Sync(background); err != nil {
@@ -51,8 +51,8 @@ func made(t *testing.T, v *Volume, dir uint64, name string, mode uint32) Inode {
 	return i
 }
 
-// TestNamesAreRefused: what cannot be done with names has the errno of its manual
-// page, and changes nothing.
+// TestNamesAreRefused checks that invalid directory operations return the errno from their manual page, and
+// change nothing.
 func TestNamesAreRefused(t *testing.T) {
 	testRefusals(t, func(v *Volume, dir, file, _, gone Inode) map[string]refusal {
 		create := func(dir uint64, name string, n New) error { _, err := v.Create(dir, name, n, 3); return err }
@@ -114,7 +114,7 @@ func TestRenamesAreRefused(t *testing.T) {
 	})
 }
 
-// refusal is what an attempt was answered, and what it should have been.
+// refusal holds the error that an operation returned, and the expected error.
 type refusal struct {
 	err  error
 	want syscall.Errno
@@ -122,8 +122,8 @@ type refusal struct {
 
 var tooLong = strings.Repeat("n", MaxName+1)
 
-// testRefusals tries what cannot be done in a volume that has a directory d, in which there is below, a
-// file f, and a directory that is gone.
+// testRefusals runs invalid operations on a volume with a directory d, its child below, a file f, and a
+// removed directory gone.
 func testRefusals(t *testing.T, try func(v *Volume, dir, file, below, gone Inode) map[string]refusal) {
 	t.Helper()
 	v, mem := opened(t)
@@ -173,21 +173,21 @@ func snapshot(t *testing.T, v *Volume) string {
 	return b.String()
 }
 
-// TestNamesOfOneInode: hard links count, an exchange swaps, a symbolic link keeps
-// its target, ".." follows a moved directory, and all of it is there afterwards.
+// TestNamesOfOneInode checks link counts, exchanging renames, symbolic link targets, and ".." of a moved
+// directory, also after reopening the volume.
 func TestNamesOfOneInode(t *testing.T) {
 	v, mem := opened(t)
 	dir := made(t, v, RootIno, "d", aDir)
 	file := made(t, v, RootIno, "f", aFile)
 	sub := made(t, v, dir.Ino, "sub", aDir)
 	if i, err := v.Link(file.Ino, dir.Ino, "g", 2); err != nil || i.Nlink != 2 {
-		t.Fatalf("%+v, %v", i, err)
+		t.Fatalf("Link = %+v, %v; want 2 links", i, err)
 	}
 	if _, err := v.Create(RootIno, "l", New{Mode: aLink, Target: "d/g"}, 2); err != nil {
 		t.Fatal(err)
 	}
 	if i, err := v.Unlink(RootIno, "f", 3); err != nil || i.Nlink != 1 || len(v.Orphans(10)) != 0 {
-		t.Fatalf("%+v, %v", i, err)
+		t.Fatalf("Unlink = %+v, %v; want 1 link and no orphans", i, err)
 	}
 	if _, err := v.Rename(dir.Ino, "sub", RootIno, "moved", 0, 4); err != nil {
 		t.Fatal(err)
@@ -223,9 +223,8 @@ func TestNamesOfOneInode(t *testing.T) {
 	}
 }
 
-// TestManyNames makes and removes more names than one leaf holds, over
-// checkpoints: all are found while they are there, the directory ends empty, and
-// the tree small.
+// TestManyNames creates and removes more names than fit in one leaf, across checkpoints. All existing names
+// must be found, and the directory must end up empty and the tree small.
 func TestManyNames(t *testing.T) {
 	v, mem := opened(t)
 	const n = 3000
@@ -264,7 +263,7 @@ func TestManyNames(t *testing.T) {
 		}
 		for _, ino := range v.Orphans(10) {
 			if done, err := v.Reap(ino); !done || err != nil {
-				t.Fatal(done, err)
+				t.Fatalf("Reap(%d) = %v, %v; want true, nil", ino, done, err)
 			}
 		}
 		if v.NeedCheckpoint() || i%500 == 0 {
@@ -288,8 +287,8 @@ func TestManyNames(t *testing.T) {
 	}
 }
 
-// TestSessionsAndResultsOutliveTheirCoordinator: the next one knows who used the
-// volume, and answers what was done already instead of doing it twice.
+// TestSessionsAndResultsOutliveTheirCoordinator checks that the next coordinator finds the sessions and the
+// stored results, so that it does not execute a request twice.
 func TestSessionsAndResultsOutliveTheirCoordinator(t *testing.T) {
 	v, mem := opened(t)
 	v.PutSession(Session{Node: 2, Incarnation: 20})
@@ -343,10 +342,10 @@ func TestFormatRefusesNonsense(t *testing.T) {
 		t.Fatal(err)
 	}
 	if l := v.Label(); l.Name != "Volume1" || l.Cluster != "c" || l.UUID != (UUID{1}) {
-		t.Errorf("%+v", l)
+		t.Errorf("Label() = %+v, want the name, cluster and UUID that were formatted", l)
 	}
 	what, err := Foreign(background, mem)
 	if err != nil || what != `the volume "Volume1" of cluster "c"` {
-		t.Errorf("%q, %v", what, err)
+		t.Errorf("Foreign = %q, %v; want the names of the volume and its cluster", what, err)
 	}
 }

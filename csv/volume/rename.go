@@ -15,8 +15,8 @@ const (
 // maxDepth bounds the walk towards the root.
 const maxDepth = 4096
 
-// Rename moves a name, replacing what bears the new one. It returns the inode
-// that was replaced, zero where none was.
+// Rename renames an entry, replacing any entry with the new name. It returns the replaced inode, or the zero
+// Inode if there was none.
 func (v *Volume) Rename(dir uint64, name string, newDir uint64, newName string, flags uint32, now int64) (Inode, error) {
 	if err := checkName(name); err != nil {
 		return Inode{}, err
@@ -36,7 +36,7 @@ func (v *Volume) Rename(dir uint64, name string, newDir uint64, newName string, 
 		return Inode{}, fmt.Errorf("directory %d was removed: %w", newDir, syscall.ENOENT)
 	}
 	if src.IsDir() && v.within(newDir, src.Ino) {
-		return Inode{}, fmt.Errorf("directory %d into itself: %w", src.Ino, syscall.EINVAL)
+		return Inode{}, fmt.Errorf("move directory %d into itself: %w", src.Ino, syscall.EINVAL)
 	}
 	dst, err := v.Lookup(newDir, newName)
 	exists := err == nil
@@ -52,10 +52,10 @@ func (v *Volume) Rename(dir uint64, name string, newDir uint64, newName string, 
 	case exists && dst.Ino == src.Ino:
 		return Inode{}, nil
 	}
-	defer v.end()
+	defer v.endOp()
 	if flags&RenameExchange != 0 {
 		if dst.IsDir() && v.within(dir, dst.Ino) {
-			return Inode{}, fmt.Errorf("directory %d into itself: %w", dst.Ino, syscall.EINVAL)
+			return Inode{}, fmt.Errorf("move directory %d into itself: %w", dst.Ino, syscall.EINVAL)
 		}
 		v.move(src, dir, newDir, newName, now)
 		v.move(dst, newDir, dir, name, now)
@@ -65,7 +65,7 @@ func (v *Volume) Rename(dir uint64, name string, newDir uint64, newName string, 
 		if err := v.mayReplace(src, dst); err != nil {
 			return Inode{}, err
 		}
-		dst = v.drop(newDir, newName, dst, now)
+		dst = v.removeEntry(newDir, newName, dst, now)
 	}
 	v.del(direntKey(dir, name))
 	v.move(src, dir, newDir, newName, now)
@@ -84,7 +84,7 @@ func (v *Volume) mayReplace(src, dst Inode) error {
 	return nil
 }
 
-// move puts i under a new name, and counts it from one directory to the other.
+// move links i under a new name, and updates the link counts of both directories.
 func (v *Volume) move(i Inode, from, to uint64, name string, now int64) {
 	v.putEntry(to, name, i)
 	v.touch(from, i.IsDir() && from != to, -1, now)
@@ -112,7 +112,7 @@ func (v *Volume) touch(dir uint64, count bool, by int32, now int64) {
 	v.putInode(d)
 }
 
-// within tells whether dir is above or lies below it.
+// within reports whether dir is the directory above or one of its descendants.
 func (v *Volume) within(dir, above uint64) bool {
 	for range maxDepth {
 		if dir == above {

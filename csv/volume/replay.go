@@ -41,8 +41,7 @@ func (v *Volume) replay(ctx context.Context, r root, epoch uint64) error {
 	return nil
 }
 
-// readRecord reads the record at the journal's position; n is 0 where the
-// journal ends there.
+// readRecord reads the record at the journal's position; n is 0 at the end of the journal.
 func (v *Volume) readRecord(ctx context.Context) (h header, body []byte, n uint64, err error) {
 	at := reserve + int64(v.log.pos)
 	buf := make([]byte, metaAlign)
@@ -66,14 +65,13 @@ func (v *Volume) readRecord(ctx context.Context) (h header, body []byte, n uint6
 	}
 	h, body, err = unseal(buf)
 	if err != nil {
-		return h, nil, 0, nil // torn: it was never acknowledged
+		return h, nil, 0, nil // a torn record, which was never acknowledged
 	}
 	return h, body, n, nil
 }
 
-// checkTail makes sure that the journal ends where replay stopped. Records are
-// written one after the other, so what was torn is the last: a later one means
-// that a record which was acknowledged is damaged.
+// checkTail verifies that the journal ends where replay stopped. Records are written sequentially, so only
+// the last one can be torn. A later record means that an acknowledged record is damaged.
 func (v *Volume) checkTail(ctx context.Context) error {
 	const step = 1 << 20
 	size := uint64(v.label.Journal)

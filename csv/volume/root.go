@@ -7,20 +7,20 @@ import (
 
 const (
 	maxIndexBlocks = 300
-	// maxLeaves bounds what a damaged index can make us read.
+	// maxLeaves limits how many leaves are read if the index is damaged.
 	maxLeaves = 4 << 20
 )
 
-// root is what a checkpoint leaves: where the tree lies, and where the journal
-// goes on.
+// root is the result of a checkpoint: the location of the tree, and the position at which the journal
+// continues.
 type root struct {
 	gen, epoch uint64
 	// logPos and logSeq are the place and number of the first record that is
 	// not in the tree.
 	logPos, logSeq uint64
 	index          []uint64
-	// closed tells that nobody wrote a record after this root: its writer let the
-	// volume go with it. A root without this byte is not closed.
+	// closed means that no record was written after this root, because the writer closed the volume. A root
+	// without this byte is not closed.
 	closed bool
 }
 
@@ -61,9 +61,8 @@ func decodeRoot(buf []byte, l Label) (root, error) {
 	return r, nil
 }
 
-// readRoot finds the newest root among the two slots and their copies. One that was
-// closed counts as such only where all four are readable: one that is not might be
-// newer.
+// readRoot finds the newest root among the two slots and their copies. A closed root is trusted to be closed
+// only if all four are readable, because an unreadable one might be newer.
 func (v *Volume) readRoot(ctx context.Context) (root, error) {
 	var best root
 	found, whole := false, true
@@ -141,8 +140,7 @@ func (v *Volume) readLeaf(ctx context.Context, buf []byte, low string, block, ge
 	return nil
 }
 
-// readBlock reads one metadata block and checks that it is of this volume and
-// meant for this place.
+// readBlock reads one metadata block, and checks that it belongs to this volume and this location.
 func (v *Volume) readBlock(ctx context.Context, buf []byte, block uint64) (header, []byte, error) {
 	if block == 0 || block >= v.space.total {
 		return header{}, nil, errCorrupt

@@ -9,13 +9,13 @@ import (
 // run is a range of blocks on the LUN.
 type run struct{ block, n uint64 }
 
-// space is which blocks are in use: a bit for each.
+// space is the bitmap of the blocks in use.
 type space struct {
 	bits  []uint64
 	total uint64 // blocks of the LUN
 	free  uint64
 	fixed uint64 // blocks of labels, roots and journal
-	// kept are blocks that file data may not have: a checkpoint needs room.
+	// kept is the number of blocks that are reserved for checkpoints, and unavailable for file data.
 	kept uint64
 	hint uint64 // where the last search ended
 }
@@ -41,7 +41,7 @@ func (s *space) mustTake(r run) {
 
 func (s *space) used(b uint64) bool { return s.bits[b/64]&(1<<(b%64)) != 0 }
 
-// take marks a range as used; it fails where part of it already is.
+// take marks a range as used. It fails if part of the range is already used.
 func (s *space) take(r run) error {
 	if r.n == 0 || r.block >= s.total || r.n > s.total-r.block {
 		return fmt.Errorf("blocks %d+%d are outside the volume: %w", r.block, r.n, errCorrupt)
@@ -65,7 +65,7 @@ func (s *space) release(r run) {
 	}
 }
 
-// allocData is alloc for file data, which leaves room for metadata.
+// allocData is like alloc, but leaves the space reserved for metadata free.
 func (s *space) allocData(n, goal uint64) (run, error) {
 	if s.free <= s.kept {
 		return run{}, fmt.Errorf("the volume is full: %w", syscall.ENOSPC)

@@ -14,17 +14,17 @@ type item struct {
 	val []byte
 }
 
-// size bounds what the item takes up in an encoded leaf.
+// size returns an upper bound on the item's size in an encoded leaf.
 func (i item) size() int { return len(i.key) + len(i.val) + 8 }
 
-// leaf holds the items whose keys are not below low and below the next leaf's.
+// leaf holds the items with keys from low up to, but not including, the next leaf's low.
 type leaf struct {
 	low   string
 	items []item
 	size  int
-	// block is where the leaf lies on the LUN, 0 where it does not.
+	// block is the leaf's location on the LUN, or 0 if it was never written.
 	block uint64
-	// gen is the generation of the checkpoint that wrote it there.
+	// gen is the generation of the checkpoint that wrote the leaf.
 	gen   uint64
 	dirty bool
 }

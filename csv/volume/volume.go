@@ -23,26 +23,25 @@ type Volume struct {
 
 	// gen is the generation of the last root that is on the LUN.
 	gen uint64
-	// index are the blocks that the last root's index lies in.
+	// index lists the blocks that hold the last root's index.
 	index []uint64
 
-	// log is where the journal stands.
+	// log is the journal's write position.
 	log journal
-	// txn holds the changes that are in memory and in no record yet; marks
-	// are the ends of whole operations in it.
+	// txn holds the changes that are not in a journal record yet; marks holds the offsets in txn at which
+	// operations end.
 	txn   []byte
 	marks []int
 	// freed are blocks that the changes in txn have freed.
 	freed []run
-	// ordered tells that changes in txn make file data visible that was written
-	// before them, and may be in the LUN's cache.
+	// ordered means that changes in txn expose file data that was written earlier, and may still be in the
+	// LUN's cache.
 	ordered bool
 }
 
-// Open reads the volume on dev, replays its journal, and makes the caller its
-// writer by writing a root with its epoch. It is called only when no earlier
-// coordinator can write any more. It returns ErrNotVolume, ErrSuperseded, or an
-// error that says what is damaged.
+// Open reads the volume on dev, replays its journal, and makes the caller the volume's writer by writing a
+// root with the caller's epoch. It may only be called once no earlier coordinator can write. It returns
+// ErrNotVolume, ErrSuperseded, or an error that describes the damage.
 func Open(ctx context.Context, dev disk.Device, epoch uint64) (*Volume, error) {
 	l, err := ReadLabel(ctx, dev)
 	if err != nil {
@@ -76,7 +75,7 @@ func (v *Volume) load(ctx context.Context, epoch uint64) error {
 	return v.countSpace()
 }
 
-// countSpace finds out what is in use from the tree itself.
+// countSpace rebuilds the bitmap of used blocks from the tree.
 func (v *Volume) countSpace() error {
 	for _, b := range v.index {
 		if err := v.space.take(run{b, 1}); err != nil {
@@ -112,14 +111,14 @@ func (v *Volume) countSpace() error {
 	return fault
 }
 
-// Label returns what the volume is.
+// Label returns the volume's label.
 func (v *Volume) Label() Label { return v.label }
 
 // Epoch returns the epoch that the volume was opened with.
 func (v *Volume) Epoch() uint64 { return v.epoch }
 
-// Usage is how full a volume is, in bytes. Used counts files and metadata; what is
-// neither Used nor Free is kept for metadata.
+// Usage is the space usage of a volume, in bytes. Used counts files and metadata; space that is neither Used
+// nor Free is reserved for metadata.
 type Usage struct{ Size, Used, Free int64 }
 
 // Usage returns how full the volume is.
@@ -143,16 +142,15 @@ func (v *Volume) del(key string) {
 	v.txn = putString(v.txn, key)
 }
 
-// end marks the end of an operation: what is between two marks is made durable
-// as a whole.
-func (v *Volume) end() {
+// endOp marks the end of an operation. The changes between two marks are made durable atomically.
+func (v *Volume) endOp() {
 	if n := len(v.marks); n > 0 && v.marks[n-1] == len(v.txn) || len(v.txn) == 0 {
 		return
 	}
 	v.marks = append(v.marks, len(v.txn))
 }
 
-// dropPending forgets what a checkpoint has made durable.
+// dropPending discards the pending changes after a checkpoint has made them durable.
 func (v *Volume) dropPending() {
 	v.txn, v.marks, v.ordered = nil, nil, false
 	for _, r := range v.freed {
@@ -161,9 +159,9 @@ func (v *Volume) dropPending() {
 	v.freed = nil
 }
 
-// session names the session to the LUN that is there now, 0 where it has none. A
-// target that restarts between a write and its flush may lose the write, and then
-// answer the flush on the next session.
+// session returns the ID of the current session to the LUN, or 0 if the device has no sessions. A target that
+// restarts between a write and its flush may lose the write, and then acknowledge the flush on the next
+// session.
 func (v *Volume) session() uint64 {
 	if s, ok := v.dev.(disk.Sessioned); ok {
 		return s.Session()
@@ -171,5 +169,5 @@ func (v *Volume) session() uint64 {
 	return 0
 }
 
-// errSession says that what was written cannot be trusted to be durable.
+// errSession means that earlier writes may not be durable.
 var errSession = fmt.Errorf("the session to the LUN changed before the flush: %w", disk.ErrPathLost)

@@ -8,18 +8,18 @@ import (
 
 // Limits of extended attributes (xattr(7)).
 const (
-	// MaxXattr is the longest value, in bytes: three of them have room in a leaf.
+	// MaxXattr is the maximum length of a value, in bytes. Three such values fit in a leaf.
 	MaxXattr = 16 << 10
-	// maxXattrs bounds what an inode's attributes take together, in bytes, each with
-	// xattrCost beside its name and value; so the names have room in one list.
+	// maxXattrs limits the total size of an inode's attributes, in bytes. Each attribute counts as its name
+	// and value plus xattrCost, so that all names fit in one listxattr(2) result.
 	maxXattrs = 64 << 10
 	xattrCost = 32
 )
 
 // Flags of SetXattr, as setxattr(2) has them.
 const (
-	XattrCreate  = 1 // fail where it is there
-	XattrReplace = 2 // fail where it is not
+	XattrCreate  = 1 // fail if the attribute exists
+	XattrReplace = 2 // fail if the attribute does not exist
 )
 
 func xattrKey(ino uint64, name string) string { return key(prefixXattr, ino) + name }
@@ -42,7 +42,7 @@ func (v *Volume) xattrs(ino uint64, fn func(name string, value []byte) bool) {
 	})
 }
 
-// HasXattrs tells whether an inode has extended attributes.
+// HasXattrs reports whether an inode has extended attributes.
 func (v *Volume) HasXattrs(ino uint64) (has bool) {
 	v.xattrs(ino, func(string, []byte) bool {
 		has = true
@@ -63,7 +63,7 @@ func (v *Volume) Xattrs(ino uint64) (names []string, err error) {
 	return names, nil
 }
 
-// Xattr returns the value of an extended attribute, or ENODATA. It must not be changed.
+// Xattr returns the value of an extended attribute, or ENODATA. The caller must not modify the value.
 func (v *Volume) Xattr(ino uint64, name string) ([]byte, error) {
 	if _, err := v.Stat(ino); err != nil {
 		return nil, err
@@ -79,9 +79,8 @@ func noXattr(ino uint64, name string) error {
 	return fmt.Errorf("inode %d has no attribute %q: %w", ino, name, syscall.ENODATA)
 }
 
-// SetXattr sets an extended attribute. It returns EEXIST and ENODATA by the flags,
-// ERANGE for what is too long by itself, ENOSPC for what is too much for the inode or
-// for the volume.
+// SetXattr sets an extended attribute. It returns EEXIST or ENODATA depending on the flags, ERANGE if the
+// name or value is too long, and ENOSPC if the inode or the volume has no space for the attribute.
 func (v *Volume) SetXattr(ino uint64, name string, value []byte, flags uint32, now int64) (Inode, error) {
 	if err := checkXattr(name, value, flags); err != nil {
 		return Inode{}, err
@@ -107,17 +106,17 @@ func (v *Volume) SetXattr(ino uint64, name string, value []byte, flags uint32, n
 	case total > maxXattrs:
 		return Inode{}, fmt.Errorf("attributes of %d bytes for inode %d; the limit is %d: %w", total, ino, maxXattrs, syscall.ENOSPC)
 	}
-	if err := v.roomForMetadata(); err != nil {
+	if err := v.checkMetadataSpace(); err != nil {
 		return Inode{}, err
 	}
-	defer v.end()
+	defer v.endOp()
 	v.put(xattrKey(ino, name), value)
 	i.Ctime = now
 	v.putInode(i)
 	return i, nil
 }
 
-// RemoveXattr removes an extended attribute. It returns ENODATA where there is none.
+// RemoveXattr removes an extended attribute. It returns ENODATA if the attribute does not exist.
 func (v *Volume) RemoveXattr(ino uint64, name string, now int64) (Inode, error) {
 	i, err := v.Stat(ino)
 	if err != nil {
@@ -126,7 +125,7 @@ func (v *Volume) RemoveXattr(ino uint64, name string, now int64) (Inode, error) 
 	if _, err := v.Xattr(ino, name); err != nil {
 		return Inode{}, err
 	}
-	defer v.end()
+	defer v.endOp()
 	v.del(xattrKey(ino, name))
 	i.Ctime = now
 	v.putInode(i)

@@ -10,15 +10,15 @@ import (
 	"testing"
 )
 
-// TestXattrs: attributes are what was set last, outlive the coordinator, keep other
-// inodes' apart, and go with their inode.
+// TestXattrs checks that extended attributes keep their last value, survive reopening, are separate per
+// inode, and are removed with their inode.
 func TestXattrs(t *testing.T) {
 	v, mem := opened(t)
 	f, g := made(t, v, RootIno, "f", aFile), made(t, v, RootIno, "g", aFile)
 	set := func(ino uint64, name, value string) {
 		t.Helper()
 		if i, err := v.SetXattr(ino, name, []byte(value), 0, 7); err != nil || i.Ctime != 7 {
-			t.Fatalf("%+v, %v", i, err)
+			t.Fatalf("SetXattr(%q) = %+v, %v; want ctime 7", name, i, err)
 		}
 	}
 	set(f.Ino, "user.b", "old")
@@ -27,17 +27,17 @@ func TestXattrs(t *testing.T) {
 	set(f.Ino, "user.c", "gone")
 	set(g.Ino, "user.b", "another")
 	if i, err := v.RemoveXattr(f.Ino, "user.c", 8); err != nil || i.Ctime != 8 {
-		t.Fatalf("%+v, %v", i, err)
+		t.Fatalf("RemoveXattr = %+v, %v; want ctime 8", i, err)
 	}
 	v = reopened(t, v, mem)
 	if names, err := v.Xattrs(f.Ino); err != nil || !slices.Equal(names, []string{"user.a", "user.b"}) {
-		t.Errorf("%q, %v", names, err)
+		t.Errorf("Xattrs = %q, %v; want user.a and user.b", names, err)
 	}
 	if val, err := v.Xattr(f.Ino, "user.b"); err != nil || string(val) != "new" {
-		t.Errorf("%q, %v", val, err)
+		t.Errorf("Xattr(user.b) = %q, %v; want \"new\"", val, err)
 	}
 	if val, err := v.Xattr(f.Ino, "user.a"); err != nil || len(val) != 0 {
-		t.Errorf("%q, %v", val, err)
+		t.Errorf("Xattr(user.a) = %q, %v; want an empty value", val, err)
 	}
 	if !v.HasXattrs(f.Ino) || v.HasXattrs(RootIno) {
 		t.Error("who has attributes is not known")
@@ -46,16 +46,16 @@ func TestXattrs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if done, err := v.Reap(f.Ino); !done || err != nil {
-		t.Fatal(done, err)
+		t.Fatalf("Reap = %v, %v; want true, nil", done, err)
 	}
-	sound(t, v)
+	checkClean(t, v)
 	if v.HasXattrs(f.Ino) || !v.HasXattrs(g.Ino) {
 		t.Error("an inode took another's attributes with it, or left its own")
 	}
 }
 
-// TestXattrsAreRefused: what cannot be done has the errno of its manual page, and
-// changes nothing.
+// TestXattrsAreRefused checks that invalid attribute operations return the errno from their manual page, and
+// change nothing.
 func TestXattrsAreRefused(t *testing.T) {
 	v, mem := opened(t)
 	f := made(t, v, RootIno, "f", aFile)
@@ -94,8 +94,8 @@ func TestXattrsAreRefused(t *testing.T) {
 	}
 }
 
-// TestManyXattrs: as many and as large as may be have room in leaves and records, one
-// inode's beside another's, and no more.
+// TestManyXattrs checks that the maximum number and size of attributes fit in leaves and records, for
+// adjacent inodes too, and that more are rejected.
 func TestManyXattrs(t *testing.T) {
 	v, mem := opened(t)
 	for n := range 40 {
@@ -120,7 +120,7 @@ func TestManyXattrs(t *testing.T) {
 		}
 	}
 	v = reopened(t, v, mem)
-	sound(t, v)
+	checkClean(t, v)
 	for n := range 40 {
 		i, err := v.Lookup(RootIno, fmt.Sprint(n))
 		if err != nil {
@@ -128,7 +128,7 @@ func TestManyXattrs(t *testing.T) {
 		}
 		names, err := v.Xattrs(i.Ino)
 		if err != nil || len(names) < 3 {
-			t.Fatalf("%q, %v", names, err)
+			t.Fatalf("Xattrs = %q, %v; want at least 3 names", names, err)
 		}
 		for _, name := range names {
 			if val, err := v.Xattr(i.Ino, name); err != nil || bytes.Count(val, []byte{byte(n)}) != len(val) {

@@ -1,12 +1,12 @@
-// Package file is a disk.Device on a plain file: the local copy of the consensus log, and a
-// replacement for a LUN in tests that need no reservations.
+// Package file implements disk.Device on a plain file, for the local copy of the consensus log, and as a fake
+// LUN in tests that need no reservations.
 //
-// Whatever stores a log beside the configuration calls it, and disk/open for file:// URLs. It has
-// no reservations: a file has one user.
+// It is called by code that stores a log in the state directory, and by disk/open for file:// URLs. It has no
+// reservations: a file has one user.
 //
-// Traps: the file is sparse until Fill, so a full file system causes an error in WriteAt and not in
-// Open. After a failed Flush, the kernel may have discarded data: the device then refuses
-// everything but reads until it is opened again.
+// Caveats: the file is sparse until Fill, so a full file system causes an error in WriteAt and not in Open.
+// After a failed Flush, the kernel may have discarded data, so the device rejects everything but reads until
+// it is reopened.
 package file
 
 import (
@@ -36,11 +36,9 @@ type Device struct {
 
 var _ disk.Device = (*Device)(nil)
 
-// Open opens the file at path, and makes it with size bytes if it is not
-// there; a new file is durable in its directory when Open returns. An existing
-// file that is shorter is extended, a longer one keeps its length. Size zero
-// means that the file must be there and is taken as it is. A size that is not
-// a multiple of BlockSize is refused.
+// Open opens the file at path, or creates it with size bytes; a new file's directory entry is durable when
+// Open returns. A shorter file is extended, and a longer file keeps its length. If size is zero, the file
+// must exist and is used as is. size must be a multiple of BlockSize.
 func Open(path string, size int64) (*Device, error) {
 	if size < 0 || size%BlockSize != 0 {
 		return nil, fmt.Errorf("open %s as a disk of %d bytes: the size must be a multiple of %d", path, size, BlockSize)
@@ -65,7 +63,7 @@ func openOrCreate(path string, size int64) (f *os.File, created bool, err error)
 	return f, true, err
 }
 
-// prepare brings the file to its length and makes its name durable.
+// prepare extends the file to its size and makes its directory entry durable.
 func prepare(f *os.File, path string, size int64, created bool) (int64, error) {
 	st, err := f.Stat()
 	if err != nil {
@@ -133,7 +131,7 @@ func (d *Device) WriteAt(ctx context.Context, p []byte, off int64) error {
 	return nil
 }
 
-// Flush is fdatasync(2). Once it has failed, the device takes no more writes.
+// Flush calls fdatasync(2). After a failed Flush, the device rejects all writes.
 func (d *Device) Flush(ctx context.Context) error {
 	if err := d.ready(ctx, 0, 0); err != nil {
 		return err
@@ -157,9 +155,8 @@ func (d *Device) Flush(ctx context.Context) error {
 // fillStep is how much Fill writes at a time, in bytes.
 const fillStep = 1 << 20
 
-// Fill writes zeros over the whole of a new file, so that its space is taken: a
-// disk that fills up later cannot stop writes to it, and making them durable
-// costs no metadata.
+// Fill writes zeros over all of a new file to allocate its space. Writes then cannot fail when the disk fills
+// up, and flushing them needs no metadata update.
 func (d *Device) Fill(ctx context.Context) error {
 	zeros := make([]byte, fillStep)
 	for off := int64(0); off < d.info.Size; off += fillStep {

@@ -30,7 +30,7 @@ func TestDeviceKeepsWhatWasWritten(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	d, err = Open(path, 8*BlockSize) // longer than asked: kept
+	d, err = Open(path, 8*BlockSize) // the file is longer than requested, and keeps its length
 	if err != nil {
 		t.Fatal(err)
 	}

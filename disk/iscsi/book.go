@@ -19,9 +19,9 @@ import (
 // maxPortals limits the portals of one target that a node keeps and uses.
 const maxPortals = 16
 
-// Book has the portals of targets that a node knows, in one file for each target, so that the node
-// finds a LUN when the portal in its URL is down. Both daemons of a node use the same files. If they
-// write at the same moment, one loses its change, and repeats it a few seconds later.
+// Book stores the target portals that a node knows, in one file per target, so that the node can reach a LUN
+// when the portal in its URL is down. Both daemons of a node use the same files. If they write concurrently,
+// one change is lost, and is repeated a few seconds later.
 type Book struct {
 	dir string
 
@@ -34,10 +34,10 @@ func NewBook(stateDir string) *Book {
 	return &Book{dir: filepath.Join(stateDir, "portals"), asked: map[string]time.Time{}}
 }
 
-// entry is what a Book has about one target.
+// entry is a Book's record for one target.
 type entry struct {
 	Target string `json:"target"`
-	// Portals tells for each portal whether it has ever led this node to a LUN.
+	// Portals records for each portal whether this node has ever reached a LUN through it.
 	Portals map[string]bool `json:"portals"`
 	// Units has the identity that each LUN had when it was last used, by its number.
 	Units map[int]string `json:"units,omitempty"`
@@ -68,7 +68,7 @@ func (e entry) add(portal string, reached bool) {
 	}
 }
 
-// change returns the changed entry even if it cannot be stored.
+// change modifies and stores a target's entry. It returns the modified entry even if storing fails.
 func (b *Book) change(target string, do func(entry)) (entry, error) {
 	e := b.read(target)
 	portals, units := maps.Clone(e.Portals), maps.Clone(e.Units)
@@ -114,14 +114,14 @@ func (b *Book) Set(target string, portals ...string) error {
 // discoverEvery is how often a process asks one portal for a target's other portals.
 const discoverEvery = time.Minute
 
-// due tells whether it is time for that.
+// due reports whether it is time to repeat discovery at a portal.
 func (b *Book) due(target, portal string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return time.Since(b.asked[target+" "+portal]) >= discoverEvery
 }
 
-// discovered records that it was done.
+// discovered records the time of a discovery at a portal.
 func (b *Book) discovered(target, portal string, at time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -11,49 +11,49 @@ import (
 	"quorate/disk/scsi"
 )
 
-// Times of the choice between paths.
+// Timings for path selection.
 const (
-	// probeEvery is the pause between an answer on a path and the next probe.
+	// probeEvery is the interval between a probe's response and the next probe.
 	probeEvery = 200 * time.Millisecond
-	// overtakenBy is how many probes in a row another path must have answered, all sent after the one
-	// that is still unanswered. A SAN that is slow, or a node that was stopped, delays all paths alike,
-	// so that none overtakes another.
+	// overtakenBy is the number of consecutive probes, all sent after a path's outstanding probe, that
+	// another path must complete to overtake it. A slow SAN or a paused node delays all paths alike, so that
+	// no path is overtaken.
 	overtakenBy = 3
-	// silentFor is the shortest silence for which a path is left. TCP repeats a lost segment after
-	// 200 ms, and again 400 ms later.
+	// silentFor is the minimum time without a response before a path is abandoned. TCP retransmits a lost
+	// segment after 200 ms, and again 400 ms later.
 	silentFor = 700 * time.Millisecond
-	// steadyFor is how long a path must have worked before it is preferred to one that works too.
+	// steadyFor is how long a path must have been healthy before it replaces another working path.
 	steadyFor = 10 * time.Second
-	// shunFor is the same after the session for data has failed there.
+	// shunFor replaces steadyFor for a path on which the data session has failed.
 	shunFor = time.Minute
-	// A path is left for its latency if that exceeds another's by both slowerTimes and slowerBy, and at
-	// most once in restFor, because the load itself may be the reason.
+	// A path is abandoned for its latency if that exceeds another path's by both the factor slowerTimes and
+	// the margin slowerBy. This happens at most once per restFor, because the load itself may be the cause.
 	slowerTimes = 4
 	slowerBy    = 10 * time.Millisecond
 	restFor     = 10 * time.Minute
-	// samples is of how many probes the shortest round trip counts as the latency.
+	// samples is the number of probes whose shortest round trip is taken as the latency.
 	samples = int(steadyFor / probeEvery)
 )
 
-// health is what the probes have shown of one path. It has no clock: times come in as arguments.
+// health holds the probe results of one path. It has no clock: times are passed as arguments.
 type health struct {
 	portal string
 	// fault tells why the path does not lead to the LUN; nil if it does, or if nothing is known yet.
 	fault  error
 	access scsi.Access
-	// since is when it began to work in its present access state; zero while it does not.
+	// since is when the path began working in its current access state; zero while it does not work.
 	since time.Time
-	// asked is when the login or probe began that has no answer yet, or zero.
+	// asked is when the outstanding login or probe was sent, or zero.
 	asked time.Time
-	// answered has the times at which the latest answered probes were sent, the oldest first.
+	// answered holds the send times of the most recently completed probes, oldest first.
 	answered [overtakenBy]time.Time
 	trips    []time.Duration
-	// dropped is when the session for data last failed there.
+	// dropped is when the data session last failed on this path.
 	dropped time.Time
 }
 
-// answer records that the open probe was answered.
-func (h *health) answer(now time.Time, access scsi.Access) {
+// recordResponse records that the outstanding probe has completed.
+func (h *health) recordResponse(now time.Time, access scsi.Access) {
 	if trip := now.Sub(h.asked); h.since.IsZero() || access != h.access || trip >= silentFor {
 		h.since = now
 	}
@@ -79,26 +79,26 @@ func (h *health) silent(now time.Time, d time.Duration) bool {
 	return !h.asked.IsZero() && now.Sub(h.asked) >= d
 }
 
-// serves tells whether the path answers and executes reads and writes, or will soon.
+// serves reports whether the path responds and executes reads and writes, or will soon.
 func (h *health) serves(now time.Time) bool {
 	return h.works() && !h.silent(now, silentFor) && h.access != scsi.Standby && h.access != scsi.Unavailable
 }
 
-// rank orders the access states of paths that serve: the lower the better.
+// rank orders usable paths by access state; lower is better.
 func (h *health) rank() int {
 	return slices.Index([]scsi.Access{scsi.NonOptimized, scsi.Transitioning}, h.access) + 1
 }
 
-// suspect is how much longer the path is avoided because the session for data has failed there. A
-// controller may answer probes and nothing else.
+// suspect returns how much longer the path is avoided after the data session failed on it. A controller may
+// respond to probes and to nothing else.
 func (h *health) suspect(now time.Time) time.Duration { return max(0, steadyFor-now.Sub(h.dropped)) }
 
-// overtaken tells whether a path is silent while another one answers.
+// overtaken reports whether a path is silent while another path responds.
 func overtaken(h *health, all []*health, now time.Time) bool {
 	return h.silent(now, silentFor) && slices.ContainsFunc(all, func(other *health) bool { return other.answered[0].After(h.asked) })
 }
 
-// best returns the best of the paths that serve and that pass a filter, or nil.
+// best returns the best usable path that passes the filter, or nil.
 func best(all []*health, now time.Time, pass func(*health) bool) (found *health) {
 	for _, h := range all {
 		if !h.serves(now) || !pass(h) {
@@ -113,16 +113,16 @@ func best(all []*health, now time.Time, pass func(*health) bool) (found *health)
 
 func anyPath(*health) bool { return true }
 
-// move is a decision to use another path. The zero value is none.
+// move is a decision to switch to another path. The zero value means no switch.
 type move struct {
 	to  *health
 	why string
-	// urgent means that the present path is of no use, so that its commands are not waited for.
+	// urgent means that the current path is unusable, so the switch does not wait for its commands.
 	urgent bool
 }
 
-// choose decides whether to leave the path that is used. heard is when a command was last answered
-// on it, and moved when the path was last changed.
+// choose decides whether to switch away from the active path. heard is when a command last completed on that
+// path, and moved is the time of the last switch.
 func choose(used *health, all []*health, now, heard, moved time.Time) move {
 	why := ""
 	switch quiet := now.Sub(heard) >= silentFor; {
@@ -131,7 +131,7 @@ func choose(used *health, all []*health, now, heard, moved time.Time) move {
 	case used.fault != nil && (quiet || errors.Is(used.fault, disk.ErrNotReady)):
 		why = used.fault.Error()
 	case overtaken(used, all, now) && quiet:
-		why = "it does not answer, and another path does"
+		why = "the path does not respond, but another path does"
 	}
 	if why != "" {
 		return move{best(all, now, func(h *health) bool { return h != used }), why, true}

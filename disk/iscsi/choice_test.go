@@ -46,7 +46,7 @@ func firstMove(busy bool, wires ...wire) time.Duration {
 				h.asked = now
 			}
 			if due, access := wires[i](h.asked.Sub(zero)); !h.asked.IsZero() && at >= due {
-				h.answer(now, access)
+				h.recordResponse(now, access)
 				next[i] = at + probeEvery
 			}
 		}
@@ -94,7 +94,7 @@ func TestPathWithoutTheLUNIsLeftThoughItAnswers(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	used, other := &health{}, &health{asked: now}
 	used.fail(disk.ErrNoUnit)
-	other.answer(now, scsi.Symmetric)
+	other.recordResponse(now, scsi.Symmetric)
 	if m := choose(used, []*health{used, other}, now, now, now); m.to != other || !m.urgent {
 		t.Errorf("%+v", m)
 	}

@@ -147,7 +147,7 @@ func (r *router) answered(h *health, u unitSeen, access scsi.Access) error {
 		r.o.Log.Info("a path to the LUN is back", zap.String("lun", r.name), zap.String("portal", h.portal))
 	}
 	r.reached[h.portal] = true
-	h.answer(time.Now(), access)
+	h.recordResponse(time.Now(), access)
 	return nil
 }
 

@@ -63,7 +63,7 @@ type areaReader struct {
 	j   *Journal
 	ctx context.Context
 	buf []byte
-	at  int64 // where buf begins in the area
+	at  int64 // the offset of buf in the area
 }
 
 // bytes returns [pos, pos+n) of the area; both are whole blocks.
@@ -80,8 +80,8 @@ func (r *areaReader) bytes(pos int64, n int) ([]byte, error) {
 	return buf[:n], nil
 }
 
-// header reads a record's header at pos; ok is false where there is none of
-// this incarnation of the area.
+// header reads a record's header at pos; ok is false if there is no header with the area's current sequence
+// number.
 func (r *areaReader) header(pos int64) (length int64, index uint64, crc uint32, ok bool, err error) {
 	if pos+blockSize > r.j.areaSize() {
 		return 0, 0, 0, false, nil
@@ -96,8 +96,8 @@ func (r *areaReader) header(pos int64) (length int64, index uint64, crc uint32, 
 	return int64(binary.LittleEndian.Uint32(b[24:])), binary.LittleEndian.Uint64(b[16:]), binary.LittleEndian.Uint32(b[4:]), true, nil
 }
 
-// record reads the record with the given index at pos, and how many bytes it
-// takes; ok is false where it is not there whole.
+// record reads the record with the given index at pos, and returns its size on the device; ok is false if the
+// record is missing or incomplete.
 func (r *areaReader) record(pos int64, index uint64) (payload []byte, size int64, ok bool, err error) {
 	length, got, crc, ok, err := r.header(pos)
 	if err != nil || !ok || got != index {

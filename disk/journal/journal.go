@@ -26,8 +26,8 @@ import (
 
 // Sizes, in bytes.
 const (
-	// blockSize is the unit of writing: every record begins a block, so that
-	// no append touches what an earlier one made durable.
+	// blockSize is the unit of writing. Every record starts a new block, so that an append never touches a
+	// block that is already durable.
 	blockSize = 4096
 	// MaxRecord bounds one record.
 	MaxRecord = 8 << 20
@@ -37,15 +37,15 @@ const (
 	headerCount  = 2
 	recordHeader = 40
 	readChunk    = 1 << 20
-	// A larger record's buffer is not kept for the next.
+	// keptBuffer is the largest record buffer that is kept for reuse.
 	keptBuffer = 1 << 20
 )
 
 var (
-	// ErrFull means that the active area has no room: compact first.
+	// ErrFull means that the active area is full: compact first.
 	ErrFull = errors.New("the journal is full")
 	// ErrBroken says that an earlier write failed and its outcome is unknown.
-	ErrBroken = errors.New("the journal is broken by an earlier failed write")
+	ErrBroken = errors.New("the journal is unusable after an earlier failed write")
 	// ErrForeign says that the region holds something else.
 	ErrForeign = errors.New("it contains no journal of this owner")
 	// ErrCorrupt says that durable records are damaged.
@@ -54,7 +54,7 @@ var (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Options say where a journal lies and whose it is.
+// Options specify the location and the owner of a journal.
 type Options struct {
 	// Offset and Size bound the region, in bytes, multiples of 4096.
 	Offset, Size int64
@@ -93,18 +93,18 @@ type Contents struct {
 type Journal struct {
 	dev   disk.Device
 	opt   Options
-	seq   uint64 // of the live header; names the area's incarnation
+	seq   uint64 // sequence number of the live header; identifies the area's records
 	pos   int64  // next write, relative to the live area
-	base  int64  // where what follows the snapshot begins
+	base  int64  // the end of the data that Compact wrote
 	index uint64 // next record's number
 	err   error
-	// buf is the last record's, used again for the next: a write that was not answered
-	// may read it still, but after one there is no next.
+	// buf is reused from record to record. An unacknowledged write may still read it, but no append follows a
+	// failed write.
 	buf []byte
 }
 
-// Create writes an empty journal with the given snapshot over whatever is there. No
-// record of an earlier journal is ever taken for one of this.
+// Create writes a new journal with the given snapshot, overwriting any existing data. Records of an earlier
+// journal are never mistaken for the new journal's.
 func Create(ctx context.Context, dev disk.Device, opt Options, snapshot []byte) (*Journal, error) {
 	if err := opt.validate(dev.Info()); err != nil {
 		return nil, fmt.Errorf("create journal: %w", err)
@@ -122,7 +122,7 @@ func Create(ctx context.Context, dev disk.Device, opt Options, snapshot []byte) 
 	if err := j.Compact(ctx, snapshot, nil); err != nil {
 		return nil, err
 	}
-	// The other header goes: it may be another owner's.
+	// Erase the other header, which may belong to another owner.
 	if err := dev.WriteAt(ctx, make([]byte, blockSize), j.slot(j.seq+1)); err != nil {
 		return nil, j.fail("create", err)
 	}
@@ -132,11 +132,9 @@ func Create(ctx context.Context, dev disk.Device, opt Options, snapshot []byte) 
 	return j, nil
 }
 
-// Open reads a journal. It returns ErrForeign where there is none of this
-// owner, and ErrCorrupt where durable records are damaged. A torn last record,
-// which was never acknowledged, is dropped. What it returns is durable: a process
-// before this one may have died between a write and its flush, and what it wrote be
-// read from a cache.
+// Open reads a journal. It returns ErrForeign if there is no journal of this owner, and ErrCorrupt if durable
+// records are damaged. A torn last record, which was never acknowledged, is dropped. Open flushes first, so
+// that the returned contents are durable even if an earlier process died between a write and its flush.
 func Open(ctx context.Context, dev disk.Device, opt Options) (*Journal, Contents, error) {
 	if err := opt.validate(dev.Info()); err != nil {
 		return nil, Contents{}, fmt.Errorf("open journal: %w", err)
@@ -193,17 +191,17 @@ func (j *Journal) Append(ctx context.Context, record []byte) error {
 	return nil
 }
 
-// following returns a number for the other area that no earlier journal there has had. It cannot be the next one:
-// a compaction that was interrupted has used that already, and so has a journal whose headers were erased. Their
-// records would be read as this one's. Numbers up to 2^33 apart last for 2^31 compactions.
-func following(seq uint64) uint64 { return seq + 1 + headerCount*uint64(rand.Uint32()) }
+// nextSeq returns a sequence number for the other area that no earlier journal has used there. It cannot
+// simply be seq+1: an interrupted compaction or a journal whose headers were erased may have used that
+// number, and their records would be read as current. Steps of up to 2^33 last for 2^31 compactions.
+func nextSeq(seq uint64) uint64 { return seq + 1 + headerCount*uint64(rand.Uint32()) }
 
 // Compact replaces everything by a snapshot and the records that follow it.
 func (j *Journal) Compact(ctx context.Context, snapshot []byte, keep [][]byte) error {
 	if j.err != nil {
 		return j.err
 	}
-	seq := following(j.seq)
+	seq := nextSeq(j.seq)
 	buf := encode(nil, snapshot, seq, 0)
 	for i, r := range keep {
 		buf = encode(buf, r, seq, uint64(i+1))
@@ -239,14 +237,14 @@ func (j *Journal) flush(ctx context.Context) error {
 	return j.dev.Flush(ctx)
 }
 
-// Used is how much of the room behind what Compact wrote is taken, from 0 to 1: where
-// that fills the most of an area, to compact again would free nothing.
+// Used returns the used fraction, from 0 to 1, of the space after the data that Compact wrote. That data is
+// excluded, because compacting again would not free it.
 func (j *Journal) Used() float64 {
 	return float64(j.pos-j.base) / float64(max(j.areaSize()-j.base, 1))
 }
 
 func (j *Journal) fail(what string, err error) error {
-	// Later callers must not take this fault for one that passes.
+	// Do not wrap err: later callers must not mistake the failure for a transient one.
 	j.err = fmt.Errorf("%w (%s: %v)", ErrBroken, j.dev.Info().URL, err) //nolint:errorlint // on purpose
 	return fmt.Errorf("%s journal on %s: %w", what, j.dev.Info().URL, err)
 }
@@ -255,7 +253,7 @@ func (j *Journal) areaSize() int64 {
 	return (j.opt.Size - headerCount*blockSize) / 2 / blockSize * blockSize
 }
 
-// slot is where the header of an area lies.
+// slot returns the offset of an area's header.
 func (j *Journal) slot(seq uint64) int64 {
 	return j.opt.Offset + int64(seq%headerCount)*blockSize
 }
@@ -287,7 +285,7 @@ func (j *Journal) read(ctx context.Context) (Contents, error) {
 	if j.index == 0 {
 		return c, fmt.Errorf("%w: the snapshot of area %d cannot be read", ErrCorrupt, j.seq%2)
 	}
-	// Appends are one at a time, so behind a torn record there is nothing.
+	// Appends are sequential, so no valid record can follow a torn one.
 	for pos := j.pos + blockSize; pos < min(j.pos+MaxRecord+2*blockSize, j.areaSize()); pos += blockSize {
 		_, index, _, ok, err := r.header(pos)
 		if err != nil {
@@ -299,7 +297,7 @@ func (j *Journal) read(ctx context.Context) (Contents, error) {
 		if _, _, whole, err := r.record(pos, index); err != nil {
 			return c, err
 		} else if whole {
-			return c, fmt.Errorf("%w: record %d cannot be read, but record %d behind it can", ErrCorrupt, j.index, index)
+			return c, fmt.Errorf("%w: record %d cannot be read, but the later record %d can", ErrCorrupt, j.index, index)
 		}
 	}
 	return c, nil

@@ -56,7 +56,7 @@ func check(t *testing.T, dev disk.Device, snapshot string, want [][]byte) {
 	}
 }
 
-func TestFullJournalSaysSoAndCompacts(t *testing.T) {
+func TestFullJournalReturnsErrFullAndCompacts(t *testing.T) {
 	ctx, dev := context.Background(), memory()
 	j, err := Create(ctx, dev, opt, nil)
 	if err != nil {
@@ -66,7 +66,7 @@ func TestFullJournalSaysSoAndCompacts(t *testing.T) {
 		err = j.Append(ctx, make([]byte, 100_000))
 	}
 	if !errors.Is(err, ErrFull) {
-		t.Fatal(err)
+		t.Fatalf("Append to a full journal = %v, want ErrFull", err)
 	}
 	if err := j.Compact(ctx, []byte("s"), nil); err != nil {
 		t.Fatal(err)
@@ -77,8 +77,8 @@ func TestFullJournalSaysSoAndCompacts(t *testing.T) {
 	check(t, dev, "s", [][]byte{[]byte("r")})
 }
 
-// TestLargeSnapshotIsNotCompactedAgain: where the snapshot takes the most of an area, it
-// is not full as soon as it begins, neither when it is opened again.
+// TestLargeSnapshotIsNotCompactedAgain checks that a journal whose snapshot fills most of an area is not
+// reported as full, even after reopening.
 func TestLargeSnapshotIsNotCompactedAgain(t *testing.T) {
 	ctx, dev := context.Background(), memory()
 	j, err := Create(ctx, dev, opt, nil)
@@ -153,11 +153,11 @@ func TestFailedWriteBreaksTheJournal(t *testing.T) {
 	}
 	fail = true
 	if err := j.Append(ctx, []byte("r")); !errors.Is(err, boom) {
-		t.Fatal(err)
+		t.Fatalf("Append = %v, want the injected error", err)
 	}
 	fail = false
 	if err := j.Append(ctx, []byte("r")); !errors.Is(err, ErrBroken) {
-		t.Fatal(err)
+		t.Fatalf("Append after a failed write = %v, want ErrBroken", err)
 	}
 }
 
@@ -172,7 +172,7 @@ func TestCrashesLoseNothingAcknowledged(t *testing.T) {
 func crashRun(t *testing.T, seed uint64) {
 	ctx := context.Background()
 	r := rand.New(rand.NewPCG(seed, 1))
-	left := -1 // writes until the power goes
+	left := -1 // writes until the power loss
 	mem := disk.NewMemory(4<<20, 512)
 	crashing := disk.NewCrashing(mem.Nexus("n"), seed)
 	dying := func(c *disk.Crashing) disk.Device { return &limited{Device: c, left: &left} }
@@ -213,7 +213,7 @@ func crashRun(t *testing.T, seed uint64) {
 		if j, c, err = Open(ctx, dying(crashing), opt); err != nil {
 			t.Fatal(err)
 		}
-		// What was under way may have happened whole.
+		// The operation in progress may have completed.
 		if pendingSnap && bytes.Equal(c.Snapshot, pending) && len(c.Records) == 0 {
 			snapshot, acked = pending, nil
 		} else if !pendingSnap && len(c.Records) == len(acked)+1 && bytes.Equal(c.Records[len(acked)], pending) {
@@ -230,7 +230,7 @@ func crashRun(t *testing.T, seed uint64) {
 	}
 }
 
-// limited fails every write and flush after so many.
+// limited fails all writes and flushes after a given number.
 type limited struct {
 	disk.Device
 	left *int
@@ -281,9 +281,9 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// TestNewJournalHasNothingOfTheOld: records of a journal that was there before are
-// never taken for the new one's, though they lie where its own will.
-func TestNewJournalHasNothingOfTheOld(t *testing.T) {
+// TestNewJournalIgnoresOldRecords checks that a previous journal's records are never read as the new
+// journal's, although they are at the same offsets.
+func TestNewJournalIgnoresOldRecords(t *testing.T) {
 	ctx, dev := t.Context(), memory()
 	old := opt
 	old.Owner = "cluster-1/another"
@@ -307,13 +307,12 @@ func TestNewJournalHasNothingOfTheOld(t *testing.T) {
 		check(t, dev, "new", [][]byte{[]byte("x")})
 	}
 	if _, _, err := Open(ctx, dev, old); !errors.Is(err, ErrForeign) {
-		t.Fatal(err)
+		t.Fatalf("Open as the old owner = %v, want ErrForeign", err)
 	}
 }
 
-// TestOpenedJournalIsDurable: a process dies between a write and its flush, the next
-// one reads what it wrote from the disk's cache, and then the power fails: what was
-// read is there.
+// TestOpenedJournalIsDurable kills a process between a write and its flush. The records that the next process
+// reads from the disk's cache must survive a later power loss.
 func TestOpenedJournalIsDurable(t *testing.T) {
 	ctx := context.Background()
 	for seed := range uint64(50) {
@@ -341,8 +340,8 @@ func TestOpenedJournalIsDurable(t *testing.T) {
 	}
 }
 
-// TestErasedHeadersLeaveNothingOfTheOld: whoever frees a LUN may erase no more than its beginning.
-func TestErasedHeadersLeaveNothingOfTheOld(t *testing.T) {
+// TestErasedHeadersHideOldRecords covers a LUN of which only the beginning was erased when it was released.
+func TestErasedHeadersHideOldRecords(t *testing.T) {
 	ctx, dev := t.Context(), memory()
 	for _, records := range []int{50, 3} {
 		j, err := Create(ctx, dev, opt, []byte("snapshot"))
@@ -363,7 +362,8 @@ func TestErasedHeadersLeaveNothingOfTheOld(t *testing.T) {
 	}
 }
 
-// TestInterruptedCompactionLeavesNothing: the next one may keep fewer records.
+// TestInterruptedCompactionLeavesNothing checks that an interrupted compaction's records do not reappear if
+// the next compaction keeps fewer records.
 func TestInterruptedCompactionLeavesNothing(t *testing.T) {
 	ctx, dev := t.Context(), memory()
 	var records [][]byte
