@@ -21,7 +21,7 @@ type backupPoint struct {
 }
 
 func backupPoints(s *stage.Stage, args ...string) (points []backupPoint) {
-	s.Check(json.Unmarshal([]byte(s.Must("s2", append([]string{"backup", "list", "-o", "json"}, args...)...)), &points))
+	s.Check(json.Unmarshal([]byte(s.Must(s.Lab.Nodes()[len(s.Lab.Nodes())-1], append([]string{"backup", "list", "-o", "json"}, args...)...)), &points))
 	return points
 }
 

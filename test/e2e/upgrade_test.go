@@ -1,67 +1,26 @@
 package e2e
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
-	command "os/exec"
 	"strings"
 	"testing"
 
 	"quorate/cluster"
+	"quorate/internal/testkit/skip"
+	"quorate/test/internal/release"
 	"quorate/test/stage"
 )
 
-// git asks git about the history of these sources, if there is any.
-func git(args ...string) (string, error) {
-	out, err := command.Command("git", append([]string{"-C", "../.."}, args...)...).Output()
-	return strings.TrimSpace(string(out)), err
-}
-
-// programsOf builds the programs of an earlier commit.
-func programsOf(t *testing.T, commit string) string {
-	t.Helper()
-	tree, bin := t.TempDir(), t.TempDir()
-	archive := command.Command("git", "-C", "../..", "archive", commit)
-	unpack := command.Command("tar", "-x", "-C", tree)
-	var said bytes.Buffer
-	archive.Stderr, unpack.Stderr = &said, &said
-	pipe, err := archive.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	unpack.Stdin = pipe
-	if err := archive.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if err := unpack.Run(); err != nil {
-		t.Fatalf("unpack %s: %v: %s", commit, err, &said)
-	}
-	if err := archive.Wait(); err != nil {
-		t.Fatalf("unpack %s: %v: %s", commit, err, &said)
-	}
-	build := command.Command("go", "build", "-buildvcs=false", "-ldflags", "-X quorate/cluster.Version="+commit[:7], "-o", bin+"/", "./cmd/clusterd", "./cmd/noded", "./cmd/clusterctl")
-	build.Dir = tree
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v: %s", commit, err, out)
-	}
-	return bin
-}
-
-// firstRelease is the first commit whose programs and data are supported for good.
-const firstRelease = "da88366b1438751d5d24c9c8ba73913a231da009"
-
-// TestRollingUpgrade takes a cluster from the first release to this commit, node after
-// node, with a machine running all the while; and so from the commit before. In between, a
-// machine that the later version has started moves to the node of the earlier one, and back.
+// TestRollingUpgrade upgrades a cluster from each release and from the previous commit to this one, node by node, while
+// a VM runs. In between, a VM that the newer version started migrates to the node with the older version and back.
 func TestRollingUpgrade(t *testing.T) {
-	for _, from := range []struct{ name, commit string }{{"first release", firstRelease}, {"commit before", "HEAD~1"}} {
-		t.Run(from.name, func(t *testing.T) {
-			commit, err := git("rev-parse", "--verify", "-q", from.commit+"^{commit}")
-			if err != nil {
-				t.Skip("this copy is shallow or was exported, and has no commit " + from.commit)
+	for name, commit := range map[string]string{"first release": release.First, "second release": release.Second, "previous commit": "HEAD~1"} {
+		t.Run(name, func(t *testing.T) {
+			if commit == "HEAD~1" {
+				skip.Slow(t) // its programs are never cached
 			}
-			roll(t, commit)
+			roll(t, release.Resolve(t, commit))
 		})
 	}
 }
@@ -79,7 +38,7 @@ func formatOf(s *stage.Stage, node string) (f format) {
 }
 
 func roll(t *testing.T, from string) {
-	programs := programsOf(t, from)
+	programs := release.Programs(t, from)
 	s := stage.RaiseWith(t, 2, programs)
 	s.Tell("the nodes have the programs of %s", from[:7])
 	s.Create()

@@ -2,7 +2,7 @@
 //
 // Usage:
 //
-//	runner [-strict] [-retry PATTERN] [-slowest N] [-log FILE] GROUP [+ GROUP]...
+//	runner [-strict] [-retry PATTERN] [-slowest N] [-log FILE] -- GROUP [+ GROUP]...
 //
 // A GROUP is the flags of `go test`, each written as one word (-p=1), and its packages. Groups run one after another.
 // A package that matches an earlier group is left out of later ones.

@@ -26,10 +26,10 @@ type Line struct {
 // firstLinePort leads to the other lab's first node, and the next ports to its others.
 const firstLinePort = 17401
 
-// Beside raises another lab, and lays a line to it.
+// Beside starts another lab with the same programs as this one began with, and connects the two.
 func (s *Stage) Beside(nodes int) (*Stage, *Line) {
 	s.t.Helper()
-	other, line := Raise(s.t, nodes), &Line{open: map[net.Conn]bool{}}
+	other, line := RaiseWith(s.t, nodes, s.programs), &Line{open: map[net.Conn]bool{}}
 	other.began = s.began
 	s.t.Cleanup(func() { line.Cut(); line.wg.Wait() })
 	for from, to := range map[*Stage]*Stage{s: other, other: s} {

@@ -33,6 +33,8 @@ type Stage struct {
 	Lab   *lab.Lab
 	dir   string
 	began time.Time
+	// programs is the directory of the programs with which the nodes were installed.
+	programs string
 	*watched
 }
 
@@ -74,7 +76,7 @@ func raise(t *testing.T, o lab.Options) *Stage {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Stage{t: t, Lab: l, dir: dir, began: time.Now(), watched: &watched{watching: map[string]context.CancelFunc{}}}
+	s := &Stage{t: t, Lab: l, dir: dir, began: time.Now(), programs: o.Bin, watched: &watched{watching: map[string]context.CancelFunc{}}}
 	t.Cleanup(s.Close)
 	for _, n := range l.Nodes() {
 		s.watch(n)

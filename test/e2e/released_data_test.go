@@ -1,0 +1,95 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"quorate/cluster"
+	"quorate/test/internal/release"
+	"quorate/test/stage"
+)
+
+// TestDataOfTheSecondReleaseIsUsable lets 31bb8fc5 write a backup chain, a checkpoint, a replica at a second site and a backup
+// of the cluster's settings. Today's daemons then read and continue each of them. The VM is never started, so the test
+// decides the content of its disk.
+func TestDataOfTheSecondReleaseIsUsable(t *testing.T) {
+	dir := t.TempDir() // all nodes see it
+	target, settings := filepath.Join(dir, "nas"), filepath.Join(dir, "settings.backup")
+	a := stage.RaiseWith(t, 1, release.Programs(t, release.Second))
+	b, _ := a.Beside(1)
+	a.Check(os.Mkdir(target, 0o700))
+	for name, site := range map[string]*stage.Stage{stage.Cluster: a, "site-b": b} {
+		site.Create("--name", name)
+		site.Must("s1", "csv", "enable")
+		site.Must("s1", "csv", "add")
+	}
+	a.Must("s1", "vm", "create", "db", "--memory", "128MiB", "--disk-size", "16MiB")
+	a.Must("s1", "vm", "add", "db")
+	a.Must("s1", "backup", "target", "add", target)
+	first := writeDisk(a, dir, 0)
+	a.Must("s1", "backup", "run", "db")
+	second := writeDisk(a, dir, 1)
+	a.Must("s1", "backup", "run", "db")
+	enrollment := strings.TrimSpace(b.Must("s1", "replica", "peer", "enroll", "--address", b.AddressesAcross()))
+	a.Must("s1", "replica", "peer", "add", enrollment, "--address", a.AddressesAcross())
+	a.Must("s1", "replica", "enable", "db", "--to", "site-b", "--every", "1h")
+	a.Must("s1", "replica", "sync", "db")
+	a.Must("s1", "checkpoint", "create", "db", "--name", "old")
+	a.Must("s1", "cluster", "backup", settings)
+
+	upgradeSingleNode(a)
+	upgradeSingleNode(b)
+
+	a.Must("s1", "backup", "verify", "db")
+	points := backupPoints(a, "db")
+	if len(points) != 2 || points[1].Full {
+		t.Fatalf("backup list = %+v, want a full and an incremental restore point", points)
+	}
+	for i, want := range []string{first, second} {
+		name := fmt.Sprint("restored", i)
+		a.Must("s1", "backup", "restore", "db@"+points[i].ID, "--as", name)
+		sameDisk(a, name, want)
+	}
+	a.Must("s1", "vm", "clone", "db", "clone", "--from-checkpoint", "old")
+	sameDisk(a, "clone", second)
+	a.Must("s1", "checkpoint", "revert", "db", "old", "--yes")
+	a.Must("s1", "checkpoint", "delete", "db", "--all")
+	sameDisk(a, "db", second)
+	third := writeDisk(a, dir, 2)
+	a.Must("s1", "backup", "run", "db")
+	a.Must("s1", "backup", "restore", "db", "--as", "continued")
+	sameDisk(a, "continued", third)
+	b.Must("s1", "replica", "failover", "db", "--yes", "--stay-off")
+	sameDisk(b, "db", third)
+
+	a.Must("s1", "cluster", "destroy", "--cluster-name", stage.Cluster)
+	a.Must("s1", "cluster", "restore", settings, "--node", "s1", "--force")
+	a.Must("s1", "vm", "show", "db")
+}
+
+// writeDisk fills one MiB of the disk of the VM db with random data, and returns the path of a copy of the disk.
+func writeDisk(s *stage.Stage, dir string, mib int) (copied string) {
+	copied = filepath.Join(dir, fmt.Sprint("disk-", mib))
+	line := fmt.Sprintf("dd if=/dev/urandom of=%s bs=1M seek=%d count=1 conv=notrunc,fsync && cp %[1]s %[3]s",
+		"/ClusterStorage/Volume1/db/disk0.raw", mib, copied)
+	if out, code := s.Sh("s1", line); code != 0 {
+		s.Fatalf("%s: exit status %d: %s", line, code, out)
+	}
+	return copied
+}
+
+func upgradeSingleNode(s *stage.Stage) {
+	s.Upgrade("s1")
+	s.Eventually("the database can be upgraded and the volume is mounted", func() error {
+		if out, code := s.Sh("s1", "clusterctl cluster upgrade && mountpoint /ClusterStorage/Volume1"); code != 0 {
+			return fmt.Errorf("exit status %d: %s", code, out)
+		}
+		if f := formatOf(s, "s1"); f.Format != cluster.Format {
+			return fmt.Errorf("the format is %+v, want %d", f, cluster.Format)
+		}
+		return nil
+	})
+}
