@@ -24,17 +24,17 @@ import (
 	"quorate/resources/vm"
 )
 
-// Bounds of actions.
+// Timeouts of actions.
 const (
 	AttachTimeout = 20 * time.Second
 	fenceTimeout  = 60 * time.Second
 	startTimeout  = 60 * time.Second
-	// addressTimeout has room for the kernel's own look for a duplicate (IPv6).
+	// addressTimeout allows for the kernel's duplicate address detection (IPv6).
 	addressTimeout = 15 * time.Second
 )
 
-// do carries one action out. A *RefusedError says that the world has moved on, or
-// not yet: nothing is wrong, but doing the same again at once would not help.
+// do executes one action. A *RefusedError means that the action is out of date or premature: nothing is
+// wrong, but an immediate retry would not help.
 func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 	switch act := act.(type) {
 	case cluster.Configure:
@@ -44,14 +44,14 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 	case cluster.Attach:
 		return a.attach(ctx, act)
 	case cluster.Coordinate:
-		return a.ask(ctx, AttachTimeout, func(ctx context.Context) error {
+		return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 			_, err := a.Keeper.Coordinate(ctx, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: act.Volume, Epoch: act.Epoch, Evicted: act.Evicted, Until: act.Until, Supplant: act.Supplant}))
 			return err
 		})
 	case cluster.CloseVolume:
 		return a.closeVolume(ctx, act)
 	case cluster.Relinquish:
-		return a.ask(ctx, AttachTimeout, func(ctx context.Context) error {
+		return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 			_, err := a.Keeper.Relinquish(ctx, connect.NewRequest(&keeperpb.RelinquishRequest{Volume: act.Volume, Epoch: act.Epoch}))
 			return err
 		})
@@ -62,9 +62,9 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 	case cluster.SwitchOn:
 		return a.switchOn(ctx, act)
 	case cluster.HoldAddress:
-		return a.hold(ctx, act)
+		return a.holdAddress(ctx, act)
 	case cluster.DropAddress:
-		return a.ask(ctx, addressTimeout, func(ctx context.Context) error {
+		return a.callWithTimeout(ctx, addressTimeout, func(ctx context.Context) error {
 			_, err := a.Keeper.DropAddress(ctx, connect.NewRequest(&keeperpb.DropAddressRequest{Address: act.Address}))
 			return err
 		})
@@ -76,7 +76,7 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 		return a.runUpdate(ctx, act)
 	case cluster.Report:
 		if act.Command.GetNodeUp() != nil {
-			if err := a.stopBefore(ctx); err != nil {
+			if err := a.stopPreviousEpoch(ctx); err != nil {
 				return err
 			}
 		}
@@ -86,7 +86,7 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 	return a.doForMachine(ctx, act)
 }
 
-// doForMachine is do for the actions that concern one machine or group.
+// doForMachine executes the actions that concern one VM or group.
 func (a *Agent) doForMachine(ctx context.Context, act cluster.Action) error {
 	switch act := act.(type) {
 	case cluster.StartMachine:
@@ -125,26 +125,26 @@ func (a *Agent) doForMachine(ctx context.Context, act cluster.Action) error {
 		}
 		return a.Moves.cancel(ctx, act.Group)
 	}
-	return fmt.Errorf("nothing knows how to %T", act)
+	return fmt.Errorf("unknown action %T", act)
 }
 
-func (a *Agent) ask(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
-	ctx, cancel := a.within(ctx, limit)
+func (a *Agent) callWithTimeout(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
+	ctx, cancel := a.withTimeout(ctx, limit)
 	defer cancel()
 	return f(ctx)
 }
 
-// configure tells noded who it is. What it holds of an earlier epoch goes first.
+// configure sends noded the node's identity and epoch, after stopping everything that noded still runs for an
+// earlier epoch.
 func (a *Agent) configure(ctx context.Context, act cluster.Configure) error {
 	a.starting.cancelBefore(act.Epoch)
-	return a.ask(ctx, AttachTimeout, func(ctx context.Context) error {
+	return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 		st, err := a.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 		if err != nil {
 			return err
 		}
 		if st.Msg.NodeEpoch != 0 && st.Msg.NodeEpoch != act.Epoch && st.Msg.State != keeperReleased {
-			// What may be under way to a LUN that does not answer ends before this node
-			// attaches that volume again.
+			// Writes still in flight to an unresponsive LUN end before this node attaches that volume again.
 			if _, err := a.stopAll(ctx); err != nil {
 				return err
 			}
@@ -160,11 +160,11 @@ func (a *Agent) configure(ctx context.Context, act cluster.Configure) error {
 // keeperReleased is noded's state when it has stopped everything.
 const keeperReleased = "released"
 
-// stopBefore stops what this node has of its earlier epoch before the node is up again. A LUN that
-// does not answer can hold that up for longer than a lease: the node, once it is up, has to renew
+// stopPreviousEpoch stops everything left from the node's previous epoch, before the node is reported up
+// again. An unresponsive LUN can delay that for longer than a lease, and once the node is up it must renew
 // its lease in time.
-func (a *Agent) stopBefore(ctx context.Context) error {
-	return a.ask(ctx, AttachTimeout, func(ctx context.Context) error {
+func (a *Agent) stopPreviousEpoch(ctx context.Context) error {
+	return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 		st, err := a.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 		if err != nil || st.Msg.NodeEpoch == 0 || st.Msg.State == keeperReleased {
 			return err
@@ -174,20 +174,19 @@ func (a *Agent) stopBefore(ctx context.Context) error {
 	})
 }
 
-// stopAll stops everything that this node has by its epoch, machines that are being
-// started too: when it returns no error nothing of that epoch runs or will, and writes of it may
-// be under way to no volume but those that it returns.
+// stopAll stops everything that runs under the node's epoch, including VMs that are being started. On success
+// nothing of that epoch runs or will start, and writes may still be in flight only to the returned volumes.
 func (a *Agent) stopAll(ctx context.Context) (unsettled []string, err error) {
 	a.Roles.forget()
 	res, err := a.Keeper.Release(ctx, connect.NewRequest(&keeperpb.ReleaseRequest{Partly: true}))
 	if err != nil {
 		return nil, err
 	}
-	return a.keepUnsettled(ctx, res.Msg.Unsettled), a.starting.wait(ctx, a.until)
+	return a.keepUnsettled(ctx, res.Msg.Unsettled), a.starting.wait(ctx, a.waitClosed)
 }
 
-// keepUnsettled are those of the volumes that the cluster still has. noded forgets the others:
-// they were removed while their LUNs were gone.
+// keepUnsettled returns the volumes that still exist in the cluster. It makes noded forget the others, which
+// were removed while their LUNs were unreachable.
 func (a *Agent) keepUnsettled(ctx context.Context, volumes []string) (kept []string) {
 	for _, name := range volumes {
 		var has bool
@@ -197,14 +196,14 @@ func (a *Agent) keepUnsettled(ctx context.Context, volumes []string) (kept []str
 			continue
 		}
 		_, err := a.Keeper.Detach(ctx, connect.NewRequest(&keeperpb.DetachRequest{Volume: name, Forget: true}))
-		a.complain("forget/"+name, err)
+		a.recordResult("forget/"+name, err)
 	}
 	return kept
 }
 
-// unsettledDisks are those of the cluster's volumes to which writes of this node may be under
-// way. It is an error where they keep the node from saying that it stopped, or where it has said
-// so before.
+// unsettledDisks returns the disks of the volumes to which writes of this node may be in flight. It returns
+// an error if those writes prevent the node from reporting that it has stopped, or if the node has already
+// reported that.
 func (a *Agent) unsettledDisks(volumes []string) (disks []string, err error) {
 	a.DB.View(func(s *pb.State) {
 		for _, name := range volumes {
@@ -213,7 +212,7 @@ func (a *Agent) unsettledDisks(volumes []string) (disks []string, err error) {
 		if len(disks) == 0 {
 			return
 		}
-		lun := fmt.Sprintf("writes to %s may still be in progress, and the LUN does not answer", strings.Join(volumes, ", "))
+		lun := fmt.Sprintf("writes to %s may still be in progress, and the LUN does not respond", strings.Join(volumes, ", "))
 		if err = cluster.StopsPartly(s); err != nil {
 			err = fmt.Errorf("%s: %w", lun, err)
 		} else if cluster.SaidStopped(s, a.ID.NodeID, disks) {
@@ -223,17 +222,17 @@ func (a *Agent) unsettledDisks(volumes []string) (disks []string, err error) {
 	return disks, err
 }
 
-// release gives up everything at this epoch and says so.
+// release stops everything of this epoch and reports that to the cluster.
 func (a *Agent) release(ctx context.Context, act cluster.Release) error {
 	if act.Leaving {
-		return a.reportStopped(ctx, act.Epoch, "it leaves the cluster, and stopped everything")
+		return a.reportStopped(ctx, act.Epoch, "it is leaving the cluster, and stopped everything")
 	}
 	return a.reportStopped(ctx, act.Epoch, "its lease had expired, and it stopped everything")
 }
 
 // reportStopped stops everything that the node has at an epoch, and then commits that it is down.
 func (a *Agent) reportStopped(ctx context.Context, epoch uint64, reason string) error {
-	return a.ask(ctx, AttachTimeout, func(ctx context.Context) error {
+	return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 		volumes, err := a.stopAll(ctx)
 		if err != nil {
 			return err
@@ -251,7 +250,7 @@ func (a *Agent) reportStopped(ctx context.Context, epoch uint64, reason string) 
 
 func (a *Agent) attach(ctx context.Context, act cluster.Attach) error {
 	if act.Directory != "" {
-		return a.ask(ctx, AttachTimeout, func(ctx context.Context) error {
+		return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 			_, err := a.Keeper.Attach(ctx, connect.NewRequest(&keeperpb.AttachRequest{
 				Volume: act.Volume, Path: filepath.Join(a.Server.Opt.StorageDir, act.Volume), Epoch: act.Epoch, Directory: act.Directory, Id: act.DirectoryID,
 			}))
@@ -266,7 +265,7 @@ func (a *Agent) attach(ctx context.Context, act cluster.Attach) error {
 			addrs = cluster.Endpoints(s, n, n.KeeperPort)
 		}
 	})
-	err := a.ask(ctx, AttachTimeout, func(ctx context.Context) error {
+	err := a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 		_, err := a.Keeper.Attach(ctx, connect.NewRequest(&keeperpb.AttachRequest{
 			Volume: act.Volume, Id: act.Disk, Lun: a.Lun(url), Path: filepath.Join(a.Server.Opt.StorageDir, act.Volume), Key: act.Key,
 			Type: uint32(disk.WriteExclusiveRegistrantsOnly), Coordinator: &keeperpb.Coordinator{NodeId: act.Coordinator, Addrs: addrs}, Epoch: act.Epoch,
@@ -279,14 +278,14 @@ func (a *Agent) attach(ctx context.Context, act cluster.Attach) error {
 	switch {
 	case err == nil:
 		a.keys[act.Volume] = act.Key
-	case connect.CodeOf(err) == connect.CodeUnavailable && connect.IsWireError(err): // noded says so
+	case connect.CodeOf(err) == connect.CodeUnavailable && connect.IsWireError(err): // the error comes from noded
 		a.unreached[act.Volume] = unreachedBecause(err)
 	}
 	return err
 }
 
-// unreachedBecause is what operators are told where a LUN could not be opened: the same for the
-// same fault, however it showed.
+// unreachedBecause returns the reason shown to operators when a LUN could not be opened. The same fault gives
+// the same text, whatever its symptom.
 func unreachedBecause(err error) string {
 	if rpcerr.HasReason(err, rpcerr.NoLUN) {
 		return string(csv.ReasonNoLUN)
@@ -294,7 +293,7 @@ func unreachedBecause(err error) string {
 	return string(csv.ReasonPathLost)
 }
 
-// Lun is how noded reaches a disk: as this node's initiator.
+// Lun returns the parameters with which noded connects to a disk as this node's initiator.
 func (a *Agent) Lun(url string) *keeperpb.Lun {
 	if a.Server.SAN == nil {
 		return &keeperpb.Lun{Url: url}
@@ -308,7 +307,7 @@ func (a *Agent) Lun(url string) *keeperpb.Lun {
 
 // fence removes a dead node's key from a disk, and proposes the proof.
 func (a *Agent) fence(ctx context.Context, act cluster.FenceDisk) error {
-	return a.ask(ctx, fenceTimeout, func(ctx context.Context) error {
+	return a.callWithTimeout(ctx, fenceTimeout, func(ctx context.Context) error {
 		began := a.now()
 		res, err := a.Keeper.FenceKey(ctx, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: act.Volume, VictimKey: act.VictimKey, VictimNode: act.Node, VictimEpoch: act.Epoch}))
 		if err != nil {
@@ -334,20 +333,20 @@ func (a *Agent) groupReport(name string, epoch uint64, state pb.GroupState, deta
 	return &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: name, Status: st}}}
 }
 
-// hold commits that the cluster's address is here, and has noded put it there. One
-// that is refused is tried again by Act, later and later.
-func (a *Agent) hold(ctx context.Context, act cluster.HoldAddress) error {
+// holdAddress commits that the cluster address is on this node, and asks noded to configure it. Act retries a
+// refused address with a back-off.
+func (a *Agent) holdAddress(ctx context.Context, act cluster.HoldAddress) error {
 	if _, err := a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_STARTING, "")); err != nil {
 		return err
 	}
-	err := a.ask(ctx, addressTimeout, func(ctx context.Context) error {
+	err := a.callWithTimeout(ctx, addressTimeout, func(ctx context.Context) error {
 		_, err := a.Keeper.HoldAddress(ctx, connect.NewRequest(&keeperpb.HoldAddressRequest{
 			Address: act.Address, Subnet: act.Subnet, ToleratedMacs: act.Tolerated, NodeEpoch: act.NodeEpoch,
 		}))
 		return err
 	})
 	if err == nil || a.Ctx.Err() != nil {
-		return err // Act sees that it is here, and reports it
+		return err // Act sees that the address is configured, and reports it
 	}
 	var said *connect.Error
 	detail := err.Error()
@@ -358,14 +357,14 @@ func (a *Agent) hold(ctx context.Context, act cluster.HoldAddress) error {
 	return errors.Join(err, perr)
 }
 
-// startMachine commits that the machine starts here, which is what authorises it, and
-// starts it, or has it go on from its saved state.
+// startMachine commits that the VM starts on this node, which authorizes the start, and then boots the VM or
+// resumes it from its saved state.
 func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) error {
 	limit := startTimeout
 	if act.Saved != 0 {
 		limit = StateTimeout
 	}
-	ctx, cancel := a.within(ctx, limit)
+	ctx, cancel := a.withTimeout(ctx, limit)
 	defer cancel()
 	if a.IsRole(act.Group) {
 		return a.startRole(ctx, act)
@@ -377,16 +376,16 @@ func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) erro
 		return err
 	}
 	hold.At(ctx, "start", act.Group)
-	folder := a.HomeOf(act.Group) // after the commit: it does not move elsewhere before it runs
+	folder := a.HomeOf(act.Group) // read after the commit: from then on the directory does not move until the VM runs
 	began := a.now()
 	err = a.startProcess(ctx, folder, act, res.Number)
 	if err == nil {
-		a.Log.Info("machine started", zap.String("name", act.Group), zap.Uint64("epoch", act.Epoch), zap.Uint64("saved", act.Saved), zap.Duration("took", a.since(began)))
+		a.Log.Info("VM started", zap.String("name", act.Group), zap.Uint64("epoch", act.Epoch), zap.Uint64("saved", act.Saved), zap.Duration("took", a.since(began)))
 		_, err = a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_ONLINE, ""))
 		return err
 	}
 	if errors.Is(err, errStartCancelled) {
-		return nil // the next poll reports that it is off
+		return nil // the next poll reports that the VM is off
 	}
 	if ctx.Err() == nil || errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		cmd := a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_FAILED, err.Error())
@@ -399,7 +398,7 @@ func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) erro
 	return fmt.Errorf("start %s: %w", act.Group, err)
 }
 
-// HomeOf is the folder that a machine lives in, as this replica has it.
+// HomeOf returns a VM's directory according to the local replica.
 func (a *Agent) HomeOf(group string) (folder string) {
 	a.DB.View(func(s *pb.State) {
 		g := s.Groups[group]
@@ -408,14 +407,13 @@ func (a *Agent) HomeOf(group string) (folder string) {
 	return folder
 }
 
-// startProcess starts a machine while noded keeps the node's epoch. The process is
-// ended again where that was over before it was there: stopAll has waited for it. attempt
-// is what a saved state is used up by.
+// startProcess starts a VM while noded holds the node's epoch. If the epoch ends during the start, the
+// process is killed; stopAll waits for that. attempt identifies the start that consumes a saved state.
 func (a *Agent) startProcess(ctx context.Context, folder string, act cluster.StartMachine, attempt uint64) error {
-	ctx, cancel := a.within(ctx, forever)
+	ctx, cancel := a.withTimeout(ctx, forever)
 	defer cancel()
 	defer a.starting.begin(act.NodeEpoch, cancel)()
-	if err := a.keeps(ctx, act.NodeEpoch); err != nil {
+	if err := a.checkEpoch(ctx, act.NodeEpoch); err != nil {
 		return err
 	}
 	a.clearStates(folder, act.Group)
@@ -432,16 +430,16 @@ func (a *Agent) startProcess(ctx context.Context, folder string, act cluster.Sta
 	if err != nil {
 		return err
 	}
-	if err := a.keeps(ctx, act.NodeEpoch); err != nil {
+	if err := a.checkEpoch(ctx, act.NodeEpoch); err != nil {
 		return errors.Join(err, mc.Kill(a.Ctx))
 	}
 	a.Adopt(mc)
 	return nil
 }
 
-// keeps tells why noded does not keep the node's epoch any more.
-func (a *Agent) keeps(ctx context.Context, nodeEpoch uint64) error {
-	return a.ask(ctx, KeeperTimeout, func(ctx context.Context) error {
+// checkEpoch returns an error unless noded still has a valid lease at the given epoch of the node.
+func (a *Agent) checkEpoch(ctx context.Context, nodeEpoch uint64) error {
+	return a.callWithTimeout(ctx, KeeperTimeout, func(ctx context.Context) error {
 		st, err := a.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 		if err != nil {
 			return err
@@ -458,6 +456,6 @@ func (a *Agent) kill(ctx context.Context, act cluster.KillMachine) error {
 	if mc == nil {
 		return a.World.Services.End(ctx, act.Group)
 	}
-	a.Log.Warn("ending the process of a machine that belongs to another node", zap.String("machine", act.Group), zap.String("why", act.Why))
+	a.Log.Warn("killing the process of a VM that belongs to another node", zap.String("machine", act.Group), zap.String("why", act.Why))
 	return mc.Kill(ctx)
 }

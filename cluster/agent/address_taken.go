@@ -32,7 +32,7 @@ func (a *Agent) reportTakenAddresses(all []*keeperpb.TakenAddress) {
 			a.DB.View(func(s *pb.State) { cmd = cluster.AddressTaken(s, t.Address, a.ID.NodeID, t.Times, t.Lost) })
 			cmd.Id = t.Id
 			_, err := a.ProposeAgain(a.Ctx, cmd)
-			a.complain(lane, err)
+			a.recordResult(lane, err)
 			if err != nil {
 				return // retried at the next poll
 			}

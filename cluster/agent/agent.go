@@ -77,8 +77,8 @@ type Cluster interface {
 	RemoteTo(node uint64) (r *peer.Node, done func(), err error)
 	// Dial connects to a node for one of the protocols of package peer.
 	Dial(ctx context.Context, node uint64, addr, protocol string) (net.Conn, error)
-	// Ticked returns the shortest election timeout, by the cluster's sensitivity, that this node's voters
-	// have been using.
+	// Ticked returns how long this node's voters have been using election timeouts
+	// at least as long as the cluster's sensitivity requires.
 	Ticked() time.Duration
 }
 
@@ -250,7 +250,7 @@ func (a *Agent) step() {
 		a.spawn(func() {
 			defer a.runningActions.Done()
 			err := a.do(a.Ctx, act)
-			a.complain(act.Lane(), err)
+			a.recordResult(act.Lane(), err)
 			a.Busy.End(act.Lane())
 			if err == nil {
 				a.Poke()
@@ -261,7 +261,7 @@ func (a *Agent) step() {
 
 // Current reports whether the replica has applied all committed commands.
 func (a *Agent) Current() bool {
-	ctx, cancel := a.within(a.Ctx, CurrentTimeout)
+	ctx, cancel := a.withTimeout(a.Ctx, CurrentTimeout)
 	defer cancel()
 	return a.Barrier(ctx) == nil
 }
@@ -283,7 +283,7 @@ func (a *Agent) Poke() {
 
 // recordResult logs the failure of an action once, until the error changes or clears. A refusal by the
 // database is not a failure.
-func (a *Agent) complain(lane string, err error) {
+func (a *Agent) recordResult(lane string, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var refused *replica.RefusedError
@@ -304,10 +304,10 @@ func (a *Agent) complain(lane string, err error) {
 
 // pollNoded fills in the status of noded, if it responds.
 func (a *Agent) pollNoded(ctx context.Context, l *cluster.Local) {
-	kctx, cancel := a.within(ctx, KeeperTimeout)
+	kctx, cancel := a.withTimeout(ctx, KeeperTimeout)
 	defer cancel()
 	res, err := a.Keeper.Status(kctx, connect.NewRequest(&keeperpb.StatusRequest{}))
-	a.complain("noded", err)
+	a.recordResult("noded", err)
 	if err != nil {
 		return
 	}
@@ -339,7 +339,7 @@ func (a *Agent) poll(ctx context.Context) cluster.Local {
 	// starts meanwhile.
 	inHand := a.Busy.withPrefix(cluster.StartMachine{}.Lane())
 	found, busy, err := a.findMachines()
-	a.complain("machines", err)
+	a.recordResult("machines", err)
 	// Read after the process scan: a migration registers its VM before it creates the process.
 	l.Moving = a.Moves.moving()
 	for _, name := range slices.Concat(a.Storage.held(), inHand) {
@@ -515,7 +515,7 @@ func (a *Agent) pollMachine(ctx context.Context, mc Machine) cluster.LocalMachin
 var errHangs = errors.New("QEMU has not responded")
 
 func (a *Agent) queryStatus(ctx context.Context, mc Machine) (qmp.Status, error) {
-	ctx, cancel := a.within(ctx, qmpTimeout)
+	ctx, cancel := a.withTimeout(ctx, qmpTimeout)
 	defer cancel()
 	return mc.Status(ctx)
 }

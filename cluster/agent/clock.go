@@ -50,7 +50,7 @@ func (a *Agent) wallMS() int64 { return a.clock().WallMS() }
 
 func (a *Agent) since(t time.Time) time.Duration { return a.now().Sub(t) }
 
-func (a *Agent) within(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+func (a *Agent) withTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return a.clock().WithTimeout(ctx, d)
 }
 
@@ -60,7 +60,7 @@ func (a *Agent) sleep(ctx context.Context, d time.Duration) error {
 }
 
 // waitClosed waits until changed is closed or the context ends.
-func (a *Agent) until(ctx context.Context, changed <-chan struct{}) error {
+func (a *Agent) waitClosed(ctx context.Context, changed <-chan struct{}) error {
 	return a.clock().Wait(ctx, forever, changed, nil)
 }
 
@@ -81,7 +81,7 @@ func (a *Agent) parallel(n int, f func(int)) {
 			}
 		})
 	}
-	_ = a.until(context.Background(), done)
+	_ = a.waitClosed(context.Background(), done)
 }
 
 // spawn runs f in a new goroutine.

@@ -14,7 +14,7 @@ import (
 // closeVolume detaches a volume on this node and reports the result. If the detach fails, for example because
 // a file is open, it reports the reason, and the action is retried.
 func (a *Agent) closeVolume(ctx context.Context, act cluster.CloseVolume) error {
-	err := a.ask(ctx, AttachTimeout, func(ctx context.Context) error {
+	err := a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 		_, err := a.Keeper.Detach(ctx, connect.NewRequest(&keeperpb.DetachRequest{Volume: act.Volume, Abandon: act.Abandon}))
 		if connect.CodeOf(err) == connect.CodeNotFound {
 			err = nil

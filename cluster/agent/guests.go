@@ -89,7 +89,7 @@ func (g *guests) observe(mc Machine, m cluster.LocalMachine, disk bool) *cluster
 
 // poll polls a guest once, for at most guestTimeout.
 func (g *guests) poll(w *watchedGuest, sight cluster.GuestSight, service string, late bool) {
-	ctx, cancel := g.a.within(g.a.Ctx, guestTimeout)
+	ctx, cancel := g.a.withTimeout(g.a.Ctx, guestTimeout)
 	defer cancel()
 	if sight.Runs {
 		w.queryAgent(ctx, &sight, service)
@@ -216,7 +216,7 @@ func (a *Agent) answerWatch(ctx context.Context, act cluster.AnswerWatch) error 
 		return mc.Reset(ctx)
 	case pb.WatchAct_WATCH_ACT_RESTART, pb.WatchAct_WATCH_ACT_RESTART_HERE:
 		// The VM restarts only after this report, or after its process has exited.
-		if err := a.ask(ctx, killTimeout, mc.Kill); err != nil {
+		if err := a.callWithTimeout(ctx, killTimeout, mc.Kill); err != nil {
 			return err
 		}
 		_, err = a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_FAILED, act.Why))

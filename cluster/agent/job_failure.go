@@ -32,7 +32,7 @@ type failureStreak struct{ first, last time.Time }
 func actionJob(lane string) string { return "the action " + lane }
 
 // ReportAttempt records the result of an action that is retried soon. Only a lasting failure causes an event.
-func (a *Agent) ReportAttempt(action string, err error) { a.complain(action, err) }
+func (a *Agent) ReportAttempt(action string, err error) { a.recordResult(action, err) }
 
 // actionFailed reports an action that keeps failing, once in each lastingFailure at most. The caller holds a.mu.
 func (a *Agent) actionFailed(lane string, err error) {

@@ -58,16 +58,16 @@ func TestFailuresInTheBackgroundAreEventsWithoutFloodingTheLog(t *testing.T) {
 
 	failFor := func(d time.Duration) {
 		for end := c.now.Add(d); c.now.Before(end); c.now = c.now.Add(time.Second) {
-			a.complain("units", full)
+			a.recordResult("units", full)
 		}
 	}
 	failFor(lastingFailure / 2)
-	a.complain("units", nil)
+	a.recordResult("units", nil)
 	failFor(lastingFailure / 2)
 	want("short failures of an action")
 	failFor(3 * lastingFailure)
 	want("a lasting failure", "the action units has failed on s1: no space")
-	a.complain("units", nil)
+	a.recordResult("units", nil)
 	failFor(2 * lastingFailure)
 	want("another lasting failure on that day", "the action units has failed on s1: no space")
 }

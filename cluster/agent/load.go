@@ -29,7 +29,7 @@ func (a *Agent) measureLoad() {
 	ticker := time.NewTicker(measureEvery)
 	defer ticker.Stop()
 	for {
-		a.complain("load", a.Meter.Measure(time.Now(), a.pids()))
+		a.recordResult("load", a.Meter.Measure(time.Now(), a.pids()))
 		select {
 		case <-a.Ctx.Done():
 			return

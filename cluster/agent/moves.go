@@ -261,7 +261,7 @@ func (v *moves) awaitTurn(ctx context.Context, act cluster.MoveMachine) error {
 			})
 			return nil
 		}
-		if err := v.a.until(ctx, next); err != nil {
+		if err := v.a.waitClosed(ctx, next); err != nil {
 			return err
 		}
 	}
@@ -440,7 +440,7 @@ func (v *moves) recover(ctx context.Context, act cluster.RecoverMachine) error {
 	if mc == nil {
 		return nil
 	}
-	ctx, cancel := v.a.within(ctx, startTimeout)
+	ctx, cancel := v.a.withTimeout(ctx, startTimeout)
 	defer cancel()
 	done, err := v.a.World.Transfers.Recover(ctx, mc, act.Incoming, func(ctx context.Context) (migration.Owner, error) {
 		g, err := v.a.GroupNow(ctx, act.Group)

@@ -61,7 +61,7 @@ func (r *roles) poll(l cluster.Local) (seen map[string]cluster.LocalMachine, unk
 		}
 	})
 	populated, err := r.a.World.Services.Populated()
-	r.a.complain("services", err)
+	r.a.recordResult("services", err)
 	now := r.a.now()
 	seen = map[string]cluster.LocalMachine{}
 	r.mu.Lock()
@@ -151,7 +151,7 @@ func (r *roles) startStep(one *role, s resources.Step) {
 	i := slices.IndexFunc(one.resources, func(res *pb.Resource) bool { return res.Name == s.Resource })
 	res, nodeEpoch := one.resources[i], one.nodeEpoch
 	it := withInterval(r.a.World.Services.Runner(one.name, res, one.resources, nodeEpoch), res, s.Op)
-	ctx, cancel := r.a.within(r.a.Ctx, cluster.TimeoutOf(res))
+	ctx, cancel := r.a.withTimeout(r.a.Ctx, cluster.TimeoutOf(res))
 	one.cancel[s.Resource] = cancel
 	r.a.spawn(func() { // not waited for, because the step may block on an unresponsive disk
 		defer cancel()
@@ -188,13 +188,13 @@ func (r *roles) execute(ctx context.Context, op resources.Op, it Runner, nodeEpo
 // resource is killed.
 func (r *roles) start(ctx context.Context, it Runner, nodeEpoch uint64) error {
 	defer r.a.starting.begin(nodeEpoch, func() {})() // forget cancels the start
-	if err := r.a.keeps(ctx, nodeEpoch); err != nil {
+	if err := r.a.checkEpoch(ctx, nodeEpoch); err != nil {
 		return err
 	}
 	if err := it.Start(ctx); err != nil {
 		return err
 	}
-	if err := r.a.keeps(ctx, nodeEpoch); err != nil {
+	if err := r.a.checkEpoch(ctx, nodeEpoch); err != nil {
 		return errors.Join(err, it.Force(ctx))
 	}
 	return nil

@@ -96,7 +96,7 @@ func (a *Agent) auditMachines() {
 			if next[g.Name] = au; au.busy.TryLock() {
 				go func() {
 					defer au.busy.Unlock()
-					a.complain("audit/"+g.Name, a.auditMachine(g, au))
+					a.recordResult("audit/"+g.Name, a.auditMachine(g, au))
 				}()
 			}
 		}
@@ -117,7 +117,7 @@ func (a *Agent) auditMachine(g *pb.Group, au *audit) error {
 		folder := a.Folder(g.Volume, g.Folder)
 		now := au.lostFiles(mc.PID(), mc.Settings(), folder)
 		if len(now) > 0 { // the recorded settings may list a disk that QEMU has released or not opened yet
-			ctx, cancel := a.within(a.Ctx, qmpTimeout)
+			ctx, cancel := a.withTimeout(a.Ctx, qmpTimeout)
 			defer cancel()
 			if s, err := mc.Now(ctx); err == nil {
 				now = au.lostFiles(mc.PID(), s, folder)

@@ -31,7 +31,7 @@ const StateTimeout = 30 * time.Minute
 // process. If the outcome of the commit is unknown, the process stays paused until RecoverMachine resolves
 // it.
 func (a *Agent) save(ctx context.Context, act cluster.SaveMachine) error {
-	ctx, cancel := a.within(ctx, StateTimeout)
+	ctx, cancel := a.withTimeout(ctx, StateTimeout)
 	defer cancel()
 	mc := a.Machine(act.Group)
 	if mc == nil {
@@ -124,7 +124,7 @@ func (a *Agent) watchSave(ctx context.Context, cancel context.CancelCauseFunc, a
 			cancel(errors.New(over))
 			return
 		}
-		if a.until(ctx, next) != nil {
+		if a.waitClosed(ctx, next) != nil {
 			return
 		}
 	}
@@ -193,7 +193,7 @@ func (a *Agent) restore(ctx context.Context, folder string, act cluster.StartMac
 	if err != nil {
 		return nil, causeOr(loading, err)
 	}
-	err = a.keeps(ctx, act.NodeEpoch)
+	err = a.checkEpoch(ctx, act.NodeEpoch)
 	if err == nil {
 		err = a.commitResume(ctx, act, attempt)
 	}
@@ -227,7 +227,7 @@ func (a *Agent) whileStartWanted(ctx context.Context, name string) (context.Cont
 					cancel(errStartCancelled)
 				}
 			})
-			_ = a.until(ctx, next)
+			_ = a.waitClosed(ctx, next)
 		}
 	})
 	return ctx, func() { cancel(nil) }

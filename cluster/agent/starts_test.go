@@ -9,7 +9,7 @@ import (
 // TestStopWaitsForStarts checks that stopping a node waits, until its timeout, for VMs that are being
 // started.
 func TestStopWaitsForStarts(t *testing.T) {
-	until := (&Agent{}).until
+	until := (&Agent{}).waitClosed
 	var s starts
 	if err := s.wait(t.Context(), until); err != nil {
 		t.Fatal(err)

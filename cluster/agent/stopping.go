@@ -120,7 +120,7 @@ func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, det
 // classifyExit classifies the exit of a VM that the agent did not kill. noded kills all VMs when it loses the
 // lease; in that case it is unknown whether the guest had finished shutting down.
 func (a *Agent) classifyExit(ctx context.Context, nodeEpoch uint64) pb.Ending {
-	if err := a.keeps(ctx, nodeEpoch); err != nil {
+	if err := a.checkEpoch(ctx, nodeEpoch); err != nil {
 		return pb.Ending_ENDING_UNKNOWN
 	}
 	return pb.Ending_ENDING_GUEST
@@ -129,10 +129,10 @@ func (a *Agent) classifyExit(ctx context.Context, nodeEpoch uint64) pb.Ending {
 // awaitExit waits for a VM's process to exit, at most for limit or until next is closed. It reports whether
 // the process exited.
 func (a *Agent) awaitExit(ctx context.Context, mc Machine, limit time.Duration, next <-chan struct{}) bool {
-	ctx, cancel := a.within(ctx, limit)
+	ctx, cancel := a.withTimeout(ctx, limit)
 	defer cancel()
 	a.spawn(func() {
-		if a.until(ctx, next) == nil {
+		if a.waitClosed(ctx, next) == nil {
 			cancel()
 		}
 	})
@@ -151,7 +151,7 @@ func (a *Agent) reportEnding(ctx context.Context, name string, ending pb.Ending,
 // proposeUntilDecided retries a command until its outcome is known. If it were committed late, it would be
 // applied to a process started since.
 func (a *Agent) proposeUntilDecided(ctx context.Context, cmd *pb.Command) error {
-	ctx, cancel := a.within(ctx, stopReportTimeout)
+	ctx, cancel := a.withTimeout(ctx, stopReportTimeout)
 	defer cancel()
 	_, err := a.Propose(ctx, cmd)
 	for err != nil && !replica.IsRefused(err) && ctx.Err() == nil {

@@ -98,7 +98,7 @@ func (v *storageMoves) queue(ctx context.Context) (done func(), err error) {
 			}, nil
 		}
 		v.mu.Unlock()
-		if err := v.a.until(ctx, before); err != nil {
+		if err := v.a.waitClosed(ctx, before); err != nil {
 			return nil, err
 		}
 	}
@@ -146,7 +146,7 @@ func (v *storageMoves) whileWanted(ctx context.Context, act cluster.MoveStorage)
 					cancel(fmt.Errorf("it was cancelled: %s", mv.GetReason()))
 				}
 			})
-			_ = v.a.until(ctx, next)
+			_ = v.a.waitClosed(ctx, next)
 		}
 	})
 	return ctx, func() { cancel(nil) }
@@ -203,7 +203,7 @@ func (v *storageMoves) awaitBackupEnd(ctx context.Context, name string) error {
 		if v.a.DB.View(func(s *pb.State) { open = cluster.CaptureOpen(s.Groups[name]) }); !open {
 			return nil
 		}
-		if err := v.a.until(ctx, next); err != nil {
+		if err := v.a.waitClosed(ctx, next); err != nil {
 			return err
 		}
 	}

@@ -28,6 +28,6 @@ func (a *Agent) sweepIncomplete(volume string, last *volumeSweep) {
 	if info, err := os.Stat(root); err == nil && (last.remains || !info.ModTime().Equal(last.modified)) {
 		last.modified = info.ModTime()
 		last.remains, err = vm.SweepIncomplete(root)
-		a.complain("to remove incomplete copies from "+volume, err)
+		a.recordResult("to remove incomplete copies from "+volume, err)
 	}
 }

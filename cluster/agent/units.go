@@ -31,7 +31,7 @@ func (a *Agent) guardUnits() {
 			ctx, cancel := context.WithTimeout(a.Ctx, unitsTimeout)
 			err := a.Roles.Host.Guard(ctx, want)
 			cancel()
-			if a.complain("units", err); err == nil {
+			if a.recordResult("units", err); err == nil {
 				guarded, began = want, true
 			}
 		}

@@ -60,7 +60,7 @@ func (a *Agent) Replug() {
 	for _, d := range done {
 		a.Log.Info("reconnected a running VM's NIC", zap.String("card", d))
 	}
-	a.complain("to connect NICs to their bridges and VLANs", err)
+	a.recordResult("to connect NICs to their bridges and VLANs", err)
 }
 
 // NetworksOf returns the networks that a VM's NICs are connected to.
