@@ -18,25 +18,25 @@ import (
 	"quorate/resources/address"
 )
 
-// wire changes addresses on this node's interfaces.
-type wire interface {
-	// Probe fails with an *address.ConflictError if another machine uses the address.
+// addressConfigurer changes the addresses on this node's interfaces.
+type addressConfigurer interface {
+	// Probe fails with an *address.ConflictError if another host uses the address.
 	Probe(ctx context.Context, addr netip.Addr, subnet netip.Prefix, tolerated []string) (contested bool, err error)
-	// Add tells whether the address was missing. held are all of the cluster's addresses on this node.
+	// Add reports whether the address was missing. held lists all of the cluster's addresses on this node.
 	Add(addr netip.Addr, subnet netip.Prefix, held []netip.Addr) (missing bool, err error)
 	Announce(addr netip.Addr, subnet netip.Prefix) error
 	Remove(addr netip.Addr) error
-	// Subnet is the network of an address that the node has.
+	// Subnet returns the network of an address that is configured on the node.
 	Subnet(addr netip.Addr) (netip.Prefix, error)
 	// Watch calls changed whenever an address or interface has changed. It returns when ctx ends, or
 	// when it may have missed a change.
 	Watch(ctx context.Context, changed func(up bool)) error
 }
 
-// netWire is the real wire.
-type netWire struct{}
+// kernelAddresses is the real addressConfigurer.
+type kernelAddresses struct{}
 
-func (netWire) Probe(ctx context.Context, addr netip.Addr, subnet netip.Prefix, tolerated []string) (bool, error) {
+func (kernelAddresses) Probe(ctx context.Context, addr netip.Addr, subnet netip.Prefix, tolerated []string) (bool, error) {
 	i, err := address.Find(subnet)
 	if err != nil {
 		return false, err
@@ -44,7 +44,7 @@ func (netWire) Probe(ctx context.Context, addr netip.Addr, subnet netip.Prefix, 
 	return i.Probe(ctx, addr, address.Hasty, tolerated)
 }
 
-func (netWire) Add(addr netip.Addr, subnet netip.Prefix, held []netip.Addr) (bool, error) {
+func (kernelAddresses) Add(addr netip.Addr, subnet netip.Prefix, held []netip.Addr) (bool, error) {
 	i, err := address.Find(subnet)
 	if err != nil {
 		return false, err
@@ -52,7 +52,7 @@ func (netWire) Add(addr netip.Addr, subnet netip.Prefix, held []netip.Addr) (boo
 	return i.Ensure(addr, subnet, held)
 }
 
-func (netWire) Announce(addr netip.Addr, subnet netip.Prefix) error {
+func (kernelAddresses) Announce(addr netip.Addr, subnet netip.Prefix) error {
 	i, err := address.Find(subnet)
 	if err != nil {
 		return err
@@ -60,17 +60,17 @@ func (netWire) Announce(addr netip.Addr, subnet netip.Prefix) error {
 	return i.Announce(addr)
 }
 
-func (netWire) Remove(addr netip.Addr) error { return address.Remove(addr) }
+func (kernelAddresses) Remove(addr netip.Addr) error { return address.Remove(addr) }
 
-func (netWire) Subnet(addr netip.Addr) (netip.Prefix, error) { return address.Subnet(addr) }
+func (kernelAddresses) Subnet(addr netip.Addr) (netip.Prefix, error) { return address.Subnet(addr) }
 
-func (netWire) Watch(ctx context.Context, changed func(up bool)) error {
+func (kernelAddresses) Watch(ctx context.Context, changed func(up bool)) error {
 	return address.Watch(ctx, changed)
 }
 
-// hold assigns an address of the cluster to this node for as long as the lease lasts. epoch is the
-// epoch of the node that authorised this, or 0 if the request did not say.
-func (k *Keeper) hold(ctx context.Context, addr netip.Addr, subnet netip.Prefix, tolerated []string, epoch uint64) error {
+// holdAddress assigns an address of the cluster to this node for as long as the lease lasts. epoch is the
+// node epoch that authorized the request, or 0 if the request has none.
+func (k *Keeper) holdAddress(ctx context.Context, addr netip.Addr, subnet netip.Prefix, tolerated []string, epoch uint64) error {
 	k.addressing.Lock()
 	defer k.addressing.Unlock()
 	if err := k.needLeaseOf(epoch); err != nil {
@@ -92,14 +92,14 @@ func (k *Keeper) hold(ctx context.Context, addr netip.Addr, subnet netip.Prefix,
 	return nil
 }
 
-// needLeaseOf is needLease for an epoch of the node, if that is not 0. When the epoch is over, what
-// it authorised may belong to another node, even if this node has a new lease.
+// needLeaseOf is needLease, and also checks the node's epoch unless epoch is 0. After an epoch has ended,
+// whatever it authorized may belong to another node, even if this node has a new lease.
 func (k *Keeper) needLeaseOf(epoch uint64) error {
 	if err := k.needLease(); err != nil {
 		return err
 	}
 	k.mu.Lock()
-	now := k.conf.NodeEpoch // it exists, because there is a lease
+	now := k.conf.NodeEpoch // conf is not nil, because there is a lease
 	k.mu.Unlock()
 	if epoch != 0 && epoch != now {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("epoch %d of the node is over: the node is at epoch %d", epoch, now))
@@ -107,18 +107,18 @@ func (k *Keeper) needLeaseOf(epoch uint64) error {
 	return nil
 }
 
-// addHeld adds the address, unless the lease was lost while the address was probed. Whoever handles
-// a lost lease waits for this function, and then finds the address among those that are held.
+// addHeld adds the address, unless the lease was lost during the probe. The handler of a lost lease waits for
+// this function, and then finds the address in k.held.
 func (k *Keeper) addHeld(addr netip.Addr, subnet netip.Prefix, epoch uint64) error {
-	k.placing.Lock()
-	defer k.placing.Unlock()
+	k.interfaceMu.Lock()
+	defer k.interfaceMu.Unlock()
 	if err := k.needLeaseOf(epoch); err != nil {
 		return err
 	}
 	k.mu.Lock()
 	k.held[addr] = &heldAddress{subnet: subnet, epoch: k.conf.NodeEpoch}
 	k.mu.Unlock()
-	err := k.saveHeld() // recorded first, so that the next noded finds it
+	err := k.saveHeld() // recorded first, so that the next noded finds the address
 	if err == nil {
 		_, err = k.o.wire.Add(addr, subnet, k.addresses())
 	}
@@ -128,16 +128,16 @@ func (k *Keeper) addHeld(addr netip.Addr, subnet netip.Prefix, epoch uint64) err
 	return nil
 }
 
-// drop removes an address.
-func (k *Keeper) drop(addr netip.Addr) error {
+// dropAddress removes an address.
+func (k *Keeper) dropAddress(addr netip.Addr) error {
 	k.addressing.Lock()
 	defer k.addressing.Unlock()
-	k.placing.Lock()
-	defer k.placing.Unlock()
+	k.interfaceMu.Lock()
+	defer k.interfaceMu.Unlock()
 	return k.removeHeld(addr)
 }
 
-// removeHeld is drop; the caller holds placing.
+// removeHeld implements dropAddress. The caller holds interfaceMu.
 func (k *Keeper) removeHeld(addr netip.Addr) error {
 	if err := k.o.wire.Remove(addr); err != nil {
 		return err
@@ -149,7 +149,7 @@ func (k *Keeper) removeHeld(addr netip.Addr) error {
 	return k.saveHeld()
 }
 
-// dropAddresses removes all addresses; the caller holds placing.
+// dropAddresses removes all addresses. The caller holds interfaceMu.
 func (k *Keeper) dropAddresses() error {
 	var errs []error
 	for _, addr := range k.addresses() {
@@ -158,7 +158,7 @@ func (k *Keeper) dropAddresses() error {
 	return errors.Join(errs...)
 }
 
-// addresses returns the addresses that are held.
+// addresses returns the cluster addresses that this node holds.
 func (k *Keeper) addresses() []netip.Addr {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -170,8 +170,8 @@ func (k *Keeper) addresses() []netip.Addr {
 	return out
 }
 
-// heldFile lists the cluster's addresses on this node's interfaces. Like them, it does not survive
-// a reboot.
+// heldFile lists the cluster's addresses on this node's interfaces. Like the addresses, the file does not
+// survive a reboot.
 const heldFile = "addresses.json"
 
 func (k *Keeper) saveHeld() error {
@@ -182,8 +182,8 @@ func (k *Keeper) saveHeld() error {
 	return os.WriteFile(filepath.Join(k.o.RunDir, heldFile), b, 0o600)
 }
 
-// inheritAddresses removes the addresses that an earlier noded has left, or keeps them if this one
-// continues with the same lease.
+// inheritAddresses removes the addresses that a previous noded has left, or keeps them if this process
+// continues the same lease.
 func (k *Keeper) inheritAddresses(goesOn bool) error {
 	b, err := os.ReadFile(filepath.Join(k.o.RunDir, heldFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -196,8 +196,8 @@ func (k *Keeper) inheritAddresses(goesOn bool) error {
 	if err := json.Unmarshal(b, &list); err != nil {
 		return fmt.Errorf("%s: %w; remove this file, and the addresses in it from the interfaces", filepath.Join(k.o.RunDir, heldFile), err)
 	}
-	k.placing.Lock()
-	defer k.placing.Unlock()
+	k.interfaceMu.Lock()
+	defer k.interfaceMu.Unlock()
 	var errs []error
 	for _, addr := range list {
 		if goesOn {
@@ -210,12 +210,12 @@ func (k *Keeper) inheritAddresses(goesOn bool) error {
 	return errors.Join(errs...)
 }
 
-// inheritAddress continues with an address. If something has removed the address meanwhile, it is
-// released; clusterd notices that and has it added again. The caller holds placing.
+// inheritAddress adopts an address from the previous noded. If the address has been removed meanwhile, it is
+// released; clusterd notices that and requests it again. The caller holds interfaceMu.
 func (k *Keeper) inheritAddress(addr netip.Addr) error {
 	subnet, err := k.o.wire.Subnet(addr)
 	if err != nil {
-		k.tellTaken(addr, err)
+		k.recordRemoval(addr, err)
 		return k.removeHeld(addr)
 	}
 	k.mu.Lock()
@@ -233,7 +233,7 @@ func (s service) HoldAddress(ctx context.Context, r *connect.Request[keeperpb.Ho
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	if err := s.k.hold(ctx, addr, subnet, r.Msg.ToleratedMacs, r.Msg.NodeEpoch); err != nil {
+	if err := s.k.holdAddress(ctx, addr, subnet, r.Msg.ToleratedMacs, r.Msg.NodeEpoch); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&keeperpb.HoldAddressResponse{}), nil
@@ -244,7 +244,7 @@ func (s service) DropAddress(_ context.Context, r *connect.Request[keeperpb.Drop
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	if err := s.k.drop(addr); err != nil {
+	if err := s.k.dropAddress(addr); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&keeperpb.DropAddressResponse{}), nil

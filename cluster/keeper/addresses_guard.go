@@ -21,29 +21,30 @@ import (
 // heldAddress is an address of the cluster that this node should have.
 type heldAddress struct {
 	subnet netip.Prefix
-	epoch  uint64 // epoch of the node that authorised it
-	// away is the time on o.Clock since when the address cannot be restored; 0: the address is present.
+	epoch  uint64 // node epoch that authorized the address
+	// away is the time on o.Clock since which the address could not be restored, or 0 if the address is
+	// present.
 	away time.Duration
-	// left counts the announcements that are still to be made. announcing: a goroutine is making them.
+	// left counts the remaining announcements. announcing is true while a goroutine is sending them.
 	left       int
 	announcing bool
 }
 
 const (
-	// addressLook is how often noded checks the addresses, because notifications of the kernel may get lost.
-	addressLook = 5 * time.Second
-	// addressPause is the minimum time between two checks. If a program removes an address again and
-	// again, it is restored each time, but noded does not use more processor time than this allows.
+	// addressCheckInterval is how often noded checks the addresses, because kernel notifications may be lost.
+	addressCheckInterval = 5 * time.Second
+	// addressPause is the minimum time between two checks. It limits noded's CPU use when another program
+	// keeps removing an address, which is restored each time.
 	addressPause = 100 * time.Millisecond
 	// awayLimit is how long noded tries to restore an address, for example when its interface is gone.
 	// After that, clusterd decides which node gets it.
 	awayLimit = 5 * time.Second
-	// tellEvery is the minimum time between two reports that an address was removed.
-	tellEvery = 10 * time.Minute
+	// reportInterval is the minimum time between two reports that an address was removed.
+	reportInterval = 10 * time.Minute
 
 	announceEvery = time.Second
-	// announcements is how often a new address is announced. There are more if another machine, which
-	// is fenced, still answers for the address.
+	// announcements is how many times a new address is announced. There are more announcements if another
+	// host, which is fenced, still responds for the address.
 	announcements          = 3
 	contestedAnnouncements = 120
 )
@@ -60,9 +61,9 @@ func (k *Keeper) guardAddresses(ctx context.Context) {
 		})
 	})
 	for {
-		wait := addressLook
+		wait := addressCheckInterval
 		for _, addr := range k.addresses() {
-			if !k.putBack(addr) {
+			if !k.restoreAddress(addr) {
 				wait = addressPause
 			}
 		}
@@ -86,7 +87,7 @@ func (k *Keeper) watchAddresses(ctx context.Context, changed func()) {
 	said := ""
 	for ctx.Err() == nil {
 		err := k.o.wire.Watch(ctx, func(up bool) {
-			if up { // switches may have forgotten its port
+			if up { // switches may have forgotten the address's port
 				for _, addr := range k.addresses() {
 					k.announce(addr, announcements)
 				}
@@ -103,18 +104,18 @@ func (k *Keeper) watchAddresses(ctx context.Context, changed func()) {
 		changed()
 		select {
 		case <-ctx.Done():
-		case <-time.After(addressLook):
+		case <-time.After(addressCheckInterval):
 		}
 	}
 }
 
-// putBack restores an address if it is missing, and tells whether it is present. It leaves an
-// address alone that no longer belongs to this node: whoever removes it waits for placing.
-func (k *Keeper) putBack(addr netip.Addr) (there bool) {
-	k.addressing.Lock() // it appears and disappears while it is probed
+// restoreAddress restores an address if it is missing, and reports whether no retry is needed. It ignores an
+// address that no longer belongs to this node, whose removal waits for interfaceMu.
+func (k *Keeper) restoreAddress(addr netip.Addr) (there bool) {
+	k.addressing.Lock() // an address appears and disappears while it is probed
 	defer k.addressing.Unlock()
-	k.placing.Lock()
-	defer k.placing.Unlock()
+	k.interfaceMu.Lock()
+	defer k.interfaceMu.Unlock()
 	k.mu.Lock()
 	h := k.held[addr]
 	k.mu.Unlock()
@@ -130,17 +131,17 @@ func (k *Keeper) putBack(addr netip.Addr) (there bool) {
 	case err != nil && now-h.away < awayLimit:
 		return false
 	case err != nil:
-		k.tellTaken(addr, errors.Join(err, k.removeHeld(addr)))
+		k.recordRemoval(addr, errors.Join(err, k.removeHeld(addr)))
 		return true
 	case missing || h.away != 0:
 		h.away = 0
-		k.tellTaken(addr, nil)
+		k.recordRemoval(addr, nil)
 		k.announce(addr, announcements)
 	}
 	return true
 }
 
-// announce tells the neighbours several times where an address is, while it is held.
+// announce announces an address to the neighbors several times, as long as this node holds it.
 func (k *Keeper) announce(addr netip.Addr, times int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -179,25 +180,25 @@ func (k *Keeper) announceHeld(ctx context.Context, addr netip.Addr, h *heldAddre
 	}
 }
 
-// taking is a report that an address was removed: it was restored, or could not be.
-type taking struct {
+// removalKey identifies a report that an address was removed, and whether it could not be restored.
+type removalKey struct {
 	addr netip.Addr
 	lost bool
 }
 
-// taken are the reports that clusterd passes on to the cluster.
-type taken struct {
+// removalReport is a report that clusterd passes on to the cluster.
+type removalReport struct {
 	id    uint64 // identifies the report, so that it is recorded once
 	at    time.Duration
 	times uint64
 	why   string
-	more  uint64 // number since then
+	more  uint64 // removals since the last report
 }
 
-// tellTaken records that another program removed an address. err is why the address could not be
+// recordRemoval records that another program removed an address. err is why the address could not be
 // restored.
-func (k *Keeper) tellTaken(addr netip.Addr, err error) {
-	what, why := taking{addr, err != nil}, ""
+func (k *Keeper) recordRemoval(addr netip.Addr, err error) {
+	what, why := removalKey{addr, err != nil}, ""
 	if err != nil {
 		why = err.Error()
 	}
@@ -205,7 +206,7 @@ func (k *Keeper) tellTaken(addr netip.Addr, err error) {
 	defer k.mu.Unlock()
 	t := k.taken[what]
 	if t == nil {
-		t = &taken{at: k.o.Clock() - tellEvery}
+		t = &removalReport{at: k.o.Clock() - reportInterval}
 		k.taken[what] = t
 	}
 	t.more++
@@ -213,7 +214,7 @@ func (k *Keeper) tellTaken(addr netip.Addr, err error) {
 	k.flushTakenLocked()
 }
 
-// flushTaken reports what was delayed, and forgets old reports.
+// flushTaken publishes delayed reports, and forgets old ones.
 func (k *Keeper) flushTaken() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -224,7 +225,7 @@ func (k *Keeper) flushTakenLocked() {
 	now := k.o.Clock()
 	for what, t := range k.taken {
 		switch {
-		case now-t.at < tellEvery:
+		case now-t.at < reportInterval:
 		case t.more == 0:
 			delete(k.taken, what)
 		default:

@@ -17,11 +17,11 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 )
 
-// ownNetwork says that this process is in a network namespace of its own.
+// ownNetwork is the environment variable that marks a process with its own network namespace.
 const ownNetwork = "QUORATE_TEST_OWN_NETWORK"
 
-// inOwnNetwork runs the test that calls it in a process that has a network to itself, and returns
-// false in the one that has not.
+// inOwnNetwork reruns the calling test in a process with its own network namespace. It returns true in that
+// process and false in the parent.
 func inOwnNetwork(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(ownNetwork) != "" {
@@ -42,7 +42,7 @@ func inOwnNetwork(t *testing.T) bool {
 	return false
 }
 
-// plugIn makes the interface eth0, with addresses of the node's.
+// plugIn creates the interface eth0 with the node's own addresses.
 func plugIn(t *testing.T, addrs ...string) netlink.Link {
 	t.Helper()
 	attrs := netlink.NewLinkAttrs()
@@ -71,7 +71,7 @@ func assign(t *testing.T, l netlink.Link, text string) {
 	must(t, netlink.AddrAdd(l, a))
 }
 
-// take takes an address off, as others than noded do.
+// take removes an address, as another program would.
 func take(t *testing.T, l netlink.Link, addr netip.Addr) {
 	t.Helper()
 	for _, a := range on(t, l) {
@@ -102,7 +102,7 @@ var kept = []struct {
 	{netip.MustParseAddr("2001:db8::200"), "2001:db8::/64"},
 }
 
-// holding is a node that holds the addresses, and has the lease for a good while.
+// holding returns a node that holds the addresses and has a long lease.
 func holding(t *testing.T) (*testNode, *rig) {
 	t.Helper()
 	r := newRig(t)
@@ -120,9 +120,9 @@ func (n *testNode) holdAll(t *testing.T) {
 	}
 }
 
-// TestAddressThatWasTakenAwayComesBack: systemd-networkd takes addresses away that it has not made,
-// whenever it starts; and interfaces go and come back.
-func TestAddressThatWasTakenAwayComesBack(t *testing.T) {
+// TestRemovedAddressIsRestored checks that an address is restored after systemd-networkd removes it, as it
+// does with foreign addresses at each start, and after its interface disappears and returns.
+func TestRemovedAddressIsRestored(t *testing.T) {
 	if !inOwnNetwork(t) {
 		return
 	}
@@ -141,8 +141,8 @@ func TestAddressThatWasTakenAwayComesBack(t *testing.T) {
 	for _, a := range kept {
 		waitFor(t, a.addr.String()+" goes with the lease", func() bool { return !isOn(t, l, a.addr) })
 	}
-	waitFor(t, "fenced", func() bool { return n.state2().State == string(fenced) })
-	assign(t, l, "192.0.2.12/24") // noded looks at what changed, and puts nothing back
+	waitFor(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
+	assign(t, l, "192.0.2.12/24") // noded sees the change, and restores nothing
 	waitFor(t, "it was looked at", func() bool { return len(n.addresses()) == 0 })
 	for _, a := range kept {
 		if isOn(t, l, a.addr) {
@@ -151,8 +151,9 @@ func TestAddressThatWasTakenAwayComesBack(t *testing.T) {
 	}
 }
 
-// TestAddressIsTakenAwayAgainAndAgain: it is put back each time, and told of once.
-func TestAddressIsTakenAwayAgainAndAgain(t *testing.T) {
+// TestRepeatedlyRemovedAddressIsReportedOnce checks that an address is restored after each removal, but
+// reported only once.
+func TestRepeatedlyRemovedAddressIsReportedOnce(t *testing.T) {
 	if !inOwnNetwork(t) {
 		return
 	}
@@ -163,39 +164,40 @@ func TestAddressIsTakenAwayAgainAndAgain(t *testing.T) {
 		take(t, l, addr)
 		waitFor(t, "it is back", func() bool { return isOn(t, l, addr) })
 	}
-	told := n.state2().TakenAddresses
+	told := n.fetchStatus().TakenAddresses
 	if len(told) != 1 || told[0].Address != addr.String() || told[0].Times != 1 || told[0].Lost != "" || told[0].Id == 0 {
 		t.Fatalf("told: %v", told)
 	}
-	waitFor(t, "all are counted", func() bool { // the last one is back before it is
+	waitFor(t, "all are counted", func() bool { // the last removal is repaired before it is counted
 		n.Keeper.mu.Lock()
 		defer n.Keeper.mu.Unlock()
-		return n.taken[taking{addr: addr}].more == 19
+		return n.taken[removalKey{addr: addr}].more == 19
 	})
 	n.Keeper.mu.Lock()
-	n.taken[taking{addr: addr}].at -= tellEvery
+	n.taken[removalKey{addr: addr}].at -= reportInterval
 	n.Keeper.mu.Unlock()
 	n.flushTaken()
-	if again := n.state2().TakenAddresses; len(again) != 1 || again[0].Times != 19 || again[0].Id == told[0].Id {
+	if again := n.fetchStatus().TakenAddresses; len(again) != 1 || again[0].Times != 19 || again[0].Id == told[0].Id {
 		t.Fatalf("told later: %v", again)
 	}
 }
 
-// TestAddressWhoseInterfaceStaysAwayIsLetGo: clusterd sees that it is not here, and decides.
-func TestAddressWhoseInterfaceStaysAwayIsLetGo(t *testing.T) {
+// TestAddressOfMissingInterfaceIsReleased checks that noded releases an address that it cannot restore, so
+// that clusterd decides where it goes.
+func TestAddressOfMissingInterfaceIsReleased(t *testing.T) {
 	if !inOwnNetwork(t) {
 		return
 	}
 	l := plugIn(t, "192.0.2.11/24", "2001:db8::11/64")
 	n, _ := holding(t)
 	must(t, netlink.LinkDel(l))
-	waitFor(t, "nothing is held", func() bool { return len(n.state2().Addresses) == 0 })
+	waitFor(t, "nothing is held", func() bool { return len(n.fetchStatus().Addresses) == 0 })
 	waitFor(t, "both are told of", func() bool {
-		told := n.state2().TakenAddresses
+		told := n.fetchStatus().TakenAddresses
 		return len(told) == 2 && told[0].Lost != "" && told[1].Lost != ""
 	})
 	l = plugIn(t, "192.0.2.11/24", "2001:db8::11/64")
-	n.holdAll(t) // as clusterd does then
+	n.holdAll(t) // as clusterd would
 	for _, a := range kept {
 		if !isOn(t, l, a.addr) {
 			t.Errorf("%s is not there", a.addr)
@@ -203,8 +205,8 @@ func TestAddressWhoseInterfaceStaysAwayIsLetGo(t *testing.T) {
 	}
 }
 
-// TestOwnAddressOfTheNodeStaysTheFirst: an address of the node's that goes and comes back, as when
-// its network is configured anew, stands before that of the cluster again.
+// TestOwnAddressOfTheNodeStaysTheFirst checks that the node's own address precedes the cluster address again
+// after it was removed and re-added, as in a network reconfiguration.
 func TestOwnAddressOfTheNodeStaysTheFirst(t *testing.T) {
 	if !inOwnNetwork(t) {
 		return

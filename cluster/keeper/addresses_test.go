@@ -18,17 +18,17 @@ import (
 	"quorate/resources/address"
 )
 
-// paper is a wire that is written down.
-type paper struct {
+// fakeAddresses is an in-memory addressConfigurer.
+type fakeAddresses struct {
 	mu        sync.Mutex
 	has       map[netip.Addr]bool
 	announced int
-	used      string // the MAC of whoever uses every address
+	used      string // the MAC of a host that uses every address
 	probing   func()
 	adding    func()
 }
 
-func (p *paper) Probe(_ context.Context, addr netip.Addr, _ netip.Prefix, tolerated []string) (bool, error) {
+func (p *fakeAddresses) Probe(_ context.Context, addr netip.Addr, _ netip.Prefix, tolerated []string) (bool, error) {
 	if p.probing != nil {
 		p.probing()
 	}
@@ -42,28 +42,28 @@ func (p *paper) Probe(_ context.Context, addr netip.Addr, _ netip.Prefix, tolera
 	return true, err
 }
 
-func (p *paper) Add(addr netip.Addr, _ netip.Prefix, _ []netip.Addr) (missing bool, err error) {
+func (p *fakeAddresses) Add(addr netip.Addr, _ netip.Prefix, _ []netip.Addr) (missing bool, err error) {
 	if p.adding != nil {
 		p.adding()
 	}
 	return !p.set(addr, true), nil
 }
 
-func (p *paper) Remove(addr netip.Addr) error {
+func (p *fakeAddresses) Remove(addr netip.Addr) error {
 	p.set(addr, false)
 	return nil
 }
 
-func (p *paper) Subnet(netip.Addr) (netip.Prefix, error) {
+func (p *fakeAddresses) Subnet(netip.Addr) (netip.Prefix, error) {
 	return netip.MustParsePrefix("192.0.2.0/24"), nil
 }
 
-func (p *paper) Watch(ctx context.Context, _ func(bool)) error {
+func (p *fakeAddresses) Watch(ctx context.Context, _ func(bool)) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
 
-func (p *paper) set(addr netip.Addr, on bool) (was bool) {
+func (p *fakeAddresses) set(addr netip.Addr, on bool) (was bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	was = p.has[addr]
@@ -71,7 +71,7 @@ func (p *paper) set(addr netip.Addr, on bool) (was bool) {
 	return was
 }
 
-func (p *paper) Announce(netip.Addr, netip.Prefix) error {
+func (p *fakeAddresses) Announce(netip.Addr, netip.Prefix) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.announced++
@@ -80,7 +80,7 @@ func (p *paper) Announce(netip.Addr, netip.Prefix) error {
 
 var held = netip.MustParseAddr("192.0.2.200")
 
-func (p *paper) holds() bool {
+func (p *fakeAddresses) holds() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.has[held]
@@ -93,56 +93,56 @@ func (n *testNode) hold(tolerated ...string) error {
 	return err
 }
 
-// onPaper gives a node a wire of paper.
-func (r *rig) onPaper(node uint64) (*testNode, *paper) {
-	p := &paper{has: map[netip.Addr]bool{}}
+// withFakeAddresses returns a node that uses fakeAddresses.
+func (r *rig) withFakeAddresses(node uint64) (*testNode, *fakeAddresses) {
+	p := &fakeAddresses{has: map[netip.Addr]bool{}}
 	r.adjust = func(o *Options) { o.wire = p }
 	return r.start(node, 1), p
 }
 
-// TestAddressGoesWithTheLease: when the lease is lost the address is off the
-// interface, also where it was being added just then.
+// TestAddressGoesWithTheLease checks that an address is removed when the lease is lost, even while it is
+// being added.
 func TestAddressGoesWithTheLease(t *testing.T) {
 	r := newRig(t)
-	n, p := r.onPaper(1)
+	n, p := r.withFakeAddresses(1)
 	must(t, n.hold())
-	if st := n.state2(); !p.holds() || len(st.Addresses) != 1 || st.Addresses[0] != held.String() {
-		t.Fatalf("%v", st)
+	if st := n.fetchStatus(); !p.holds() || len(st.Addresses) != 1 || st.Addresses[0] != held.String() {
+		t.Fatalf("status after HoldAddress = %v, want the address %v on the interface", st, held)
 	}
 	waitFor(t, "it is announced", func() bool { p.mu.Lock(); defer p.mu.Unlock(); return p.announced > 0 })
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "it is gone", func() bool { return !p.holds() && len(n.state2().Addresses) == 0 })
+	waitFor(t, "it is gone", func() bool { return !p.holds() && len(n.fetchStatus().Addresses) == 0 })
 	if err := n.hold(); err == nil || !strings.Contains(err.Error(), "no lease") {
 		t.Fatalf("without a lease: %v", err)
 	}
 	// The lease is lost while the address is probed.
 	r.leader.set(r.leader.silent, 1, false)
 	n.configure(r, 2)
-	waitFor(t, "active", func() bool { return n.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return n.fetchStatus().State == string(active) })
 	p.probing = func() {
 		r.leader.set(r.leader.silent, 1, true)
-		waitFor(t, "fenced", func() bool { return n.state2().State == string(fenced) })
+		waitFor(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
 	}
 	if err := n.hold(); err == nil || p.holds() {
 		t.Fatalf("it came up after the lease was lost: %v", err)
 	}
 }
 
-// TestMachinesAreKilledWhileAnInterfaceHangs: a driver that hangs holds up whoever changes an address, and
-// may be why the lease is lost. The machines do not wait for it, and the address goes when it can.
+// TestMachinesAreKilledWhileAnInterfaceHangs checks that VMs are killed without waiting for a hung network
+// driver, which may be the cause of the lost lease, and that the address is removed later.
 func TestMachinesAreKilledWhileAnInterfaceHangs(t *testing.T) {
 	r := newRig(t)
-	n, p := r.onPaper(1)
+	n, p := r.withFakeAddresses(1)
 	var once sync.Once
 	killed := make(chan struct{})
 	n.kills = func() { once.Do(func() { close(killed) }) }
 	must(t, n.hold())
 	hangs, goesOn := make(chan struct{}), make(chan struct{})
-	n.addressing.Lock() // for noded looks at its addresses by itself
+	n.addressing.Lock() // noded also checks its addresses periodically
 	p.adding = func() { hangs <- struct{}{}; <-goesOn }
 	n.addressing.Unlock()
 	looked := make(chan struct{})
-	go func() { n.putBack(held); close(looked) }()
+	go func() { n.restoreAddress(held); close(looked) }()
 	<-hangs
 	r.leader.set(r.leader.silent, 1, true)
 	select {
@@ -153,24 +153,24 @@ func TestMachinesAreKilledWhileAnInterfaceHangs(t *testing.T) {
 	close(goesOn)
 	waitFor(t, "the address is gone", func() bool {
 		select {
-		case <-hangs: // of another look
+		case <-hangs: // from another periodic check
 		default:
 		}
-		return !p.holds() && len(n.state2().Addresses) == 0
+		return !p.holds() && len(n.fetchStatus().Addresses) == 0
 	})
 	<-looked
 }
 
-// TestSharesGoAfterTheAddress: clients of a share wait when it goes, for nobody answers them then
-// with an error.
+// TestSharesGoAfterTheAddress checks that a share is removed after its address, so that its clients wait
+// instead of getting errors.
 func TestSharesGoAfterTheAddress(t *testing.T) {
 	for how, end := range map[string]func(*rig, *testNode){
 		"the lease is lost": func(r *rig, _ *testNode) { r.leader.set(r.leader.silent, 1, true) },
 		"noded ends":        func(_ *rig, n *testNode) { must(t, n.Stop(background)) },
 	} {
 		r := newRig(t)
-		n, p := r.onPaper(1)
-		answered := make(chan bool, 2) // it ends again where noded does
+		n, p := r.withFakeAddresses(1)
+		answered := make(chan bool, 2) // the cleanup runs again when noded stops
 		n.o.leftovers = []func(context.Context) error{func(context.Context) error { answered <- p.holds(); return nil }}
 		must(t, n.hold())
 		end(r, n)
@@ -185,17 +185,17 @@ func TestSharesGoAfterTheAddress(t *testing.T) {
 	}
 }
 
-// TestAddressDoesNotOutliveItsEpoch: an address that was authorised by an epoch of the node
-// which is over does not come up by the next one: it may be another node's by then.
+// TestAddressDoesNotOutliveItsEpoch checks that an address authorized in an ended epoch is not added in the
+// next one, when it may belong to another node.
 func TestAddressDoesNotOutliveItsEpoch(t *testing.T) {
 	r := newRig(t)
-	n, p := r.onPaper(1)
+	n, p := r.withFakeAddresses(1)
 	p.probing = func() {
 		r.leader.set(r.leader.silent, 1, true)
-		waitFor(t, "fenced", func() bool { return n.state2().State == string(fenced) })
+		waitFor(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
 		r.leader.set(r.leader.silent, 1, false)
 		n.configure(r, 2)
-		waitFor(t, "active again", func() bool { return n.state2().State == string(active) })
+		waitFor(t, "active again", func() bool { return n.fetchStatus().State == string(active) })
 	}
 	hold := func(epoch uint64) error {
 		_, err := n.api.HoldAddress(background, connect.NewRequest(&keeperpb.HoldAddressRequest{
@@ -208,33 +208,33 @@ func TestAddressDoesNotOutliveItsEpoch(t *testing.T) {
 	}
 	p.probing = nil
 	if err := hold(1); err == nil || !strings.Contains(err.Error(), "epoch 1 of the node is over") || p.holds() {
-		t.Fatal(err)
+		t.Fatalf("HoldAddress in the ended epoch 1 = %v, want a refusal and no address", err)
 	}
 	if err := hold(2); err != nil || !p.holds() {
-		t.Fatal(err)
+		t.Fatalf("HoldAddress in epoch 2 = %v, want nil and the address on the interface", err)
 	}
 }
 
 func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	r := newRig(t)
-	n, p := r.onPaper(1)
+	n, p := r.withFakeAddresses(1)
 	p.used = "52:54:00:00:00:09"
 	if err := n.hold(); err == nil || !strings.Contains(err.Error(), p.used) || connect.CodeOf(err) != connect.CodeFailedPrecondition || p.holds() {
-		t.Fatalf("%v", err)
+		t.Fatalf("HoldAddress of an address in use = %v, want FailedPrecondition that names %s", err, p.used)
 	}
-	must(t, n.hold(p.used)) // that of a node that is fenced
+	must(t, n.hold(p.used)) // the MAC of a fenced node
 	_, err := n.api.DropAddress(background, connect.NewRequest(&keeperpb.DropAddressRequest{Address: held.String()}))
 	must(t, err)
-	if p.holds() || len(n.state2().Addresses) != 0 {
+	if p.holds() || len(n.fetchStatus().Addresses) != 0 {
 		t.Fatal("it was not let go")
 	}
 }
 
-// TestNodedTakesAwayWhatItsPredecessorLeft: noded that was killed leaves the address
-// behind, and no lease covers it.
-func TestNodedTakesAwayWhatItsPredecessorLeft(t *testing.T) {
+// TestNodedRemovesAddressesOfItsPredecessor checks that a new noded removes the address that a killed noded
+// left without a lease.
+func TestNodedRemovesAddressesOfItsPredecessor(t *testing.T) {
 	dir := t.TempDir()
-	p := &paper{has: map[netip.Addr]bool{held: true}}
+	p := &fakeAddresses{has: map[netip.Addr]bool{held: true}}
 	o := DefaultOptions("s1", zap.NewNop())
 	o.StateDir, o.RunDir, o.StorageDir, o.Listen = filepath.Join(dir, "state"), filepath.Join(dir, "run"), filepath.Join(dir, "storage"), "127.0.0.1:0"
 	o.Kill, o.wire = func() int { return 0 }, p

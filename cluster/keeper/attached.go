@@ -29,41 +29,42 @@ type attached struct {
 	lun  *keeperpb.Lun
 	id   string // identity of the LUN, as in disk.Info
 	typ  disk.Type
-	// initiator is this node's iSCSI name, open opens a LUN.
+	// initiator is this node's iSCSI name. open opens a LUN.
 	initiator string
 	open      func(context.Context, *keeperpb.Lun, string) (disk.LUN, error)
 	gate      *gate
 	c         *client.Client
 	m         *mount.Mount
-	// opened records open files for the next noded; nil if no other process can continue. hand is
-	// what else that process needs; mu guards it.
+	// opened records open files for the next noded; it is nil if no other process can take over. hand holds
+	// the other state that the next noded needs, and is guarded by mu.
 	opened *handover.File
-	hand   handed
+	hand   handoverState
 	// unhold makes the holder forget the mount.
 	unhold func()
 	log    *zap.Logger
-	// plain is the log without the volume's name.
+	// plain is the logger without the volume's name.
 	plain *zap.Logger
 
-	// probing is set during a probe, touching while the client checks how it reaches the LUN.
+	// probing is set during a probe, and touching while the client checks its access to the LUN.
 	probing, touching atomic.Bool
-	// admin is held by whoever attaches, detaches, coordinates or fences.
+	// admin is held while attaching, detaching, changing the coordinator or fencing.
 	admin sync.Mutex
 
 	mu sync.Mutex
 	// mu guards everything below.
 	coord *coordinator.Coordinator // nil if another node coordinates
-	epoch uint64                   // epoch of the ownership by which it coordinates
+	epoch uint64                   // ownership epoch in which this node coordinates
 	fault string
-	// silence records which nodes do not answer this coordinator.
+	// silence records which nodes do not respond to this coordinator.
 	silence csv.Silence
 	// owedAt has the epochs at which nodes were connected when silence was last measured.
 	owedAt map[csv.NodeID]uint64
-	// unsettled: it was released without a path to the LUN, and writes may still be in progress.
+	// unsettled is true if the volume was released without a path to the LUN, so that writes may still be in
+	// progress.
 	unsettled bool
-	// taking: this node is about to become the coordinator.
+	// taking is true while this node is about to become the coordinator.
 	taking bool
-	// resign ends attempts to recover after a failure; nil before the first coordinator.
+	// resign cancels the attempts to recover after a failure. It is nil before the first coordinator starts.
 	resign  context.CancelFunc
 	watched sync.WaitGroup
 	ended   bool
@@ -76,32 +77,32 @@ func (a *attached) coordinating() *coordinator.Coordinator {
 	return a.coord
 }
 
-// certain makes sure that no write of this node that was given up can still reach the LUN.
-func (a *attached) certain(ctx context.Context) error {
+// settleWrites ensures that no abandoned write of this node can still reach the LUN.
+func (a *attached) settleWrites(ctx context.Context) error {
 	if !a.gate.uncertain.Load() {
 		return nil
 	}
 	return a.reset(ctx)
 }
 
-// reset ends all commands in progress on the LUN while this node sends none. After settleLimit
-// without an answer it gives up, so that it can be repeated: if tgt gets two resets at once, it
-// never answers the first one, and all I/O of this node waits meanwhile.
+// reset ends all commands in progress on the LUN, while this node sends none. It times out after settleLimit
+// so that it can be retried: if tgt gets two resets at once, it never responds to the first, and all I/O of
+// this node waits meanwhile.
 func (a *attached) reset(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, settleLimit)
 	defer cancel()
-	return a.gate.quiet(ctx, func() error { return a.gate.LUN().ResetUnit(ctx) })
+	return a.gate.quiesce(ctx, func() error { return a.gate.LUN().ResetUnit(ctx) })
 }
 
 // options returns the options of a coordinator on this node.
 func (a *attached) options(epoch uint64, evicted []csv.NodeID) coordinator.Options {
 	return coordinator.Options{
-		Device: a.gate, Epoch: epoch, Evicted: evicted, Settle: a.certain, Supplant: a.supplant, Now: time.Now, Log: a.plain,
+		Device: a.gate, Epoch: epoch, Evicted: evicted, Settle: a.settleWrites, Supplant: a.supplant, Now: time.Now, Log: a.plain,
 	}
 }
 
-// coordinate starts to coordinate the volume. All that an earlier coordinator on this node has
-// sent has ended when it opens the volume.
+// coordinate starts to coordinate the volume. All commands of a previous coordinator on this node have ended
+// before it opens the volume.
 func (a *attached) coordinate(ctx context.Context, m *keeperpb.CoordinateRequest, evicted []csv.NodeID) error {
 	epoch := m.Epoch
 	a.mu.Lock()
@@ -110,7 +111,7 @@ func (a *attached) coordinate(ctx context.Context, m *keeperpb.CoordinateRequest
 	switch {
 	case running == nil:
 	case have > epoch:
-		return fmt.Errorf("volume %q is already coordinated here by epoch %d; epoch %d is over", a.name, have, epoch)
+		return fmt.Errorf("volume %q is already coordinated here in epoch %d; epoch %d is over", a.name, have, epoch)
 	case have == epoch:
 		for _, n := range evicted {
 			until := uint64(math.MaxUint64)
@@ -120,7 +121,7 @@ func (a *attached) coordinate(ctx context.Context, m *keeperpb.CoordinateRequest
 			running.EvictUntil(n, until)
 		}
 		return nil
-	default: // the same node with a later epoch: it hands over to itself
+	default: // a later epoch on the same node: the node hands over to itself
 		if err := a.relinquish(ctx); err != nil {
 			return err
 		}
@@ -129,7 +130,7 @@ func (a *attached) coordinate(ctx context.Context, m *keeperpb.CoordinateRequest
 		return err
 	}
 	defer a.taken()
-	if err := a.certain(ctx); err != nil {
+	if err := a.settleWrites(ctx); err != nil {
 		return fmt.Errorf("coordinate volume %q: earlier writes may still be in progress: %w", a.name, err)
 	}
 	if len(m.Supplant) > 0 {
@@ -153,14 +154,14 @@ func (a *attached) coordinate(ctx context.Context, m *keeperpb.CoordinateRequest
 	return nil
 }
 
-// Pauses between attempts to coordinate again after a failure.
+// Delay and timeout of the attempts to restart a failed coordinator.
 const (
-	againPause = 200 * time.Millisecond
-	againLimit = 60 * time.Second
+	retryPause     = 200 * time.Millisecond
+	restartTimeout = 60 * time.Second
 )
 
-// watch starts the coordinator again if it failed although this node is not fenced, for example
-// because the path to the LUN was lost during a checkpoint.
+// watch restarts the coordinator if it failed although this node is not fenced, for example because the path
+// to the LUN was lost during a checkpoint.
 func (a *attached) watch(tenure context.Context, c *coordinator.Coordinator, epoch uint64) {
 	<-c.Stopped()
 	fault := c.Fault()
@@ -181,10 +182,10 @@ func (a *attached) watch(tenure context.Context, c *coordinator.Coordinator, epo
 		}
 		select {
 		case <-tenure.Done():
-			continue // it was removed
-		case <-time.After(againPause):
+			continue // the coordinator was removed
+		case <-time.After(retryPause):
 		}
-		next, err := a.again(tenure, epoch)
+		next, err := a.restartCoordinator(tenure, epoch)
 		if err != nil {
 			fault = err
 			continue
@@ -203,10 +204,10 @@ func (a *attached) watch(tenure context.Context, c *coordinator.Coordinator, epo
 	}
 }
 
-// again opens the volume once nothing that the previous coordinator sent can still be in
-// progress: after a reset of the unit that was answered.
-func (a *attached) again(tenure context.Context, epoch uint64) (*coordinator.Coordinator, error) {
-	ctx, cancel := context.WithTimeout(tenure, againLimit)
+// restartCoordinator reopens the volume after a successful LUN reset, which ends all commands of the previous
+// coordinator.
+func (a *attached) restartCoordinator(tenure context.Context, epoch uint64) (*coordinator.Coordinator, error) {
+	ctx, cancel := context.WithTimeout(tenure, restartTimeout)
 	defer cancel()
 	if err := a.reset(ctx); err != nil {
 		return nil, err
@@ -214,9 +215,9 @@ func (a *attached) again(tenure context.Context, epoch uint64) (*coordinator.Coo
 	return coordinator.New(ctx, a.options(epoch, nil))
 }
 
-// take removes the coordinator so that it can be stopped. When done has returned, no other
+// removeCoordinator removes the coordinator so that the caller can stop it. After done has returned, no other
 // coordinator starts in its place.
-func (a *attached) take() (c *coordinator.Coordinator, done func()) {
+func (a *attached) removeCoordinator() (c *coordinator.Coordinator, done func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	c, a.coord = a.coord, nil
@@ -226,9 +227,9 @@ func (a *attached) take() (c *coordinator.Coordinator, done func()) {
 	return c, a.watched.Wait
 }
 
-// relinquish stops coordinating. After nil, the coordinator can no longer write.
+// relinquish stops coordinating. On success the coordinator can no longer write.
 func (a *attached) relinquish(ctx context.Context) error {
-	c, done := a.take()
+	c, done := a.removeCoordinator()
 	defer done()
 	if c == nil {
 		return nil
@@ -236,20 +237,20 @@ func (a *attached) relinquish(ctx context.Context) error {
 	if err := c.Relinquish(ctx); err != nil {
 		return err
 	}
-	return a.certain(ctx)
+	return a.settleWrites(ctx)
 }
 
-// leave is relinquish, but also works without a path to the LUN. The coordinator then stops
-// immediately, and the next one reads the journal. Before that, the next one ends what this node
-// has in progress, with the session data that is stored here.
+// leave is like relinquish, but also works without a path to the LUN. In that case the coordinator stops
+// immediately. The next coordinator first ends this node's commands in progress, using the session data
+// stored here, and then replays the journal.
 func (a *attached) leave(ctx context.Context) error {
 	if !a.gate.path.Lost() && !a.gate.Withdrawn() {
 		if err := a.relinquish(ctx); err != nil {
 			return err
 		}
-		return a.certain(ctx) // even if an earlier attempt has failed
+		return a.settleWrites(ctx) // even if an earlier attempt has failed
 	}
-	c, done := a.take()
+	c, done := a.removeCoordinator()
 	defer done()
 	a.mu.Lock()
 	a.unsettled = true
@@ -263,17 +264,17 @@ func (a *attached) leave(ctx context.Context) error {
 	return nil
 }
 
-// letGo is relinquish at the cluster's request: this node never coordinates again with this epoch
-// or an earlier one.
-func (k *Keeper) letGo(ctx context.Context, a *attached, epoch uint64) error {
+// releaseCoordination relinquishes a volume at the cluster's request. This node never coordinates the volume
+// again in this epoch or an earlier one.
+func (k *Keeper) releaseCoordination(ctx context.Context, a *attached, epoch uint64) error {
 	a.mu.Lock()
 	have := a.epoch
 	a.mu.Unlock()
 	if epoch != 0 && have > epoch {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("volume %q is coordinated here by epoch %d: epoch %d is over", a.name, have, epoch))
+		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("volume %q is coordinated here in epoch %d: epoch %d is over", a.name, have, epoch))
 	}
 	if err := a.leave(ctx); err != nil {
 		return err
 	}
-	return k.remember(func(c *config) { c.Released[a.name] = max(c.Released[a.name], have) })
+	return k.updateConfig(func(c *config) { c.Released[a.name] = max(c.Released[a.name], have) })
 }

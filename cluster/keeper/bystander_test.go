@@ -28,9 +28,9 @@ func (c *counted) ResetUnit(ctx context.Context) error {
 // Session implements disk.Sessioned.
 func (c *counted) Session() uint64 { return c.LUN.(disk.Sessioned).Session() }
 
-// TestFenceIsTheOnlyReset: one node is fenced while three write, on a target that drops their
-// commands at the reset and tells nobody (TAS=0). None of them takes that for a reason to reset
-// the unit too, which would drop the commands of the others in turn.
+// TestFenceIsTheOnlyReset fences one node while three nodes write, on a target that silently drops their
+// commands at the reset (TAS=0). It checks that none of them resets the LUN in turn, which would drop the
+// others' commands again.
 func TestFenceIsTheOnlyReset(t *testing.T) {
 	_, portal := tgttest.Start(t, tgt.Options{IQN: target, Drops: true, LUNs: []tgt.LUN{{Number: 1, Name: "V", Size: 64 << 20, ID: "51000002", Serial: "B0002", Sync: true}}})
 	ctx, cancel := context.WithTimeout(background, 2*time.Minute)
@@ -66,13 +66,13 @@ func TestFenceIsTheOnlyReset(t *testing.T) {
 		}
 	}
 	open(9)
-	all := func() { // have written what they had under way
+	all := func() { // waits until all writes in progress have completed
 		for n := range done {
 			from := done[n].Load()
 			waitFor(t, "writes of a node", func() bool { return t.Failed() || done[n].Load() >= from+32 })
 		}
 	}
-	for victim := disk.Key(9); victim < 12; victim++ { // the others are gone already: a reset is all there is to do
+	for victim := disk.Key(9); victim < 12; victim++ { // these keys do not exist, so the fence consists only of a reset
 		all()
 		_, err := disk.Fence(ctx, luns[0], disk.FenceRequest{Own: 1, Victim: victim, Type: disk.WriteExclusiveRegistrantsOnly})
 		must(t, err)

@@ -13,8 +13,8 @@ import (
 	"quorate/disk"
 )
 
-// This file handles volumes that are offline on all nodes: nobody coordinates them, and this node
-// reads and writes the LUN directly while it has the volume's turn.
+// This file handles volumes that are offline on all nodes. They have no coordinator, and this node reads and
+// writes the LUN directly while it holds the volume's lock.
 
 // check checks a volume that this node coordinates, or one that is offline.
 func (k *Keeper) check(ctx context.Context, m *keeperpb.CheckRequest) (volume.Checked, error) {
@@ -40,7 +40,7 @@ func (k *Keeper) check(ctx context.Context, m *keeperpb.CheckRequest) (volume.Ch
 // to attach a volume.
 func (k *Keeper) checkClosed(ctx context.Context, m *keeperpb.CheckRequest) (found volume.Checked, err error) {
 	if !m.Repair {
-		ctx, done, err := k.turn(ctx, m.Volume)
+		ctx, done, err := k.lockVolume(ctx, m.Volume)
 		if err != nil {
 			return found, err
 		}
@@ -76,7 +76,8 @@ func (k *Keeper) checkClosed(ctx context.Context, m *keeperpb.CheckRequest) (fou
 	return found, err
 }
 
-// openClosed opens the LUN of a volume that is not attached here. The caller's turn keeps it so.
+// openClosed opens the LUN of a volume that is not attached on this node. The caller holds the volume's lock,
+// so the volume stays detached.
 func (k *Keeper) openClosed(ctx context.Context, name string, at *keeperpb.Lun) (disk.LUN, error) {
 	if at == nil || at.Url == "" {
 		return nil, invalid("volume %q: the request does not name its LUN", name)
@@ -94,14 +95,13 @@ func (k *Keeper) openClosed(ctx context.Context, name string, at *keeperpb.Lun) 
 	return lun, nil
 }
 
-// writeClosed writes to the LUN of an offline volume with this node's key, and removes the key
-// afterwards. Writes that may not have ended are settled before the LUN is used again, by this
-// noded or by the next one.
+// writeClosed writes to the LUN of an offline volume with this node's key, and removes the key afterwards.
+// Writes that may still be in flight are settled before this noded or the next one uses the LUN again.
 func (k *Keeper) writeClosed(ctx context.Context, name string, at *keeperpb.Lun, key disk.Key, do func(*gate) error) error {
 	if err := k.needLease(); err != nil {
 		return err
 	}
-	ctx, done, err := k.turn(ctx, name)
+	ctx, done, err := k.lockVolume(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -114,10 +114,10 @@ func (k *Keeper) writeClosed(ctx context.Context, name string, at *keeperpb.Lun,
 		return err
 	}
 	a := &attached{name: name, lun: at, id: lun.Info().ID, key: key, typ: disk.WriteExclusiveRegistrantsOnly, log: k.log.With(zap.String("volume", name))}
-	if err := k.remember(func(c *config) { c.LUNs[name] = usedLUN{a.lun, a.key, a.id} }); err != nil {
+	if err := k.updateConfig(func(c *config) { c.LUNs[name] = usedLUN{a.lun, a.key, a.id} }); err != nil {
 		return errors.Join(err, lun.Close())
 	}
-	guard, err := k.guard(ctx, lun, a)
+	guard, err := k.register(ctx, lun, a)
 	if err != nil {
 		return errors.Join(fmt.Errorf("volume %q: %w", name, err), lun.Close(), k.forget(name))
 	}
@@ -147,7 +147,7 @@ func (k *Keeper) adopt(ctx context.Context, m *keeperpb.AdoptRequest) (*keeperpb
 	}
 	old, err := readLabel(ctx, lun)
 	if err == nil {
-		err = k.unused(ctx, lun, disk.Key(m.Key), m.Force)
+		err = k.ensureUnused(ctx, lun, disk.Key(m.Key), m.Force)
 	}
 	if err = errors.Join(err, lun.Close()); err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("add the existing volume on %s: %w", m.Lun.Url, err))
@@ -170,9 +170,9 @@ func (k *Keeper) adopt(ctx context.Context, m *keeperpb.AdoptRequest) (*keeperpb
 	return res, nil
 }
 
-// unused makes sure that nobody uses a LUN. A foreign key may belong to a running cluster. It is
-// removed only with force, and commands in progress are ended.
-func (k *Keeper) unused(ctx context.Context, lun disk.LUN, own disk.Key, force bool) error {
+// ensureUnused ensures that no other node uses a LUN. A foreign key may belong to a running cluster, so it is
+// removed only with force, which also ends the commands in progress.
+func (k *Keeper) ensureUnused(ctx context.Context, lun disk.LUN, own disk.Key, force bool) error {
 	if err := reserve(ctx, lun, disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: own}); err != nil {
 		return err
 	}

@@ -12,26 +12,25 @@ import (
 	"quorate/disk"
 )
 
-// keysOn are the keys that are registered on a LUN.
+// keysOn returns the keys that are registered on a LUN.
 func keysOn(t *testing.T, lun disk.LUN) []disk.Key {
 	t.Helper()
 	got, err := lun.Reservations(background)
-	for err != nil { // it is told of each change once
+	for err != nil { // each change causes one unit attention
 		var ua *disk.AttentionError
 		if !errors.As(err, &ua) {
-			t.Fatal(err)
+			t.Fatalf("Reservations = %v, want nil or a unit attention", err)
 		}
 		got, err = lun.Reservations(background)
 	}
 	return got.Keys
 }
 
-// TestClosedVolumeIsCheckedAndAdopted: a volume that is detached leaves no key; this
-// node looks at it, mends it, and takes it in under another name, from another cluster
-// only with force.
+// TestClosedVolumeIsCheckedAndAdopted checks that a detached volume leaves no key, and can be checked,
+// repaired and adopted under another name. A volume of another cluster needs force.
 func TestClosedVolumeIsCheckedAndAdopted(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease = 30_000 // none is lost on a busy machine
+	r.leader.lease = 30_000 // long enough for a busy test host
 	a := r.start(1, 1)
 	r.format(a)
 	path := r.attach(a, 0x101, a, 1)
@@ -56,14 +55,14 @@ func TestClosedVolumeIsCheckedAndAdopted(t *testing.T) {
 	got, err := check(false)
 	must(t, err)
 	if got.Files != 1 || len(got.Findings) > 0 {
-		t.Fatal(got)
+		t.Fatalf("Check of the offline volume = %v, want 1 file and no findings", got)
 	}
 	must(t, r.lun.WriteAt(background, make([]byte, 4096), 0)) // the first label
 	for _, repair := range []bool{true, false} {
 		got, err = check(repair)
 		must(t, err)
 		if want := map[bool]int{true: 1}[repair]; len(got.Findings) != want {
-			t.Fatal(repair, got)
+			t.Fatalf("Check with repair=%v = %v, want %d findings", repair, got, want)
 		}
 	}
 
@@ -84,7 +83,7 @@ func TestClosedVolumeIsCheckedAndAdopted(t *testing.T) {
 	res, err := adopt("cluster1", true)
 	must(t, err)
 	if k := keysOn(t, other); len(k) > 0 || res.Volume != "Archive" || res.Cluster != "cluster1" || res.Epoch < 3 {
-		t.Fatal(res, k)
+		t.Fatalf("Adopt = %v with the keys %v left, want volume Archive of cluster1, epoch >= 3 and no keys", res, k)
 	}
 	at, err := a.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
 		Volume: "Archive", Lun: r.at(), Key: 0x101, Epoch: res.Epoch + 1, Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{a.addr()}},

@@ -30,19 +30,18 @@ type config struct {
 	Heartbeat  int64    `json:"heartbeat_ms"`
 	// FencedEpoch is the last epoch whose lease was lost or given back.
 	FencedEpoch uint64 `json:"fenced_epoch"`
-	// LUNs are the LUNs, by volume, to which this node has written since it last knew that all its
-	// writes had ended. After a crash or a power failure, noded must make sure that earlier writes
-	// have ended.
+	// LUNs holds, by volume, the LUNs on which this node may have writes in flight. After a crash or a power
+	// failure, noded must make sure that those writes have ended.
 	LUNs map[string]usedLUN `json:"luns,omitempty"`
-	// Released are the last epochs with which the node coordinated volumes that it has released. It
-	// never coordinates them again with these epochs.
+	// Released holds, by volume, the last epoch in which this node coordinated a volume that it has released.
+	// The node never coordinates the volume again in that epoch.
 	Released map[string]uint64 `json:"released,omitempty"`
 	// Members are the cluster's nodes, as last reported by clusterd.
 	Members trust.Members `json:"members"`
 }
 
-// usedLUN is how to reach a volume's LUN, the key that was used there, and the LUN's identity
-// (empty if unknown).
+// usedLUN holds the address of a volume's LUN, the key that was used there, and the LUN's ID (empty if
+// unknown).
 type usedLUN struct {
 	LUN *keeperpb.Lun `json:"lun"`
 	Key disk.Key      `json:"key"`
@@ -61,7 +60,7 @@ func (c config) clone() config {
 	return c
 }
 
-// released is the last epoch with which the node coordinated a volume that it has released.
+// released returns the last epoch in which this node coordinated a volume that it has released.
 func (k *Keeper) released(volume string) uint64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -71,8 +70,8 @@ func (k *Keeper) released(volume string) uint64 {
 	return k.conf.Released[volume]
 }
 
-// remember changes the configuration, on disk first.
-func (k *Keeper) remember(change func(*config)) error {
+// updateConfig changes the configuration, first on disk and then in memory.
+func (k *Keeper) updateConfig(change func(*config)) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.conf == nil {

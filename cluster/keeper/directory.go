@@ -22,10 +22,10 @@ import (
 	"quorate/csv/directory"
 )
 
-// shared is a volume that is a directory of a shared file system. It is bind-mounted at the
-// volume's path and monitored. noded is not in the data path and cannot stop writes; the file
-// system must do that, see package directory.
-type shared struct {
+// directoryVolume is a volume that is a directory of a shared file system. It is bind-mounted at the volume's
+// path and monitored. noded is not in the data path and cannot stop writes; the file system must do that, see
+// package directory.
+type directoryVolume struct {
 	name, path, dir, id string
 	epoch               uint64
 	d                   *directory.Directory
@@ -33,12 +33,12 @@ type shared struct {
 
 	mu sync.Mutex
 	// mu guards everything below.
-	seen       time.Duration // time of the last answer, on Options.Clock
-	fault      error         // why the last probe failed, if it has ended
+	seen       time.Duration // time of the last successful probe, on Options.Clock
+	fault      error         // error of the last completed probe
 	size, free int64
 }
 
-// directoryLost is how long a directory may be without an answer.
+// directoryLost is how long a directory may be unresponsive before it is considered lost.
 const directoryLost = 5 * time.Second
 
 // attachDirectory bind-mounts a directory at a volume's path. The caller holds attaching.
@@ -52,7 +52,7 @@ func (k *Keeper) attachDirectory(ctx context.Context, m *keeperpb.AttachRequest,
 	if !filepath.IsAbs(m.Directory) || m.Id == "" {
 		return "", invalid("attach volume %q: the directory %q must be an absolute path, with its id", m.Volume, m.Directory)
 	}
-	s := &shared{name: m.Volume, path: path, dir: m.Directory, id: m.Id, epoch: m.Epoch, d: directory.New(m.Directory)}
+	s := &directoryVolume{name: m.Volume, path: path, dir: m.Directory, id: m.Id, epoch: m.Epoch, d: directory.New(m.Directory)}
 	if err := k.probeDirectory(ctx, s); err != nil {
 		return "", connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("attach volume %q: %w", m.Volume, err))
 	}
@@ -75,8 +75,8 @@ func (k *Keeper) attachDirectory(ctx context.Context, m *keeperpb.AttachRequest,
 	return path, nil
 }
 
-// probeDirectory checks once whether a directory answers and is the volume's directory.
-func (k *Keeper) probeDirectory(ctx context.Context, s *shared) error {
+// probeDirectory checks once that a directory responds and is the volume's directory.
+func (k *Keeper) probeDirectory(ctx context.Context, s *directoryVolume) error {
 	ctx, cancel := context.WithTimeout(ctx, probeLimit)
 	defer cancel()
 	now := k.o.Clock()
@@ -105,8 +105,8 @@ func (k *Keeper) probeDirectories(ctx context.Context) {
 	}
 }
 
-// status is the state of the directory on this node.
-func (s *shared) status(now time.Duration) *keeperpb.VolumeStatus {
+// status returns the status of the directory on this node.
+func (s *directoryVolume) status(now time.Duration) *keeperpb.VolumeStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := &keeperpb.VolumeStatus{Name: s.name, Path: s.path, State: csv.Direct.String(), Epoch: s.epoch, Size: s.size, Used: s.size - s.free, Free: s.free}
@@ -119,8 +119,8 @@ func (s *shared) status(now time.Duration) *keeperpb.VolumeStatus {
 	return v
 }
 
-// detachDirectory unmounts a directory, or returns that there is none of this name. Processes with
-// open files there keep them. The caller holds attaching.
+// detachDirectory unmounts a directory; found is false if there is none with this name. Processes keep their
+// open files. The caller holds attaching.
 func (k *Keeper) detachDirectory(name string) (found bool, err error) {
 	k.mu.Lock()
 	s := k.shared[name]
@@ -138,9 +138,9 @@ func (k *Keeper) detachDirectory(name string) (found bool, err error) {
 	return true, nil
 }
 
-// detachDirectories unmounts all directories after the machines were killed. It waits until they
-// have closed their files. If they do not, because the file server does not answer, the directory
-// is unmounted all the same and returned with the reason. The caller holds attaching.
+// detachDirectories unmounts all directories after the VMs were killed, waiting until the VMs have closed
+// their files. A directory that stays busy because the file server does not respond is unmounted anyway, and
+// returned with the error. The caller holds attaching.
 func (k *Keeper) detachDirectories(ctx context.Context) map[string]error {
 	ctx, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
@@ -153,7 +153,7 @@ func (k *Keeper) detachDirectories(ctx context.Context) map[string]error {
 		for err != nil && errors.Is(err, unix.EBUSY) && ctx.Err() == nil {
 			select {
 			case <-ctx.Done():
-			case <-time.After(againPause / 4):
+			case <-time.After(retryPause / 4):
 				_, err = k.detachDirectory(name)
 			}
 		}
@@ -171,7 +171,7 @@ func (k *Keeper) detachDirectories(ctx context.Context) map[string]error {
 func (k *Keeper) dropDirectories() {
 	k.mu.Lock()
 	all := k.shared
-	k.shared = map[string]*shared{}
+	k.shared = map[string]*directoryVolume{}
 	k.mu.Unlock()
 	for _, s := range all {
 		if err := unix.Unmount(s.path, unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) {

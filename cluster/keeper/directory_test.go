@@ -11,12 +11,11 @@ import (
 	"quorate/csv/directory"
 )
 
-// TestDirectoryIsAttachedAndWatched: a directory that bears the volume's mark is bound to
-// its place, one that does not is refused; it is lost when the mark is gone, and there
-// again; it leaves its place with the volume, and with the lease.
+// TestDirectoryIsAttachedAndWatched checks that a directory is bind-mounted only if it has the volume's
+// marker, is reported lost while the marker is missing, and is unmounted on detach and on a lost lease.
 func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease = 5000 // it is lost when it is meant to be
+	r.leader.lease = 5000 // so that the lease is lost only when the test intends it
 	a := r.start(1, 1)
 	dir := t.TempDir()
 	d := directory.New(dir)
@@ -33,14 +32,14 @@ func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 	}
 	path, err := attach("id1")
 	must(t, err)
-	_, err = attach("id1") // once more changes nothing
+	_, err = attach("id1") // attaching again changes nothing
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("through its place"), 0o600))
 	if got, err := os.ReadFile(filepath.Join(dir, "x")); err != nil || string(got) != "through its place" {
-		t.Fatalf("%q, %v", got, err)
+		t.Fatalf("ReadFile in the source directory = %q, %v; want the text written through the mount", got, err)
 	}
 	state := func() string {
-		for _, v := range a.state2().Volumes {
+		for _, v := range a.fetchStatus().Volumes {
 			if v.Name == "Shared" {
 				return v.State
 			}
@@ -65,7 +64,7 @@ func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 	_, err = attach("id1")
 	must(t, err)
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "the node is fenced", func() bool { return a.state2().State == string(fenced) })
+	waitFor(t, "the node is fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 	waitFor(t, "it has left its place", gone)
 	if got, err := os.ReadFile(filepath.Join(dir, "x")); err != nil || string(got) != "through its place" {
 		t.Fatalf("what was in the directory: %q, %v", got, err)

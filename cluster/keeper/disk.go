@@ -27,24 +27,24 @@ import (
 // every node, so that a fence can end another node's session.
 const diskPurpose = "disk"
 
-// groupDisk is the LUN of a group's disk. Only this node is registered there. noded shows the LUN as
-// a file; clusterd makes a loop device from the file and mounts it.
+// groupDisk is the LUN of a group's disk. Only this node is registered there. noded exposes the LUN as a
+// file; clusterd creates a loop device from the file and mounts it.
 type groupDisk struct {
 	name string
-	dir  string // path of the file
+	dir  string // directory that contains the file
 	key  disk.Key
-	// patience is how long the disk may be without a path.
-	patience time.Duration
-	gate     *gate
-	file     *lun.File
-	m        *mount.Mount
-	hand     handed
-	log      *zap.Logger
+	// pathTimeout is how long the disk may be without a path.
+	pathTimeout time.Duration
+	gate        *gate
+	file        *lun.File
+	m           *mount.Mount
+	hand        handoverState
+	log         *zap.Logger
 
 	probing atomic.Bool
 
 	mu    sync.Mutex
-	fault error // why it failed; guarded by mu
+	fault error // why the disk failed; guarded by mu
 }
 
 var _ mount.Volume = (*lun.File)(nil)
@@ -57,8 +57,8 @@ func (d *groupDisk) failed() error {
 	return d.fault
 }
 
-// fail answers all I/O of the disk with errors from now on. Otherwise processes that wait for it
-// could neither continue nor be ended, and the group could not move to another node.
+// fail makes all I/O to the disk fail from now on. Otherwise processes that wait for the disk could neither
+// continue nor be killed, and the group could not move to another node.
 func (d *groupDisk) fail(why error) {
 	d.mu.Lock()
 	first := d.fault == nil
@@ -73,13 +73,13 @@ func (d *groupDisk) fail(why error) {
 	}
 }
 
-// turns lets one goroutine at a time work on a disk, by the disk's name.
-type turns struct {
+// namedLocks is a set of cancellable locks, one for each disk or volume name.
+type namedLocks struct {
 	mu    sync.Mutex
 	taken map[string]chan struct{} // guarded by mu
 }
 
-func (t *turns) take(ctx context.Context, name string) (end func(), err error) {
+func (t *namedLocks) take(ctx context.Context, name string) (end func(), err error) {
 	for {
 		t.mu.Lock()
 		before := t.taken[name]
@@ -103,7 +103,7 @@ func (t *turns) take(ctx context.Context, name string) (end func(), err error) {
 	}
 }
 
-// disksDir is where groups' disks appear, each as a file in its own directory.
+// disksDir returns the directory in which each group disk appears as a file in its own subdirectory.
 func (o Options) disksDir() string { return filepath.Join(o.RunDir, "disks") }
 
 func (k *Keeper) groupDisk(name string) *groupDisk {
@@ -120,7 +120,7 @@ func (k *Keeper) attachDisk(ctx context.Context, m *keeperpb.AttachDiskRequest) 
 	if err := k.needLeaseOf(m.NodeEpoch); err != nil {
 		return "", err
 	}
-	end, err := k.disking.take(ctx, m.Name)
+	end, err := k.diskLocks.take(ctx, m.Name)
 	if err != nil {
 		return "", err
 	}
@@ -129,7 +129,7 @@ func (k *Keeper) attachDisk(ctx context.Context, m *keeperpb.AttachDiskRequest) 
 		if have.key == disk.Key(m.Key) && have.failed() == nil {
 			return have.path(), nil
 		}
-		if err := k.cutDisk(ctx, have); err != nil {
+		if err := k.forceDetachDisk(ctx, have); err != nil {
 			return "", err
 		}
 	}
@@ -146,29 +146,29 @@ func (k *Keeper) attachDisk(ctx context.Context, m *keeperpb.AttachDiskRequest) 
 	k.disks[d.name] = d
 	k.mu.Unlock()
 	if !ok {
-		return "", errors.Join(connect.NewError(connect.CodeFailedPrecondition, errors.New("the lease was lost meanwhile")), k.cutDisk(ctx, d))
+		return "", errors.Join(connect.NewError(connect.CodeFailedPrecondition, errors.New("the lease was lost meanwhile")), k.forceDetachDisk(ctx, d))
 	}
 	d.log.Info("disk attached", zap.Stringer("key", d.key), zap.Duration("took", k.o.Clock()-began))
 	return d.path(), nil
 }
 
-// openDisk is attachDisk without its checks, or continues with a disk of the previous noded.
+// openDisk implements attachDisk without the checks, or adopts a disk from the previous noded.
 func (k *Keeper) openDisk(ctx context.Context, m *keeperpb.AttachDiskRequest, in *inheritedDisk) (*groupDisk, error) {
 	l, err := k.o.OpenLUN(ctx, m.Lun, diskPurpose)
 	if err != nil {
 		return nil, err
 	}
 	d := &groupDisk{
-		name: m.Name, dir: filepath.Join(k.o.disksDir(), m.Name), key: disk.Key(m.Key), patience: time.Duration(m.PatienceMs) * time.Millisecond,
+		name: m.Name, dir: filepath.Join(k.o.disksDir(), m.Name), key: disk.Key(m.Key), pathTimeout: time.Duration(m.PatienceMs) * time.Millisecond,
 		log: k.log.With(zap.String("disk", m.Name)),
 	}
 	var guard *disk.Guard
 	if id := l.Info().ID; id != m.Id {
 		err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is now the LUN %q, not %q: find out where that LUN is", m.Lun.Url, id, m.Id))
 	} else if in != nil {
-		err = over(ctx, l, d.key)
+		err = settlePreviousWrites(ctx, l, d.key)
 	} else {
-		err = errors.Join(suits(ctx, l, m), unshared(ctx, l, d.key))
+		err = errors.Join(checkContents(ctx, l, m), checkNoForeignKeys(ctx, l, d.key))
 	}
 	if err == nil {
 		guard, err = k.newGuard(ctx, l, m.Lun.Url, d.key, disk.WriteExclusiveRegistrantsOnly)
@@ -184,7 +184,7 @@ func (k *Keeper) openDisk(ctx context.Context, m *keeperpb.AttachDiskRequest, in
 			d.gate.inherit()
 		}
 		d.file = lun.New(d.gate)
-		err = k.showDisk(d, m, in)
+		err = k.mountDisk(d, m, in)
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -192,9 +192,9 @@ func (k *Keeper) openDisk(ctx context.Context, m *keeperpb.AttachDiskRequest, in
 	return d, nil
 }
 
-// suits tells whether the contents of a LUN are what a group's disk should have. The code is NotFound
-// for an empty LUN, and AlreadyExists for one that is not empty.
-func suits(ctx context.Context, l disk.LUN, m *keeperpb.AttachDiskRequest) error {
+// checkContents checks that a LUN's contents suit a group's disk. The error code is NotFound for an
+// unexpectedly empty LUN, and AlreadyExists for unexpected contents.
+func checkContents(ctx context.Context, l disk.LUN, m *keeperpb.AttachDiskRequest) error {
 	var holds string
 	err := pastAttentions(func() (err error) {
 		holds, err = disk.ReadSignature(ctx, l)
@@ -211,9 +211,9 @@ func suits(ctx context.Context, l disk.LUN, m *keeperpb.AttachDiskRequest) error
 	return nil
 }
 
-// unshared tells whether only nodes of this cluster are registered on a LUN: their keys begin like
-// own, and those of their tests like san.ProbeKeys.
-func unshared(ctx context.Context, l disk.LUN, own disk.Key) error {
+// checkNoForeignKeys checks that only nodes of this cluster are registered on a LUN. Their keys have the
+// prefix of own, or that of san.ProbeKeys for validation tests.
+func checkNoForeignKeys(ctx context.Context, l disk.LUN, own disk.Key) error {
 	var r disk.Reservations
 	err := pastAttentions(func() (err error) {
 		r, err = l.Reservations(ctx)
@@ -227,8 +227,8 @@ func unshared(ctx context.Context, l disk.LUN, own disk.Key) error {
 	return err
 }
 
-// showDisk creates the mount of a disk.
-func (k *Keeper) showDisk(d *groupDisk, m *keeperpb.AttachDiskRequest, in *inheritedDisk) error {
+// mountDisk creates the FUSE mount of a disk.
+func (k *Keeper) mountDisk(d *groupDisk, m *keeperpb.AttachDiskRequest, in *inheritedDisk) error {
 	o := mount.Options{Path: d.dir, Name: d.name, Volume: d.file, Log: d.log}
 	var err error
 	if in == nil {
@@ -244,14 +244,14 @@ func (k *Keeper) showDisk(d *groupDisk, m *keeperpb.AttachDiskRequest, in *inher
 		return err
 	}
 	if err := k.keepDisk(d, in == nil); err != nil {
-		d.log.Error("this disk's users cannot outlive noded", zap.Error(err))
+		d.log.Error("the users of this disk will not survive a restart of noded", zap.Error(err))
 	}
 	return nil
 }
 
-// detachDisk ends the use of a disk: cleanly if nothing uses it any more, or by force.
+// detachDisk detaches a disk: cleanly if it is no longer in use, or by force.
 func (k *Keeper) detachDisk(ctx context.Context, name string, force bool) error {
-	end, err := k.disking.take(ctx, name)
+	end, err := k.diskLocks.take(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -260,22 +260,22 @@ func (k *Keeper) detachDisk(ctx context.Context, name string, force bool) error 
 	case d == nil:
 		return k.clearDisk(name)
 	case force || d.failed() != nil:
-		return k.cutDisk(ctx, d)
+		return k.forceDetachDisk(ctx, d)
 	default:
 		return k.closeDisk(ctx, d)
 	}
 }
 
-// closeDisk closes a disk that was unmounted. The caller has its turn.
+// closeDisk closes a disk that was unmounted. The caller holds the disk's lock.
 func (k *Keeper) closeDisk(ctx context.Context, d *groupDisk) error {
 	err := d.gate.Flush(ctx)
 	if err == nil {
 		err = d.m.Unmount(ctx, false)
 	}
-	for errors.Is(err, syscall.EBUSY) && ctx.Err() == nil { // the kernel releases its device soon after the unmount
+	for errors.Is(err, syscall.EBUSY) && ctx.Err() == nil { // the kernel releases the loop device soon after the unmount
 		select {
 		case <-ctx.Done():
-		case <-time.After(againPause / 4):
+		case <-time.After(retryPause / 4):
 			err = d.m.Unmount(ctx, false)
 		}
 	}
@@ -286,10 +286,10 @@ func (k *Keeper) closeDisk(ctx context.Context, d *groupDisk) error {
 	return nil
 }
 
-// cutDisk removes a disk although it is in use. The caller has its turn.
-func (k *Keeper) cutDisk(ctx context.Context, d *groupDisk) error {
+// forceDetachDisk removes a disk although it is in use. The caller holds the disk's lock.
+func (k *Keeper) forceDetachDisk(ctx context.Context, d *groupDisk) error {
 	d.fail(errors.New("it was removed by force"))
-	if err := endUse(d.dir); err != nil {
+	if err := shutDownFilesystem(d.dir); err != nil {
 		return fmt.Errorf("remove disk %s by force: %w", d.name, err)
 	}
 	if err := d.m.Unmount(ctx, true); err != nil {
@@ -299,10 +299,11 @@ func (k *Keeper) cutDisk(ctx context.Context, d *groupDisk) error {
 	return nil
 }
 
-// endUse shuts down the file system on a disk, whose I/O is answered. Only the kernel can delay that.
-func endUse(dir string) error {
+// shutDownFilesystem shuts down the file system on a disk whose I/O no longer blocks. Only the kernel can
+// delay that.
+func shutDownFilesystem(dir string) error {
 	done := make(chan error, 1)
-	within(endTimeout, func() { done <- filesystem.EndAll(dir) })
+	runWithTimeout(endTimeout, func() { done <- filesystem.EndAll(dir) })
 	select {
 	case err := <-done:
 		return err
@@ -334,10 +335,10 @@ func (k *Keeper) endDisk(ctx context.Context, d *groupDisk) {
 	d.log.Info("disk detached")
 }
 
-// clearDisk removes what an earlier noded has left of a disk. The caller has its turn.
+// clearDisk removes what a previous noded has left of a disk. The caller holds the disk's lock.
 func (k *Keeper) clearDisk(name string) error {
 	dir := filepath.Join(k.o.disksDir(), name)
-	if err := endUse(dir); err != nil {
+	if err := shutDownFilesystem(dir); err != nil {
 		return fmt.Errorf("remove what an earlier noded left of disk %s: %w", name, err)
 	}
 	if err := syscall.Unmount(dir, syscall.MNT_DETACH|syscall.MNT_FORCE); err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.ENOENT) {
@@ -346,9 +347,9 @@ func (k *Keeper) clearDisk(name string) error {
 	return nil
 }
 
-// dropDisks removes all disks when the machines and services are killed. This may take long, so it
-// runs in the background. The gates are shut when it returns. done is closed when all disks are gone
-// or cannot be removed.
+// dropDisks removes all disks when the VMs and services are killed. The gates are shut when it returns, but
+// the removal may take long and continues in the background. done is closed when all disks are gone or cannot
+// be removed.
 func (k *Keeper) dropDisks(why string) (done <-chan struct{}) {
 	k.mu.Lock()
 	var all []*groupDisk
@@ -362,11 +363,11 @@ func (k *Keeper) dropDisks(why string) (done <-chan struct{}) {
 		work.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 2*endTimeout)
 			defer cancel()
-			end, err := k.disking.take(ctx, d.name)
+			end, err := k.diskLocks.take(ctx, d.name)
 			if err == nil {
 				defer end()
 				if k.groupDisk(d.name) == d {
-					err = k.cutDisk(ctx, d)
+					err = k.forceDetachDisk(ctx, d)
 				}
 			}
 			if err != nil {
@@ -385,8 +386,8 @@ func (k *Keeper) probeDisks(ctx context.Context) {
 		if d.failed() != nil {
 			continue
 		}
-		// Only if the path is missing for seconds, not after a single check.
-		if lost := d.gate.path.LostFor(); lost > 0 && lost >= d.patience {
+		// Fail only after the path has been missing for seconds, not after a single check.
+		if lost := d.gate.path.LostFor(); lost > 0 && lost >= d.pathTimeout {
 			k.work.Go(func() {
 				d.fail(fmt.Errorf("this node has had no path to the LUN for %v", lost.Round(time.Millisecond)))
 			})
@@ -404,7 +405,7 @@ func (k *Keeper) probeDisks(ctx context.Context) {
 	}
 }
 
-// diskStatuses returns the state of the attached disks, by their names.
+// diskStatuses returns the status of the attached disks, sorted by name.
 func (k *Keeper) diskStatuses() []*keeperpb.DiskStatus {
 	k.mu.Lock()
 	defer k.mu.Unlock()

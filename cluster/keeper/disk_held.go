@@ -12,27 +12,27 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 )
 
-// A group's disk outlives this process as a volume does, with less state: there is always the same
-// single file, so that open files need not be recorded.
+// A group's disk survives a restart of noded like a volume does, but with less state: it always has the same
+// single file, so open files need not be recorded.
 
-// heldDisk is the prefix of a disk's name at the holder; names of volumes have no slash.
+// heldDisk is the prefix of a disk's name in the holder. Volume names cannot contain a slash.
 const heldDisk = "disk/"
 
-// inheritedDisk is what an earlier noded has left of a disk.
+// inheritedDisk is the state of a disk left by a previous noded.
 type inheritedDisk struct {
-	hand  handed
+	hand  handoverState
 	mount holder.Mount
 }
 
-// handedDisk is what the next noded needs to know.
-func handedDisk(m *keeperpb.AttachDiskRequest) (handed, error) {
+// handedDisk returns the state of a disk that the next noded needs.
+func handedDisk(m *keeperpb.AttachDiskRequest) (handoverState, error) {
 	b, err := proto.Marshal(m)
-	return handed{Attach: b, NodeEpoch: m.NodeEpoch}, err
+	return handoverState{Attach: b, NodeEpoch: m.NodeEpoch}, err
 }
 
-// keepDisk gives a disk's mount to the holder, or only its state if whole is false.
+// keepDisk gives a disk's mount to the holder, or only the disk's state if whole is false.
 func (k *Keeper) keepDisk(d *groupDisk, whole bool) error {
-	h := k.theHolder()
+	h := k.currentHolder()
 	if h == nil || !d.m.CanResend() {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (k *Keeper) keepDisk(d *groupDisk, whole bool) error {
 	return nil
 }
 
-// keepDisks gives all of them to another holder.
+// keepDisks gives all disks to a new holder.
 func (k *Keeper) keepDisks() error {
 	k.mu.Lock()
 	var all []*groupDisk
@@ -69,14 +69,14 @@ func (k *Keeper) keepDisks() error {
 
 // unholdDisk makes the holder forget a disk.
 func (k *Keeper) unholdDisk(d *groupDisk) {
-	if h := k.theHolder(); h != nil {
+	if h := k.currentHolder(); h != nil {
 		if err := h.Drop(heldDisk + d.name); err != nil {
 			k.lostHolder(h, err)
 		}
 	}
 }
 
-// takeDisk continues with a disk of the previous noded.
+// takeDisk adopts a disk from the previous noded.
 func (k *Keeper) takeDisk(ctx context.Context, conf *config, name string) error {
 	m, err := k.holder.Get(heldDisk + name)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"quorate/resources/filesystem"
 )
 
-// ours is what the keys of the tests' cluster begin with.
+// ours is the key prefix of the test cluster.
 const ours = 0x77 << 32
 
 // database is a group's disk on the rig's LUN.
@@ -31,10 +31,10 @@ func (r *rig) diskRequest(n *testNode, epoch uint64) *keeperpb.AttachDiskRequest
 	}
 }
 
-// realID is that of a LUN of tgt's, or of a file that stands for one.
+// realID is the ID of a tgt LUN, or of a file that stands in for one.
 const realID = "naa.6000000000000002"
 
-// lunID is the identity of the rig's LUN, as a node finds it.
+// lunID returns the ID of the rig's LUN as a node sees it.
 func (r *rig) lunID(n *testNode) string {
 	switch device := r.urls[n.id]; {
 	case device != "":
@@ -48,7 +48,7 @@ func (r *rig) lunID(n *testNode) string {
 	return r.lun.Info().ID
 }
 
-// takeDisk attaches it and mounts it below the node's folder.
+// takeDisk attaches the disk and mounts it below the node's directory.
 func (r *rig) takeDisk(n *testNode, epoch uint64) filesystem.Filesystem {
 	r.t.Helper()
 	res, err := n.api.AttachDisk(background, connect.NewRequest(r.diskRequest(n, epoch)))
@@ -81,7 +81,7 @@ func (n *testNode) letDisk(force bool) error {
 	return err
 }
 
-// put writes a file and has it synced.
+// put writes and syncs a file.
 func (r *rig) put(f filesystem.Filesystem, name, text string) {
 	r.t.Helper()
 	x, err := os.Create(filepath.Join(f.Mount, name))
@@ -97,7 +97,7 @@ func (r *rig) has(f filesystem.Filesystem, name, text string) {
 	}
 }
 
-// mounted tells whether something is at a place.
+// mounted reports whether a path is a mount point.
 func mounted(t *testing.T, at string) bool {
 	t.Helper()
 	b, err := os.ReadFile("/proc/self/mounts")
@@ -105,8 +105,8 @@ func mounted(t *testing.T, at string) bool {
 	return strings.Contains(string(b), " "+at+" ")
 }
 
-// TestDiskGoesToTheNextNode: in good order; and when its node has lost its lease, with a write under way
-// that is waited for, and with all that was synced.
+// TestDiskGoesToTheNextNode checks that a disk moves to another node with all synced data, both in a planned
+// move and after a lost lease with a write in progress, which is waited for.
 func TestDiskGoesToTheNextNode(t *testing.T) {
 	r := newRig(t)
 	a, b := r.start(1, 1), r.start(2, 1)
@@ -126,7 +126,7 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	go func() { _ = os.WriteFile(filepath.Join(fb.Mount, "late"), make([]byte, 1<<20), 0o600); unix.Sync() }()
 	waitFor(t, "a write is under way", func() bool { return r.lun.InFlight() > 0 })
 	r.leader.set(r.leader.silent, 2, true)
-	waitFor(t, "b has lost its lease", func() bool { return b.state2().State == string(fenced) })
+	waitFor(t, "b has lost its lease", func() bool { return b.fetchStatus().State == string(fenced) })
 	took := make(chan error, 1)
 	go func() {
 		_, err := a.api.AttachDisk(background, connect.NewRequest(r.diskRequest(a, 1)))
@@ -142,22 +142,22 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	fa = r.takeDisk(a, 1)
 	r.has(fa, "y", "from b")
 	r.put(fa, "z", "from a again")
-	waitFor(t, "b has let go", func() bool { return !mounted(t, fb.Mount) && len(b.state2().Disks) == 0 })
+	waitFor(t, "b has let go", func() bool { return !mounted(t, fb.Mount) && len(b.fetchStatus().Disks) == 0 })
 	if k := r.keys(); len(k.Keys) != 1 || k.Keys[0] != ours|1<<16|1 || k.Type != disk.WriteExclusiveRegistrantsOnly {
 		t.Errorf("registered are %+v", k)
 	}
 
-	// b comes back: it is told that another has the disk by nobody but the cluster.
+	// b comes back. Only the cluster tells it that another node has the disk.
 	r.leader.set(r.leader.silent, 2, false)
 	b.configure(r, 2)
-	waitFor(t, "b is active", func() bool { return b.state2().State == string(active) })
+	waitFor(t, "b is active", func() bool { return b.fetchStatus().State == string(active) })
 	if _, err := b.api.AttachDisk(background, connect.NewRequest(r.diskRequest(b, 1))); connect.CodeOf(err) != connect.CodeFailedPrecondition {
 		t.Errorf("attached by an epoch that is over: %v", err)
 	}
 	fb = r.takeDisk(b, 2)
 	r.has(fb, "z", "from a again")
-	waitFor(t, "a knows that it has lost the disk", func() bool { d := a.state2().Disks; return len(d) == 1 && d[0].Fault != "" })
-	if a.state2().State != string(active) {
+	waitFor(t, "a knows that it has lost the disk", func() bool { d := a.fetchStatus().Disks; return len(d) == 1 && d[0].Fault != "" })
+	if a.fetchStatus().State != string(active) {
 		t.Error("a lost more than the disk")
 	}
 	must(t, a.letDisk(false))
@@ -166,14 +166,14 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	}
 }
 
-// diskNexus is by which a node reaches its disk in memory.
+// diskNexus returns the nexus through which a node reaches its in-memory disk.
 func (n *testNode) diskNexus() string { return n.nexusOf(diskPurpose) }
 
-// TestDiskWithoutAPath: who uses it waits; when that lasts too long he gets errors, so that the group can
-// go elsewhere; and the disk is taken away without the LUN.
+// TestDiskWithoutAPath checks that I/O to a disk without a path first waits and then fails, so that the group
+// can move, and that the disk can be detached without the LUN.
 func TestDiskWithoutAPath(t *testing.T) {
 	r := newRig(t)
-	r.lun.Resize(400 << 20) // XFS takes 300 MiB at least
+	r.lun.Resize(400 << 20) // XFS needs at least 300 MiB
 	a := r.start(1, 1)
 	r.formatDisk(a, 1, "xfs")
 	m := r.diskRequest(a, 1)
@@ -203,7 +203,7 @@ func TestDiskWithoutAPath(t *testing.T) {
 	if err == nil {
 		t.Fatal("synced without a path")
 	}
-	waitFor(t, "the disk has failed", func() bool { d := a.state2().Disks; return len(d) == 1 && strings.Contains(d[0].Fault, "path") })
+	waitFor(t, "the disk has failed", func() bool { d := a.fetchStatus().Disks; return len(d) == 1 && strings.Contains(d[0].Fault, "path") })
 	must(t, a.letDisk(false))
 	if mounted(t, f.Mount) {
 		t.Error("it is still mounted")
@@ -215,8 +215,8 @@ func TestDiskWithoutAPath(t *testing.T) {
 	must(t, f.Stop(background))
 }
 
-// TestDiskThatIsNotForAGroup is refused, and nothing is changed on it.
-func TestDiskThatIsNotForAGroup(t *testing.T) {
+// TestUnsuitableDiskIsRefused checks that a LUN that does not suit a group is refused and left unchanged.
+func TestUnsuitableDiskIsRefused(t *testing.T) {
 	r := newRig(t)
 	a := r.start(1, 1)
 	refused := func(what string, change func(*keeperpb.AttachDiskRequest), code connect.Code, text string) {
@@ -225,7 +225,7 @@ func TestDiskThatIsNotForAGroup(t *testing.T) {
 		change(m)
 		_, err := a.api.AttachDisk(background, connect.NewRequest(m))
 		if connect.CodeOf(err) != code || !strings.Contains(err.Error(), text) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: AttachDisk = %v, want code %v with %q", what, err, code, text)
 		}
 	}
 	same := func(*keeperpb.AttachDiskRequest) {}
@@ -244,16 +244,16 @@ func TestDiskThatIsNotForAGroup(t *testing.T) {
 	}
 }
 
-// TestDiskOutlivesNoded: noded is killed, and replaced, under a program that writes to a group's disk and
-// notices nothing but a stall.
+// TestDiskOutlivesNoded checks that a program writing to a group's disk notices only a stall when noded is
+// killed and replaced.
 func TestDiskOutlivesNoded(t *testing.T) {
 	p := newProcess(t)
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.formatDisk(p.testNode, 1, "ext4")
 	f := p.r.takeDisk(p.testNode, 1)
-	t.Cleanup(func() { _ = f.Force(background) }) // before noded ends
+	t.Cleanup(func() { _ = f.Force(background) }) // before noded exits
 	numbers := filepath.Join(f.Mount, "numbers")
 	w := exec.Command("sh", "-c", `n=0; while n=$((n+1)); echo $n >> "$0" && sync "$0"; do :; done`, numbers)
 	w.Stderr = os.Stderr
@@ -273,15 +273,15 @@ func TestDiskOutlivesNoded(t *testing.T) {
 		goesOn()
 		p.kill()
 		p.start()
-		if d := p.state2().Disks; len(d) != 1 || d[0].Fault != "" {
+		if d := p.fetchStatus().Disks; len(d) != 1 || d[0].Fault != "" {
 			t.Fatalf("noded did not go on with the disk: %v", d)
 		}
 	}
 	goesOn()
-	up := p.state2().UptimeMs
+	up := p.fetchStatus().UptimeMs
 	p.upgrade()
 	must(t, p.cmd.Process.Signal(syscall.SIGHUP))
-	waitFor(t, "noded is another", func() bool { s := p.state2(); return s.State != "" && s.UptimeMs < up })
+	waitFor(t, "noded is another", func() bool { s := p.fetchStatus(); return s.State != "" && s.UptimeMs < up })
 	goesOn()
 	must(t, w.Process.Kill())
 	_ = w.Wait()
@@ -296,13 +296,14 @@ func TestDiskOutlivesNoded(t *testing.T) {
 	must(t, p.letDisk(false))
 }
 
-// TestDiskOfANodedThatIsAway for longer than the lease writes nothing, and the next noded takes it away.
-func TestDiskOfANodedThatIsAway(t *testing.T) {
+// TestDiskAfterLongNodedOutage checks that a disk accepts no writes after noded was down for longer than the
+// lease, and that the next noded removes it.
+func TestDiskAfterLongNodedOutage(t *testing.T) {
 	p := newProcess(t)
 	p.r.leader.lease = 3000
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.formatDisk(p.testNode, 1, "ext4")
 	f := p.r.takeDisk(p.testNode, 1)
 	p.r.put(f, "x", "synced")
@@ -319,7 +320,7 @@ func TestDiskOfANodedThatIsAway(t *testing.T) {
 		t.Fatal("it is mounted still")
 	}
 	p.configure(p.r, 2)
-	waitFor(t, "active", func() bool { return p.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	f = p.r.takeDisk(p.testNode, 2)
 	p.r.has(f, "x", "synced")
 	must(t, f.Stop(background))

@@ -12,7 +12,7 @@ import (
 	"quorate/disk"
 )
 
-// abort stops everything immediately, after the gate was closed and the machines were killed.
+// abort stops everything immediately, after the gate was closed and the VMs were killed.
 func (a *attached) abort() {
 	a.mu.Lock()
 	a.ended = true
@@ -27,8 +27,8 @@ func (a *attached) abort() {
 	a.c.Abort()
 }
 
-// gone removes the mount after abort.
-func (a *attached) gone() {
+// removeMount removes the mount after abort.
+func (a *attached) removeMount() {
 	if err := a.m.Unmount(context.Background(), true); err != nil {
 		a.log.Error("the mount could not be removed", zap.Error(err))
 	}
@@ -36,7 +36,7 @@ func (a *attached) gone() {
 	a.watched.Wait()
 }
 
-// close ends the use of the volume cleanly. Its files must be closed.
+// close detaches the volume cleanly. Its files must be closed.
 func (a *attached) close(ctx context.Context, keepKey bool) error {
 	if err := a.m.Unmount(ctx, false); err != nil {
 		return err
@@ -70,16 +70,16 @@ func (a *attached) unregister(ctx context.Context) error {
 	return nil
 }
 
-// end closes the volume cleanly if possible, or else by force. In both cases nothing of it can write
-// afterwards.
+// end closes the volume cleanly if possible, and otherwise by force. In both cases this node sends no more
+// writes to it.
 func (a *attached) end(ctx context.Context) error {
 	orderly, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
 	err := a.close(orderly, false)
 	for err != nil && errors.Is(err, syscall.EBUSY) && orderly.Err() == nil {
-		select { // processes that were killed are still ending
+		select { // killed processes are still exiting
 		case <-orderly.Done():
-		case <-time.After(againPause / 4):
+		case <-time.After(retryPause / 4):
 			err = a.close(orderly, false)
 		}
 	}
@@ -90,7 +90,7 @@ func (a *attached) end(ctx context.Context) error {
 		a.gate.close()
 		clean = a.gate.drained()
 		a.abort()
-		a.gone()
+		a.removeMount()
 		if err = errors.Join(err, a.unregister(ctx), a.gate.Close()); err != nil {
 			a.log.Warn("the volume was closed by force", zap.Error(err), zap.Bool("clean", clean))
 		}
@@ -112,7 +112,7 @@ func (a *attached) settle(ctx context.Context, open func(context.Context) (disk.
 		return fmt.Errorf("volume %q: %w: %w", a.name, errUnclean, err)
 	}
 	defer func() { _ = lun.Close() }()
-	if _, err := readLabel(ctx, lun); err != nil { // after the unit attentions
+	if _, err := readLabel(ctx, lun); err != nil { // clears the unit attentions
 		return fmt.Errorf("volume %q: %w: %w", a.name, errUnclean, err)
 	}
 	removePaths := disk.RemoveOtherPaths

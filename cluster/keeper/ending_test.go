@@ -10,8 +10,8 @@ import (
 	"quorate/disk"
 )
 
-// TestStopRemovesTheKeyFromAllPathsOfTheKernel: a node that reports its stop is not fenced, so no path that it has
-// left may still let its writes through.
+// TestStopRemovesTheKeyFromAllPathsOfTheKernel checks that a stopping node unregisters on every path. A node
+// that reports its own stop is not fenced, so no path may still pass its writes.
 func TestStopRemovesTheKeyFromAllPathsOfTheKernel(t *testing.T) {
 	const own, other disk.Key = 0x101, 0x102
 	r := newRig(t)

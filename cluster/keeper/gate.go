@@ -15,7 +15,7 @@ import (
 	"quorate/disk"
 )
 
-// gate sits between a volume's users on this node and its Guard. When it is shut, nothing passes, and a
+// gate sits between a volume's users on this node and its Guard. When the gate is shut no I/O passes, so a
 // fence finds no I/O of this node on the LUN.
 type gate struct {
 	*disk.Guard
@@ -24,23 +24,23 @@ type gate struct {
 	latched func(error)
 	once    sync.Once
 	shut    atomic.Bool
-	// uncertain means that a write was given up, or lost with its session, and the target may still
-	// execute it. A reset that was answered clears this.
+	// uncertain is true if a write was abandoned or lost with its session, so that the target may still
+	// execute it. A successful reset clears the flag.
 	uncertain atomic.Bool
-	// path tells whether the latest command found a path to the LUN.
+	// path records whether the latest command found a path to the LUN.
 	path *client.Path
-	// gone: the SAN reports that the LUN does not exist.
+	// gone is true if the SAN reports that the LUN does not exist.
 	gone atomic.Bool
-	// inside is held by each I/O, and completely by a fence or a reset. Without a path a reset takes
-	// long, so waiting for it can be cancelled.
+	// inside is held shared by each I/O, and exclusively by a fence or a reset. It is a semaphore so that
+	// waiting can be cancelled, because a reset takes long without a path.
 	inside *semaphore.Weighted
 }
 
-// whole is the weight of an exclusive user; an I/O has weight 1.
-const whole = math.MaxInt64
+// exclusiveWeight is the semaphore weight of an exclusive user. An I/O has weight 1.
+const exclusiveWeight = math.MaxInt64
 
 func newGate(guard *disk.Guard, latched func(error)) *gate {
-	return &gate{Guard: guard, latched: latched, path: client.NewPath(), inside: semaphore.NewWeighted(whole)}
+	return &gate{Guard: guard, latched: latched, path: client.NewPath(), inside: semaphore.NewWeighted(exclusiveWeight)}
 }
 
 // enter lets an I/O pass while the gate is open.
@@ -67,26 +67,26 @@ func (g *gate) ReadAt(ctx context.Context, p []byte, off int64) error {
 	return g.read(ctx, p, off, nil)
 }
 
-// read is ReadAt. failed is the result of a first attempt, or nil.
+// read implements ReadAt. failed is the error of a first attempt, or nil.
 func (g *gate) read(ctx context.Context, p []byte, off int64, failed error) error {
 	leave, err := g.enter(ctx)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	return g.seen(g.again(ctx, failed, func() error { return g.Guard.ReadAt(ctx, p, off) }))
+	return g.recordResult(g.retryOnOtherPath(ctx, failed, func() error { return g.Guard.ReadAt(ctx, p, off) }))
 }
 
-// WriteAt writes while the gate is open. It waits until no write that was given up can still take
-// effect, because that may have been to the same place.
+// WriteAt writes while the gate is open. It first waits until no abandoned write can still take effect,
+// because that write may have been to the same blocks.
 func (g *gate) WriteAt(ctx context.Context, p []byte, off int64) error {
 	return g.write(ctx, p, off, nil)
 }
 
-// write is WriteAt. failed is the result of a first attempt, or nil.
+// write implements WriteAt. failed is the error of a first attempt, or nil.
 func (g *gate) write(ctx context.Context, p []byte, off int64, failed error) error {
-	var refused error // by this gate, which says nothing about the path
-	err := g.again(ctx, failed, func() error {
+	var refused error // a refusal by this gate says nothing about the path
+	err := g.retryOnOtherPath(ctx, failed, func() error {
 		if err := g.settle(ctx); err != nil {
 			return err
 		}
@@ -104,7 +104,7 @@ func (g *gate) write(ctx context.Context, p []byte, off int64, failed error) err
 	if refused != nil {
 		return refused
 	}
-	return g.seen(err)
+	return g.recordResult(err)
 }
 
 // Start implements disk.Starter.
@@ -119,7 +119,7 @@ func (g *gate) Start(ctx context.Context, t disk.Transfer, done func(error)) boo
 		g.inside.Release(1)
 		switch {
 		case err == nil:
-			done(g.seen(nil))
+			done(g.recordResult(nil))
 		case t.Write:
 			go func() { done(g.write(ctx, t.Data, t.Offset, err)) }()
 		default:
@@ -139,18 +139,18 @@ func (g *gate) Flush(ctx context.Context) error {
 		return err
 	}
 	defer leave()
-	return g.seen(g.again(ctx, nil, func() error { return g.Guard.Flush(ctx) }))
+	return g.recordResult(g.retryOnOtherPath(ctx, nil, func() error { return g.Guard.Flush(ctx) }))
 }
 
-// Check checks the key, like Guard's Check, and the path to the LUN. A fence need not wait for it.
+// Check checks the key, like Guard.Check, and the path to the LUN. A fence does not wait for this check.
 func (g *gate) Check(ctx context.Context) error {
 	if err := g.check(); err != nil {
 		return err
 	}
-	return g.seen(g.again(ctx, nil, func() error { return g.Guard.Check(ctx) }))
+	return g.recordResult(g.retryOnOtherPath(ctx, nil, func() error { return g.Guard.Check(ctx) }))
 }
 
-// pathLost tells whether a command failed because there was no path: nothing answered.
+// pathLost reports whether a command failed because the target did not respond at all.
 func pathLost(err error) bool {
 	var sense *disk.SenseError
 	var ua *disk.AttentionError
@@ -158,8 +158,8 @@ func pathLost(err error) bool {
 		!errors.Is(err, disk.ErrFenced) && !errors.Is(err, disk.ErrWithdrawn) && !errors.Is(err, disk.ErrConflict) && !errors.Is(err, context.Canceled)
 }
 
-// seen records the result of a command.
-func (g *gate) seen(err error) error {
+// recordResult records the result of a command.
+func (g *gate) recordResult(err error) error {
 	if err == nil {
 		g.path.Found()
 	} else if pathLost(err) {
@@ -176,37 +176,37 @@ func (g *gate) seen(err error) error {
 	return err
 }
 
-// settleLimit is how long a write waits for a reset. If a target gets two resets at once, it may
-// never answer one of them.
+// settleLimit is how long a write waits for a reset. If a target gets two resets at once, it may never
+// respond to one of them.
 const settleLimit = 5 * time.Second
 
-// settle resets the unit if a write was given up, provided that this node may write.
+// settle resets the LUN if a write was abandoned, provided that this node may write.
 func (g *gate) settle(ctx context.Context) error {
 	if !g.uncertain.Load() || g.Withdrawn() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleLimit)
 	defer cancel()
-	return g.quiet(ctx, func() error {
+	return g.quiesce(ctx, func() error {
 		if !g.uncertain.Load() {
-			return nil // another write has done it
+			return nil // another write has already reset the LUN
 		}
 		return g.LUN().ResetUnit(ctx)
 	})
 }
 
-// quiet runs do while no I/O of this node is in progress. do ends with a reset of the unit, and
-// returns nil if that was answered.
-func (g *gate) quiet(ctx context.Context, do func() error) error {
-	if err := g.inside.Acquire(ctx, whole); err != nil {
+// quiesce runs do while no I/O of this node is in progress. do must end with a LUN reset, and return nil if
+// the reset succeeded.
+func (g *gate) quiesce(ctx context.Context, do func() error) error {
+	if err := g.inside.Acquire(ctx, exclusiveWeight); err != nil {
 		return fmt.Errorf("wait for commands in progress on %s: %w", g.Info().URL, err)
 	}
-	defer g.inside.Release(whole)
+	defer g.inside.Release(exclusiveWeight)
 	if err := g.check(); err != nil {
 		return err
 	}
 	if disk.HasPaths(g.LUN()) && g.Withdrawn() {
-		return do() // its key may still be registered on another path, so nothing becomes certain
+		return do() // the node's key may still be registered on another path, so the writes stay uncertain
 	}
 	err := g.Settle(ctx, do)
 	if err == nil {
@@ -215,23 +215,22 @@ func (g *gate) quiet(ctx context.Context, do func() error) error {
 	return err
 }
 
-// drained waits until everything that passed the gate before it was shut has been answered. It
-// returns false if writes may still be in progress, after drainLimit or because some were never
-// answered.
+// drained waits until all I/O that passed the gate before it was shut has completed. It returns false if
+// writes may still be in progress, either after drainLimit or because some never got a response.
 func (g *gate) drained() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), drainLimit)
 	defer cancel()
-	if g.inside.Acquire(ctx, whole) != nil {
+	if g.inside.Acquire(ctx, exclusiveWeight) != nil {
 		return false
 	}
-	defer g.inside.Release(whole)
+	defer g.inside.Release(exclusiveWeight)
 	return !g.uncertain.Load()
 }
 
 // close shuts the gate permanently, without waiting.
 func (g *gate) close() { g.shut.Store(true) }
 
-// lingers tells whether this node's kernel may still send commands that were given up.
+// lingers reports whether this node's kernel may still send abandoned commands.
 func (g *gate) lingers() bool {
 	l, ok := g.LUN().(disk.Lingerer)
 	return ok && l.Lingers()

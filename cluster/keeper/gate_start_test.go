@@ -9,7 +9,7 @@ import (
 	"quorate/disk"
 )
 
-// startingLUN is a disk.Starter whose transfers are carried out when the test says so.
+// startingLUN is a disk.Starter whose transfers complete when the test decides.
 type startingLUN struct {
 	disk.LUN
 	started chan func(failure error)
@@ -50,13 +50,13 @@ func (r *startRig) startWrite() bool {
 	return r.Start(background, disk.Transfer{Write: true, Data: ones}, func(err error) { r.ended <- err })
 }
 
-// answer starts a write, has the LUN answer it, and returns its result.
+// answer starts a write, completes it on the LUN, and returns its result.
 func (r *startRig) answer(t *testing.T, failure error) error {
 	t.Helper()
 	if !r.startWrite() {
 		t.Fatal("the write was not started")
 	}
-	if r.inside.TryAcquire(whole) {
+	if r.inside.TryAcquire(exclusiveWeight) {
 		t.Fatal("a fence would not wait for the write")
 	}
 	(<-r.lun.started)(failure)
@@ -68,7 +68,7 @@ func TestNoWriteIsStartedPastTheGate(t *testing.T) {
 		"without a lease":        func(r *startRig) { r.lease = errors.New("the lease is over") },
 		"the gate is shut":       func(r *startRig) { r.close() },
 		"the node has withdrawn": func(r *startRig) { r.Withdraw() },
-		"during a reset":         func(r *startRig) { r.inside.TryAcquire(whole) },
+		"during a reset":         func(r *startRig) { r.inside.TryAcquire(exclusiveWeight) },
 		"a write may land late":  func(r *startRig) { r.uncertain.Store(true) },
 	} {
 		r := newStartRig(t)

@@ -11,12 +11,11 @@ import (
 	"quorate/disk"
 )
 
-// TestWriteWaitsForWhatWasGivenUp: a write that was given up may land late, and over
-// what is written to the same place after it. So nothing is written before a reset of
-// the unit was answered.
-func TestWriteWaitsForWhatWasGivenUp(t *testing.T) {
+// TestWriteWaitsForAbandonedWrite checks that nothing is written after an abandoned write until a LUN reset
+// has succeeded. The abandoned write could otherwise land late and overwrite newer data.
+func TestWriteWaitsForAbandonedWrite(t *testing.T) {
 	mem := disk.NewMemory(1<<20, 512)
-	var kind disk.OpKind // what fails
+	var kind disk.OpKind // the kind of operation that fails
 	lun := disk.NewFaulty(mem.Nexus("n"), func(op disk.Op) error {
 		if op.Kind == kind && !op.Done {
 			return disk.ErrPathLost
@@ -34,7 +33,7 @@ func TestWriteWaitsForWhatWasGivenUp(t *testing.T) {
 	}
 	kind = disk.OpWrite
 	if err := g.WriteAt(background, old, 0); !errors.Is(err, disk.ErrPathLost) {
-		t.Fatal(err)
+		t.Fatalf("WriteAt without a path = %v, want ErrPathLost", err)
 	}
 	kind = disk.OpReset
 	if err := g.WriteAt(background, young, 0); !errors.Is(err, disk.ErrPathLost) || !g.path.Lost() {
@@ -46,7 +45,7 @@ func TestWriteWaitsForWhatWasGivenUp(t *testing.T) {
 		t.Fatal("written while what was given up could land")
 	}
 	kind = ""
-	for range 2 { // the second write needs no reset any more
+	for range 2 { // the second write needs no reset
 		must(t, g.WriteAt(background, young, 0))
 	}
 	if mem.Resets() != 1 {
@@ -54,9 +53,9 @@ func TestWriteWaitsForWhatWasGivenUp(t *testing.T) {
 	}
 }
 
-// TestNobodyIsHeldByAResetWithoutAnAnswer: what waits for a reset can leave, for a way
-// through the coordinator.
-func TestNobodyIsHeldByAResetWithoutAnAnswer(t *testing.T) {
+// TestWaitForResetCanBeCancelled checks that I/O waiting for a reset can be cancelled, so that it can be
+// redirected through the coordinator.
+func TestWaitForResetCanBeCancelled(t *testing.T) {
 	guard, err := disk.NewGuard(disk.NewMemory(1<<20, 512).Nexus("n"), disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }})
 	must(t, err)
 	must(t, guard.Admit(background, 0x101))
@@ -64,7 +63,7 @@ func TestNobodyIsHeldByAResetWithoutAnAnswer(t *testing.T) {
 	resetting, answer := make(chan struct{}), make(chan struct{})
 	ended := make(chan error)
 	go func() {
-		ended <- g.quiet(background, func() error { close(resetting); <-answer; return nil })
+		ended <- g.quiesce(background, func() error { close(resetting); <-answer; return nil })
 	}()
 	<-resetting
 	ctx, leave := context.WithCancel(background)
@@ -83,9 +82,9 @@ func TestNobodyIsHeldByAResetWithoutAnAnswer(t *testing.T) {
 	must(t, g.WriteAt(background, make([]byte, 512), 0))
 }
 
-// TestResetWithoutAnAnswerIsGivenUp: all I/O of the node waits for it, and another one may
-// be answered.
-func TestResetWithoutAnAnswerIsGivenUp(t *testing.T) {
+// TestUnansweredResetTimesOut checks that a reset without a response times out, because all I/O of the node
+// waits for it and a retry may succeed.
+func TestUnansweredResetTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := disk.NewMemory(1<<20, 512)
 		guard, err := disk.NewGuard(mem.Nexus("n"), disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }})

@@ -11,11 +11,11 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 )
 
-// TestVolumeGrows: the coordinator takes a grown LUN in; a node that knew the old size
-// writes behind it, and coordinates the volume next.
+// TestVolumeGrows checks that the coordinator extends a volume to a grown LUN, and that a node that knew the
+// old size can write beyond it and become the coordinator.
 func TestVolumeGrows(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease = 30_000 // none is lost on a busy machine
+	r.leader.lease = 30_000 // long enough for a busy test host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)
@@ -33,18 +33,18 @@ func TestVolumeGrows(t *testing.T) {
 	const was, is = 256 << 20, 320 << 20
 	r.lun.Resize(is)
 	if res, err := grow(a, true); err != nil || res.LunSize != is || res.To != 0 {
-		t.Fatal(res, err)
+		t.Fatalf("Grow in look-only mode = %v, %v; want LUN size %d and no extension", res, err, is)
 	}
 	if _, err := grow(b, false); connect.CodeOf(err) != connect.CodeFailedPrecondition {
 		t.Fatalf("a node that does not coordinate it: %v", err)
 	}
-	before := a.state2().Volumes[0].Size
+	before := a.fetchStatus().Volumes[0].Size
 	res, err := grow(a, false)
 	must(t, err)
 	if res.From != was || res.To != is {
-		t.Fatal(res)
+		t.Fatalf("Grow = %v, want from %d to %d", res, was, is)
 	}
-	if got := a.state2().Volumes[0].Size - before; got != is-was {
+	if got := a.fetchStatus().Volumes[0].Size - before; got != is-was {
 		t.Fatalf("it grew by %d", got)
 	}
 	data := bytes.Repeat([]byte("behind the old end"), 1<<20)
@@ -59,7 +59,7 @@ func TestVolumeGrows(t *testing.T) {
 	if !bytes.Equal(got, data) {
 		t.Fatal("it reads something else")
 	}
-	if size := b.state2().Volumes[0].Size - before; size != is-was {
+	if size := b.fetchStatus().Volumes[0].Size - before; size != is-was {
 		t.Fatalf("the next coordinator has %d more", size)
 	}
 }

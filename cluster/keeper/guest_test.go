@@ -15,8 +15,8 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// said is what a guest has written to its console.
-func said(t *testing.T, console string) guest.Console {
+// consoleOutput returns a guest's console output.
+func consoleOutput(t *testing.T, console string) guest.Console {
 	t.Helper()
 	f, err := os.Open(console)
 	if err != nil {
@@ -28,17 +28,17 @@ func said(t *testing.T, console string) guest.Console {
 	return c
 }
 
-// beyond waits until a guest has counted to n.
-func beyond(t *testing.T, console string, n uint64) {
+// waitForCount waits until a guest has counted to n.
+func waitForCount(t *testing.T, console string, n uint64) {
 	t.Helper()
-	for end := time.Now().Add(90 * time.Second); said(t, console).Last() < n; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(90 * time.Second); consoleOutput(t, console).Last() < n; time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("the guest does not get beyond %d", n)
 		}
 	}
 }
 
-// abandon ends a coordinator as if its process had been killed.
+// abandon stops a coordinator as if its process had been killed.
 func abandon(t *testing.T, n *testNode) {
 	t.Helper()
 	v, err := n.volume("Volume1")
@@ -50,8 +50,8 @@ func abandon(t *testing.T, n *testNode) {
 	c.Abandon()
 }
 
-// TestGuest runs a real guest from the volume on node 2 while the coordinator is
-// moved and killed in turn: it never sees an error, and loses no write.
+// TestGuest runs a real guest from the volume on node 2 while the coordinator is moved and killed in turn,
+// and checks that the guest sees no error and loses no write.
 func TestGuest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a guest")
@@ -64,7 +64,7 @@ func TestGuest(t *testing.T) {
 		t.Skip(err)
 	}
 	r, _ := newTarget(t)
-	r.leader.lease = 5000 // the guest needs the processors
+	r.leader.lease = 5000 // the guest competes for the CPUs
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	r.attach(a, 0x101, a, 1)
@@ -72,7 +72,7 @@ func TestGuest(t *testing.T) {
 	r.coordinate(a, 1)
 	disk := filepath.Join(p, "disk0.raw")
 	if out, err := exec.Command("cp", "--sparse=always", img.Path, disk).CombinedOutput(); err != nil {
-		t.Fatalf("%v %s", err, out)
+		t.Fatalf("copy the guest image: %v: %s", err, out)
 	}
 	console := filepath.Join(r.base, "console.log")
 	q := exec.Command("qemu-system-x86_64", "-machine", "pc,accel=tcg", "-m", "256", "-nodefaults", "-display", "none",
@@ -82,7 +82,7 @@ func TestGuest(t *testing.T) {
 	must(t, err)
 	must(t, q.Start())
 	defer func() { _ = q.Process.Kill(); _ = q.Wait() }()
-	beyond(t, console, 5)
+	waitForCount(t, console, 5)
 	from, to := a, b
 	for epoch := uint64(2); epoch < 14; epoch++ {
 		if epoch%2 == 0 {
@@ -94,7 +94,7 @@ func TestGuest(t *testing.T) {
 		r.coordinate(to, epoch)
 		r.attach(a, 0x101, to, epoch)
 		r.attach(b, 0x102, to, epoch)
-		beyond(t, console, said(t, console).Last()+3)
+		waitForCount(t, console, consoleOutput(t, console).Last()+3)
 		from, to = to, from
 	}
 	_, err = io.WriteString(in, "info status\nquit\n")
@@ -102,9 +102,9 @@ func TestGuest(t *testing.T) {
 	must(t, q.Wait())
 	rep, err := guest.Verify(disk)
 	must(t, err)
-	c := said(t, console)
+	c := consoleOutput(t, console)
 	if lost := guest.Lost(c, rep); len(lost) > 0 {
-		t.Fatal(strings.Join(lost, "\n"))
+		t.Fatalf("the guest lost acknowledged writes:\n%s", strings.Join(lost, "\n"))
 	}
 	t.Logf("%d ticks, %d on the disk, no fault", len(c.Ticks), rep.Last)
 }

@@ -17,25 +17,25 @@ import (
 	"quorate/csv/handover"
 )
 
-// Hold is `noded hold`: it keeps the mounts while no noded is running.
+// Hold implements `noded hold`, which keeps the mounts while no noded is running.
 func Hold(ctx context.Context, o Options) error {
 	if o.Kill == nil {
-		o.services = o.theServices()
+		o.services = o.findServices()
 		o.Kill = func() int { return killMachines(o.RunDir) }
 	}
 	lapse := func() { killer(func() int { return 0 }, o.services, o.Log)() }
 	return holder.Run(ctx, holder.Options{RunDir: o.RunDir, Clock: o.Clock, Kill: killer(o.Kill, o.services, o.Log), Lapse: lapse, Log: o.Log})
 }
 
-// theHolder returns the connection to the holder, or nil.
-func (k *Keeper) theHolder() *holder.Client {
+// currentHolder returns the connection to the holder, or nil.
+func (k *Keeper) currentHolder() *holder.Client {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.holder
 }
 
-// noteOpen starts to record open files of a volume that is attached for the first time.
-func (k *Keeper) noteOpen(a *attached, in *inherited) error {
+// recordOpenFiles starts recording the open files of a volume, or continues the record of a previous noded.
+func (k *Keeper) recordOpenFiles(a *attached, in *inherited) error {
 	if in != nil {
 		a.opened = in.open
 		return nil
@@ -51,8 +51,9 @@ func (k *Keeper) noteOpen(a *attached, in *inherited) error {
 	return err
 }
 
-// handed returns what the next noded needs to know of a volume.
-func (k *Keeper) handed(a *attached, m *keeperpb.AttachRequest) error {
+// registerWithHolder records the state of a volume that the next noded needs, and gives the mount to the
+// holder.
+func (k *Keeper) registerWithHolder(a *attached, m *keeperpb.AttachRequest) error {
 	b, err := proto.Marshal(m)
 	if err != nil {
 		return err
@@ -60,12 +61,12 @@ func (k *Keeper) handed(a *attached, m *keeperpb.AttachRequest) error {
 	k.mu.Lock()
 	a.hand.Attach, a.hand.NodeEpoch = b, k.conf.NodeEpoch
 	k.mu.Unlock()
-	k.coordinator(a, coordinatorName(m.Coordinator), m.Epoch)
-	return k.keep(a, true)
+	k.setCoordinator(a, coordinatorName(m.Coordinator), m.Epoch)
+	return k.giveToHolder(a, true)
 }
 
-// coordinator tells a volume's client who coordinates.
-func (k *Keeper) coordinator(a *attached, name string, epoch uint64) {
+// setCoordinator tells a volume's client which node coordinates.
+func (k *Keeper) setCoordinator(a *attached, name string, epoch uint64) {
 	a.c.SetCoordinator(name, epoch)
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -74,15 +75,15 @@ func (k *Keeper) coordinator(a *attached, name string, epoch uint64) {
 	}
 }
 
-// keep gives a mount to the holder if this kernel can be made to repeat its requests, or only the
-// mount's state if whole is false.
-func (k *Keeper) keep(a *attached, whole bool) error {
-	h := k.theHolder()
+// giveToHolder gives a mount to the holder if this kernel can resend FUSE requests. If whole is false, it
+// sends only the mount's state.
+func (k *Keeper) giveToHolder(a *attached, whole bool) error {
+	h := k.currentHolder()
 	if h == nil || a.opened == nil {
 		return nil
 	}
 	if !a.m.CanResend() {
-		a.log.Info("machines cannot outlive noded on this kernel: that needs Linux 6.9")
+		a.log.Info("VMs cannot survive a restart of noded on this kernel: that needs Linux 6.9")
 		return nil
 	}
 	k.mu.Lock()
@@ -102,14 +103,14 @@ func (k *Keeper) keep(a *attached, whole bool) error {
 	return nil
 }
 
-// lostHolder records that the holder has ended; another one is started.
+// lostHolder records that the holder has exited, so that a new one is started.
 func (k *Keeper) lostHolder(h *holder.Client, err error) {
 	_ = h.Close()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.holder == h {
 		k.holder = nil
-		k.log.Error("the holder process has ended; until a new one runs, machines cannot outlive noded", zap.Error(err))
+		k.log.Error("the holder process has exited; until a new one runs, VMs cannot survive a restart of noded", zap.Error(err))
 	}
 }
 
@@ -119,15 +120,15 @@ func (k *Keeper) unhold(a *attached) {
 		return
 	}
 	a.opened.Remove()
-	if h := k.theHolder(); h != nil {
+	if h := k.currentHolder(); h != nil {
 		if err := h.Drop(a.name); err != nil {
 			k.lostHolder(h, err)
 		}
 	}
 }
 
-// holding reports changes of the lease to the holder, and starts a holder if there is none.
-func (k *Keeper) holding(ctx context.Context) {
+// superviseHolder reports changes of the lease to the holder, and starts a holder if there is none.
+func (k *Keeper) superviseHolder(ctx context.Context) {
 	if k.o.StartHolder == nil {
 		return
 	}
@@ -141,9 +142,9 @@ func (k *Keeper) holding(ctx context.Context) {
 		case <-k.renewed:
 		case <-tick.C:
 		}
-		h := k.theHolder()
+		h := k.currentHolder()
 		if h == nil {
-			k.anotherHolder(ctx)
+			k.restartHolder(ctx)
 			continue
 		}
 		if err := h.Lease(time.Duration(k.until.Load())); err != nil {
@@ -152,9 +153,9 @@ func (k *Keeper) holding(ctx context.Context) {
 	}
 }
 
-// anotherHolder starts a new holder after one has died, and gives it all mounts.
-func (k *Keeper) anotherHolder(ctx context.Context) {
-	if err := k.meetHolder(ctx); err != nil {
+// restartHolder starts a new holder after one has died, and gives it all mounts.
+func (k *Keeper) restartHolder(ctx context.Context) {
+	if err := k.connectHolder(ctx); err != nil {
 		k.log.Debug("cannot start a holder process", zap.Error(err))
 		return
 	}
@@ -166,11 +167,11 @@ func (k *Keeper) anotherHolder(ctx context.Context) {
 // replaceOutdatedHolder replaces a holder whose program or libraries were updated after its start. Otherwise it
 // would run the old code until the next boot.
 func (k *Keeper) replaceOutdatedHolder(ctx context.Context) {
-	old := k.theHolder()
+	old := k.currentHolder()
 	if old == nil || !old.Outdated() {
 		return
 	}
-	k.attaching.Lock() // HandOver must not come between the two holders
+	k.attaching.Lock() // HandOver must not run between the two holders
 	defer k.attaching.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, holderLimit)
 	defer cancel()
@@ -186,7 +187,7 @@ func (k *Keeper) replaceOutdatedHolder(ctx context.Context) {
 		old.Kill()
 	}
 	k.fillHolder()
-	k.log.Info("replaced the holder process by its installed version", zap.Int("pid", next.PID()))
+	k.log.Info("replaced the holder process with the installed version", zap.Int("pid", next.PID()))
 }
 
 // fillHolder gives all mounts and the lease to a new holder. The caller holds k.attaching.
@@ -198,18 +199,18 @@ func (k *Keeper) fillHolder() {
 	}
 	k.mu.Unlock()
 	for _, a := range all {
-		if err := k.keep(a, true); err != nil {
+		if err := k.giveToHolder(a, true); err != nil {
 			return
 		}
 	}
 	if err := k.keepDisks(); err != nil {
 		return
 	}
-	k.tellHolder()
+	k.notifyHolder()
 }
 
-// tellHolder triggers a report of the lease to the holder.
-func (k *Keeper) tellHolder() {
+// notifyHolder triggers a report of the lease to the holder.
+func (k *Keeper) notifyHolder() {
 	select {
 	case k.renewed <- struct{}{}:
 	default:
@@ -219,8 +220,8 @@ func (k *Keeper) tellHolder() {
 // HandOver prepares the replacement of this process by exec(2), which must follow immediately if it
 // returns nil. After an error, nothing has changed.
 func (k *Keeper) HandOver(ctx context.Context) error {
-	done := k.alone() // from here on nothing is attached or detached
-	h := k.theHolder()
+	done := k.lockAllVolumes() // from here on nothing is attached or detached
+	h := k.currentHolder()
 	var names []string
 	err := errors.New("there is no holder process")
 	if h != nil {
@@ -241,9 +242,9 @@ func (k *Keeper) HandOver(ctx context.Context) error {
 	}
 	if err != nil {
 		done()
-		return fmt.Errorf("noded cannot be replaced while machines run: %w", err)
+		return fmt.Errorf("noded cannot be replaced while VMs are running: %w", err)
 	}
-	for _, a := range all { // the journal is then closed and need not be read
+	for _, a := range all { // closes the journal, so the next noded need not replay it
 		a.admin.Lock()
 		if err := a.relinquish(ctx); err != nil {
 			a.log.Warn("handed over without a last checkpoint", zap.Error(err))

@@ -10,14 +10,13 @@ import (
 	"quorate/cluster/keeper/holder"
 )
 
-// TestHolderHangs: a holder that hangs while noded goes on is killed and replaced, before
-// it can wake and take noded for gone; the machines run on, and the other holder is as
-// good as it was.
+// TestHolderHangs checks that a hung holder is killed and replaced before it can wake up and assume that
+// noded is gone. The VMs keep running, and the new holder is fully functional.
 func TestHolderHangs(t *testing.T) {
 	p := newProcess(t)
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	path := p.attach(1)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
@@ -37,7 +36,7 @@ func TestHolderHangs(t *testing.T) {
 		names, until, err := h.List()
 		return err == nil && len(names) == 1 && until > 0
 	})
-	_ = syscall.Kill(hung, syscall.SIGCONT) // were it still there, it would kill the machines
+	_ = syscall.Kill(hung, syscall.SIGCONT) // if the old holder still existed, it would kill the VMs
 	got, err := os.ReadFile(filepath.Join(path, "x"))
 	if err != nil || string(got) != "survives" {
 		t.Fatalf("read %q, %v", got, err)
@@ -49,10 +48,11 @@ func TestHolderHangs(t *testing.T) {
 	}
 	must(t, m.Process.Signal(syscall.Signal(0)))
 	p.coordinate(1)
-	p.sound()
+	p.checkVolume()
 }
 
-// holderPID is who listens as the holder; it need not answer. 0 is nobody.
+// holderPID returns the PID of the process listening on the holder's socket, even if it hangs, or 0 if there
+// is none.
 func (p *process) holderPID() int {
 	p.r.t.Helper()
 	h, err := holder.Dial(p.run())
@@ -63,8 +63,8 @@ func (p *process) holderPID() int {
 	return h.PID()
 }
 
-// TestHolderIsReplacedAfterAnUpgrade: the holder does not keep running a program that a package has replaced,
-// and its successor can hand the mounts to the next noded.
+// TestHolderIsReplacedAfterAnUpgrade checks that the holder is replaced when a package has replaced its
+// program, and that the new holder can hand the mounts to the next noded.
 func TestHolderIsReplacedAfterAnUpgrade(t *testing.T) {
 	p := newProcess(t)
 	program, err := os.ReadFile(p.self)
@@ -73,7 +73,7 @@ func TestHolderIsReplacedAfterAnUpgrade(t *testing.T) {
 	must(t, os.WriteFile(p.bin, program, 0o755))
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	p.attach(1)
 	m := p.machine()
@@ -101,7 +101,7 @@ func TestHolderIsReplacedAfterAnUpgrade(t *testing.T) {
 	}
 	must(t, m.Process.Signal(syscall.Signal(0)))
 	p.coordinate(1)
-	p.sound()
+	p.checkVolume()
 	if now := p.holderPID(); now != successor {
 		t.Errorf("the holder is process %d, want %d: it was up to date", now, successor)
 	}

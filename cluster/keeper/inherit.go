@@ -21,41 +21,41 @@ import (
 	"quorate/disk"
 )
 
-// handed is what the holder keeps of one volume for the next noded. An earlier version ignores
-// fields that a later one adds.
-type handed struct {
+// handoverState is the state of one volume that the holder keeps for the next noded. Older versions ignore
+// fields added later.
+type handoverState struct {
 	// Attach is the request with which the volume was attached.
 	Attach      []byte `json:"attach"`
 	NodeEpoch   uint64 `json:"node_epoch"`
 	Incarnation uint64 `json:"incarnation"`
 	// Turn counts the processes that have served the volume; the first was 0.
 	Turn uint32 `json:"turn"`
-	// Coordinator and Epoch are the last known ones.
+	// Coordinator and Epoch are the last known coordinator and its epoch.
 	Coordinator string `json:"coordinator"`
 	Epoch       uint64 `json:"epoch"`
 }
 
-// inherited is what an earlier noded has left of one volume.
+// inherited is the state of one volume left by a previous noded.
 type inherited struct {
-	hand   handed
+	hand   handoverState
 	attach keeperpb.AttachRequest
 	mount  holder.Mount
 	open   *handover.File
 }
 
-// Limits for waiting for the holder, and for the end of the previous noded's writes.
+// Timeouts for waiting for the holder, and for each reset that ends the previous noded's writes.
 const (
-	holderLimit = 5 * time.Second
-	overLimit   = 3 * time.Second
+	holderLimit  = 5 * time.Second
+	resetTimeout = 3 * time.Second
 )
 
-// openFile is the file that records what is open on a volume.
+// openFile returns the path of the file that records a volume's open files.
 func (k *Keeper) openFile(volume string) string {
 	return filepath.Join(k.o.RunDir, "handover", volume)
 }
 
-// meetHolder connects to the holder, and starts one if there is none.
-func (k *Keeper) meetHolder(ctx context.Context) error {
+// connectHolder connects to the holder, and starts one if there is none.
+func (k *Keeper) connectHolder(ctx context.Context) error {
 	if k.o.StartHolder == nil {
 		return nil
 	}
@@ -81,8 +81,8 @@ func (k *Keeper) meetHolder(ctx context.Context) error {
 	return nil
 }
 
-// inherit continues where the previous noded stopped, with its mounts, lease and epoch. It returns false
-// if that is not possible; then it has cleaned up everything.
+// inherit takes over the mounts, lease and epoch of the previous noded. If that is not possible, it cleans
+// everything up and returns false.
 func (k *Keeper) inherit(ctx context.Context, conf *config) bool {
 	if k.holder == nil {
 		return false
@@ -95,10 +95,10 @@ func (k *Keeper) inherit(ctx context.Context, conf *config) bool {
 	defer cancel()
 	began := k.o.Clock()
 	if err = k.takeOver(ctx, conf, names, until); err == nil {
-		k.log.Info("continuing where the previous noded stopped; the machines keep running", zap.Strings("volumes", names), zap.Duration("took", k.o.Clock()-began))
+		k.log.Info("continuing where the previous noded stopped; the VMs keep running", zap.Strings("volumes", names), zap.Duration("took", k.o.Clock()-began))
 		return true
 	}
-	k.log.Error("cannot continue with what the previous noded left", zap.Error(err))
+	k.log.Error("cannot take over the state of the previous noded", zap.Error(err))
 	k.o.Kill()
 	k.mu.Lock()
 	volumes := k.volumes
@@ -109,7 +109,7 @@ func (k *Keeper) inherit(ctx context.Context, conf *config) bool {
 		a.gate.close()
 		_ = a.gate.Close()
 		a.abort()
-		a.gone()
+		a.removeMount()
 	}
 	<-k.dropDisks("not continuing with the state of the previous noded")
 	for _, name := range names {
@@ -119,13 +119,13 @@ func (k *Keeper) inherit(ctx context.Context, conf *config) bool {
 	return false
 }
 
-// takeOver is inherit for all volumes, or none.
+// takeOver adopts all volumes and disks of the previous noded, and fails if any of them cannot be adopted.
 func (k *Keeper) takeOver(ctx context.Context, conf *config, names []string, until time.Duration) error {
 	switch {
 	case conf == nil || conf.NodeEpoch <= conf.FencedEpoch:
 		return errors.New("the node's epoch is over")
 	case until <= k.o.Clock():
-		return errors.New("the lease is over")
+		return errors.New("the lease has expired")
 	}
 	k.mu.Lock()
 	k.lease.Inherit(until, conf.lease())
@@ -187,9 +187,9 @@ func (k *Keeper) takeOne(ctx context.Context, conf *config, name string) (*attac
 	return a, nil
 }
 
-// over makes sure that this node is not fenced and that the previous process's writes have ended: its
-// key is on the LUN, and a reset was answered.
-func over(ctx context.Context, lun disk.LUN, key disk.Key) error {
+// settlePreviousWrites ensures that this node is not fenced and that the previous process's writes have
+// ended: the node's key is on the LUN, and a reset succeeds.
+func settlePreviousWrites(ctx context.Context, lun disk.LUN, key disk.Key) error {
 	var r disk.Reservations
 	err := pastAttentions(func() (err error) {
 		r, err = lun.Reservations(ctx)
@@ -202,7 +202,7 @@ func over(ctx context.Context, lun disk.LUN, key disk.Key) error {
 		return fmt.Errorf("this node's registration key %s is not on the LUN: %w", key, disk.ErrFenced)
 	}
 	for {
-		one, cancel := context.WithTimeout(ctx, overLimit) // if a target gets two resets at once, it may never answer one of them
+		one, cancel := context.WithTimeout(ctx, resetTimeout) // if a target gets two resets at once, it may never respond to one of them
 		err := lun.ResetUnit(one)
 		cancel()
 		if err == nil || ctx.Err() != nil {
@@ -211,7 +211,7 @@ func over(ctx context.Context, lun disk.LUN, key disk.Key) error {
 	}
 }
 
-// resumed is the state with which a client continues.
+// resumed returns the state from which a volume's client resumes.
 func (in *inherited) resumed() *client.Resumed {
 	if in == nil {
 		return nil
@@ -223,7 +223,7 @@ func (in *inherited) resumed() *client.Resumed {
 	return r
 }
 
-// inheritedMount is the state with which a mount continues.
+// inheritedMount returns the state from which a mount resumes.
 func (in *inherited) inheritedMount() *mount.Inherited {
 	if in == nil {
 		return nil

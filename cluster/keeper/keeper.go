@@ -45,64 +45,64 @@ type Keeper struct {
 	socket  *http.Server
 	tcp     net.Listener // nil while unjoined
 
-	// attaching is held while volumes are attached or detached: shared by whoever has the turn of one
-	// volume, and exclusively by whoever handles all of them. It is taken before mu.
-	attaching sync.RWMutex
-	coming    turns      // by volume
-	clearing  sync.Mutex // held while the mounts of a lost epoch are removed; taken before losing
+	// attaching is held while volumes are attached or detached: shared for an operation on one volume, and
+	// exclusively for an operation on all of them. It is taken before mu.
+	attaching   sync.RWMutex
+	volumeLocks namedLocks // by volume
+	clearing    sync.Mutex // held while the mounts of a lost epoch are removed; taken before leaseLossMu
 
-	// losing is held while a lost lease is handled. Only placing and mu are taken while it is held.
-	losing sync.Mutex
+	// leaseLossMu is held while a lost lease is handled. Only interfaceMu and mu are taken while it is held.
+	leaseLossMu sync.Mutex
 
-	// addressing is held while an address is probed, added or removed. It is taken before placing.
+	// addressing is held while an address is probed, added or removed. It is taken before interfaceMu.
 	addressing sync.Mutex
-	// placing is held while addresses on this node's interfaces change. A driver that hangs may block
-	// this, so the handling of a lost lease waits for it only after the machines are dead.
-	placing sync.Mutex
+	// interfaceMu is held while addresses on this node's interfaces change. A hung driver may block its
+	// holder, so the handler of a lost lease takes it only after killing the VMs.
+	interfaceMu sync.Mutex
 
-	// disking is the turn of whoever attaches or detaches a group's disk, by its name.
-	disking turns
+	// diskLocks serializes attaching and detaching each group disk, by name.
+	diskLocks namedLocks
 
 	// until is when the lease ends, on o.Clock. Writes are checked against it.
 	until atomic.Int64
 
-	// renewed gets a message when the end of the lease has changed.
+	// renewed is signalled when the expiry time of the lease has changed.
 	renewed chan struct{}
 
 	mu sync.Mutex
 	// mu guards everything below.
-	holder  *holder.Client // nil where there is none
-	conf    *config
-	id      *trust.Identity
-	lease   fence.Lease
-	state   state
-	reason  string
-	leader  []string // where the lease was last renewed, with all addresses of that node
-	refusal string
-	volumes map[string]*attached
-	shared  map[string]*shared             // volumes that are directories
-	disks   map[string]*groupDisk          // disks of groups
-	held    map[netip.Addr]*heldAddress    // addresses of the cluster on this node
-	taken   map[taking]*taken              // addresses that other programs have removed
-	unclean map[string]*attached           // volumes to which writes may still be in progress
-	leaving []*attached                    // of an epoch that was lost; their mounts still exist
-	guarded guarded                        // state of the watchdog
-	told    time.Duration                  // when clusterd last listed the members, on o.Clock; 0: never
-	peers   map[net.Conn]*x509.Certificate // connections of other nodes
-	changed chan struct{}                  // closed when conf or id change
-	// patience ends when somebody waits to handle all volumes; rush ends it.
-	patience context.Context
-	rush     context.CancelFunc
-	ctx      context.Context
-	stopping bool
+	holder    *holder.Client // nil if there is no holder
+	conf      *config
+	id        *trust.Identity
+	lease     fence.Lease
+	state     state
+	reason    string
+	leader    []string // all addresses of the node that last renewed the lease
+	refusal   string
+	volumes   map[string]*attached
+	shared    map[string]*directoryVolume    // volumes that are directories
+	disks     map[string]*groupDisk          // disks of groups
+	held      map[netip.Addr]*heldAddress    // addresses of the cluster on this node
+	taken     map[removalKey]*removalReport  // addresses that other programs have removed
+	unclean   map[string]*attached           // volumes to which writes may still be in progress
+	leaving   []*attached                    // volumes of a lost epoch whose mounts still exist
+	guarded   watchdogState                  // state of the watchdog
+	membersAt time.Duration                  // when clusterd last listed the members, on o.Clock; 0: never
+	peers     map[net.Conn]*x509.Certificate // connections of other nodes
+	changed   chan struct{}                  // closed when conf or id change
+	// attachCtx is cancelled, by cancelAttach, when an operation on all volumes is waiting.
+	attachCtx    context.Context
+	cancelAttach context.CancelFunc
+	ctx          context.Context
+	stopping     bool
 	// diskFault is why the state directory cannot be written, or empty.
 	diskFault string
 }
 
-// New makes a keeper that is not started yet.
+// New returns a keeper that is not started yet.
 func New(o Options) (*Keeper, error) {
 	if o.Kill == nil {
-		o.services, o.leftovers = o.theServices(), leftovers()
+		o.services, o.leftovers = o.findServices(), leftovers()
 		o.Kill = func() int { return killMachines(o.RunDir) }
 	}
 	if o.Machines == nil {
@@ -120,22 +120,22 @@ func New(o Options) (*Keeper, error) {
 		o.OpenLUN = o.openLUN
 	}
 	if o.wire == nil {
-		o.wire = netWire{}
+		o.wire = kernelAddresses{}
 	}
 	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("noded: %w", err)
 	}
 	patience, rush := context.WithCancel(context.Background())
 	return &Keeper{
-		patience: patience, rush: rush, coming: turns{taken: map[string]chan struct{}{}},
+		attachCtx: patience, cancelAttach: rush, volumeLocks: namedLocks{taken: map[string]chan struct{}{}},
 		o: o, log: o.Log, state: unjoined, reason: "this node is not in a cluster",
-		peers: map[net.Conn]*x509.Certificate{}, held: map[netip.Addr]*heldAddress{}, taken: map[taking]*taken{}, volumes: map[string]*attached{}, shared: map[string]*shared{}, disks: map[string]*groupDisk{}, unclean: map[string]*attached{}, changed: make(chan struct{}),
-		renewed: make(chan struct{}, 1), disking: turns{taken: map[string]chan struct{}{}},
+		peers: map[net.Conn]*x509.Certificate{}, held: map[netip.Addr]*heldAddress{}, taken: map[removalKey]*removalReport{}, volumes: map[string]*attached{}, shared: map[string]*directoryVolume{}, disks: map[string]*groupDisk{}, unclean: map[string]*attached{}, changed: make(chan struct{}),
+		renewed: make(chan struct{}, 1), diskLocks: namedLocks{taken: map[string]chan struct{}{}},
 	}, nil
 }
 
-// Responds returns as soon as the keeper's state can be read. It blocks if noded hangs. It waits for no
-// LUN and no other node, so that a fault there is not taken for one of noded.
+// Responds returns as soon as the keeper's state can be read, and blocks if noded hangs. It waits for no LUN
+// and no other node, so that their faults are not mistaken for a fault of noded.
 func (k *Keeper) Responds(context.Context) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -145,7 +145,7 @@ func (k *Keeper) Responds(context.Context) error {
 // identityDir is the directory of the node's identity below the state directory.
 const identityDir = "identity"
 
-// identityPoll is how often a node outside a cluster looks for its identity.
+// identityPoll is how often a node outside a cluster checks whether it has an identity.
 const identityPoll = time.Second
 
 // Start serves the socket and continues with the stored configuration. Volumes are not attached yet;
@@ -167,7 +167,7 @@ func (k *Keeper) Start(ctx context.Context) error {
 	k.conf, k.ctx = conf, run
 	k.mu.Unlock()
 	k.work.Go(func() { k.watchdog(run) }) // first, because the previous noded may have left the watchdog running
-	if err := k.begin(ctx, conf); err != nil {
+	if err := k.recoverState(ctx, conf); err != nil {
 		cancel()
 		return fmt.Errorf("start noded: %w", err)
 	}
@@ -177,25 +177,25 @@ func (k *Keeper) Start(ctx context.Context) error {
 	}
 	k.work.Go(func() { k.join(run) })
 	k.work.Go(func() { k.renew(run) })
-	k.work.Go(func() { k.watch(run) })
+	k.work.Go(func() { k.watchLease(run) })
 	k.work.Go(func() { k.guardAddresses(run) })
 	k.work.Go(func() { k.boundLogs(run) })
 	k.work.Go(func() { k.probe(run) })
 	k.work.Go(func() { k.watchSystemDisk(run) })
-	k.work.Go(func() { k.holding(run) })
+	k.work.Go(func() { k.superviseHolder(run) })
 	return nil
 }
 
-// begin continues where the previous noded stopped, or cleans up what it has left.
-func (k *Keeper) begin(ctx context.Context, conf *config) error {
-	if err := k.meetHolder(ctx); err != nil {
-		k.log.Error("no holder process: machines cannot outlive noded", zap.Error(err))
+// recoverState takes over from the previous noded, or cleans up what that process has left.
+func (k *Keeper) recoverState(ctx context.Context, conf *config) error {
+	if err := k.connectHolder(ctx); err != nil {
+		k.log.Error("no holder process: VMs cannot survive a restart of noded", zap.Error(err))
 	}
 	k.prepareServices()
 	goesOn := k.inherit(ctx, conf)
 	if !goesOn {
 		if n := k.o.Kill(); n > 0 {
-			k.log.Warn("killed machines and services: what they need ended with the previous noded", zap.Int("processes", n))
+			k.log.Warn("killed VMs and services, because their volumes and lease ended with the previous noded", zap.Int("processes", n))
 		}
 	}
 	err := k.inheritAddresses(goesOn)
@@ -211,7 +211,7 @@ func (k *Keeper) begin(ctx context.Context, conf *config) error {
 	if conf == nil {
 		return nil
 	}
-	for name, l := range conf.LUNs { // what the previous noded had
+	for name, l := range conf.LUNs { // the LUNs that the previous noded used
 		if k.volumes[name] == nil {
 			k.unclean[name] = &attached{name: name, lun: l.LUN, id: l.ID, key: l.Key, log: k.log.With(zap.String("volume", name))}
 		}
@@ -227,7 +227,7 @@ func (k *Keeper) begin(ctx context.Context, conf *config) error {
 	return nil
 }
 
-// Stop ends noded as Release does, as far as ctx allows.
+// Stop stops noded like Release, as far as ctx allows.
 func (k *Keeper) Stop(ctx context.Context) error {
 	k.mu.Lock()
 	k.stopping = true
@@ -315,7 +315,7 @@ func (k *Keeper) endEpochLocked() config {
 	k.conf = &c
 	k.lease.Revoke()
 	k.until.Store(0)
-	k.tellHolder()
+	k.notifyHolder()
 	return c
 }
 
@@ -327,7 +327,7 @@ func (k *Keeper) permit() error {
 	return nil
 }
 
-// ownEpoch is this node's epoch, or 0 if it is not configured.
+// ownEpoch returns this node's epoch, or 0 if noded is not configured.
 func (k *Keeper) ownEpoch() uint64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -337,7 +337,7 @@ func (k *Keeper) ownEpoch() uint64 {
 	return k.conf.NodeEpoch
 }
 
-// ownNode is this node's ID, or 0 if it is not configured.
+// ownNode returns this node's ID, or 0 if noded is not configured.
 func (k *Keeper) ownNode() csv.NodeID {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -20,8 +20,8 @@ import (
 	"quorate/disk"
 )
 
-// TestTwoNodes attaches a volume on two nodes, moves the coordinator, loses a
-// node and goes on, all by the API.
+// TestTwoNodes attaches a volume on two nodes, moves the coordinator, loses a node and continues, all through
+// the API.
 func TestTwoNodes(t *testing.T) {
 	r := newRig(t)
 	a, b := r.start(1, 1), r.start(2, 1)
@@ -34,12 +34,12 @@ func TestTwoNodes(t *testing.T) {
 	r.coordinate(a, 1)
 	must(t, os.WriteFile(filepath.Join(pb, "x"), []byte("from node 2"), 0o600))
 	reads(t, filepath.Join(pa, "x"), "from node 2")
-	v := a.state2().Volumes[0]
+	v := a.fetchStatus().Volumes[0]
 	if !v.Coordinator || v.State != "direct" || v.Size == 0 || v.Used == 0 {
 		t.Fatalf("status %v", v)
 	}
 
-	// The same node by a later epoch, and never by an earlier one.
+	// The same node may coordinate in a later epoch, but never in an earlier one.
 	r.coordinate(a, 2)
 	if _, err := a.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: 1})); err == nil {
 		t.Fatal("coordinated by an epoch that is over")
@@ -48,7 +48,7 @@ func TestTwoNodes(t *testing.T) {
 	// A planned move.
 	_, err := a.api.Relinquish(background, connect.NewRequest(&keeperpb.RelinquishRequest{Volume: "Volume1", Epoch: 2}))
 	must(t, err)
-	if v := a.state2().Volumes[0]; v.Coordinator || v.ReleasedEpoch != 2 {
+	if v := a.fetchStatus().Volumes[0]; v.Coordinator || v.ReleasedEpoch != 2 {
 		t.Fatalf("status after it let go: %v", v)
 	}
 	if _, err := a.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: 2})); err == nil {
@@ -58,11 +58,11 @@ func TestTwoNodes(t *testing.T) {
 	r.attach(a, 0x101, b, 3)
 	r.attach(b, 0x102, b, 3)
 	must(t, os.WriteFile(filepath.Join(pa, "y"), []byte("after the move"), 0o600))
-	waitFor(t, "the pause is counted", func() bool { return a.state2().Volumes[0].Pauses.GetLongestMs() > 0 })
+	waitFor(t, "the pause is counted", func() bool { return a.fetchStatus().Volumes[0].Pauses.GetLongestMs() > 0 })
 
-	// Node 2 is cut off; its writer waits, and dies of nothing but the kill.
+	// Node 2 is cut off. Its writer blocks without an error until it is killed.
 	r.leader.set(r.leader.silent, 2, true)
-	waitFor(t, "node 2 fenced", func() bool { return b.state2().State == string(fenced) })
+	waitFor(t, "node 2 fenced", func() bool { return b.fetchStatus().State == string(fenced) })
 	_, err = a.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x102, VictimNode: 2}))
 	must(t, err)
 	r.coordinate(a, 4, 2)
@@ -70,7 +70,7 @@ func TestTwoNodes(t *testing.T) {
 	reads(t, filepath.Join(pa, "y"), "after the move")
 	must(t, os.WriteFile(filepath.Join(pa, "z"), []byte("goes on"), 0o600))
 
-	// Node 2 comes back by a new epoch and a new key.
+	// Node 2 comes back with a new epoch and a new key.
 	r.leader.set(r.leader.silent, 2, false)
 	if _, err := b.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
 		Volume: "Volume1", Lun: r.at(), Key: 0x102, Epoch: 4, Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{a.addr()}},
@@ -78,14 +78,14 @@ func TestTwoNodes(t *testing.T) {
 		t.Fatalf("attached while fenced: %v", err)
 	}
 	b.configure(r, 2)
-	waitFor(t, "node 2 active", func() bool { return b.state2().State == string(active) })
+	waitFor(t, "node 2 active", func() bool { return b.fetchStatus().State == string(active) })
 	pb = r.attach(b, 0x202, a, 4)
 	b.poll(r)
 	reads(t, filepath.Join(pb, "z"), "goes on")
 }
 
-// TestLeaseLost: when the lease has run out no write reaches the LUN any more; the
-// machines are killed before anything in the mount is answered.
+// TestLeaseLost checks that no write reaches the LUN after the lease has expired, and that the VMs are killed
+// before any pending request fails.
 func TestLeaseLost(t *testing.T) {
 	r := newRig(t)
 	a := r.start(1, 1)
@@ -120,7 +120,7 @@ func TestLeaseLost(t *testing.T) {
 				return op.Context.Err()
 			}
 			if a.permit() != nil {
-				// The LUN would refuse it by the key; here it must not even come.
+				// The LUN would refuse the write because of the key, but it must not even be sent.
 				late.Add(1)
 			}
 		}
@@ -133,7 +133,7 @@ func TestLeaseLost(t *testing.T) {
 		t.Errorf("the pending write: %v, want EIO", err)
 	}
 	close(hold)
-	waitFor(t, "fenced", func() bool { return a.state2().State == string(fenced) })
+	waitFor(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 	if _, err := f.WriteAt([]byte("new"), 0); err == nil {
 		t.Error("a new write was taken")
 	}
@@ -141,7 +141,7 @@ func TestLeaseLost(t *testing.T) {
 	if n := late.Load(); n != 0 {
 		t.Errorf("%d writes reached the LUN after the lease", n)
 	}
-	if s := a.state2(); len(s.Volumes) != 0 || s.Lease.Valid {
+	if s := a.fetchStatus(); len(s.Volumes) != 0 || s.Lease.Valid {
 		t.Errorf("status %v", s)
 	}
 	waitFor(t, "unmounted", func() bool {
@@ -150,7 +150,7 @@ func TestLeaseLost(t *testing.T) {
 	})
 }
 
-// TestRelease: nothing is left of a node that says that it stopped.
+// TestRelease checks that a node that reports that it has stopped leaves nothing behind.
 func TestRelease(t *testing.T) {
 	r := newRig(t)
 	a := r.start(1, 1)
@@ -160,7 +160,7 @@ func TestRelease(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(p, "x"), []byte("kept"), 0o600))
 	_, err := a.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{}))
 	must(t, err)
-	if s := a.state2(); s.State != string(released) || s.Lease.Valid {
+	if s := a.fetchStatus(); s.State != string(released) || s.Lease.Valid {
 		t.Fatalf("status %v", s)
 	}
 	res, err := r.lun.Nexus("look").Reservations(background)
@@ -169,7 +169,7 @@ func TestRelease(t *testing.T) {
 		t.Fatalf("keys left: %v", res.Keys)
 	}
 	a.configure(r, 2)
-	waitFor(t, "active", func() bool { return a.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return a.fetchStatus().State == string(active) })
 	p = r.attach(a, 0x201, a, 2)
 	r.coordinate(a, 2)
 	got, err := os.ReadFile(filepath.Join(p, "x"))
@@ -179,8 +179,8 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// TestUncleanRelease: a node whose last write was never answered says that it
-// stopped only after a reset of the unit has ended that write.
+// TestUncleanRelease checks that a node with an unanswered write reports that it has stopped only after a LUN
+// reset has ended that write.
 func TestUncleanRelease(t *testing.T) {
 	r := newRig(t)
 	a := r.start(1, 1)
@@ -204,7 +204,7 @@ func TestUncleanRelease(t *testing.T) {
 	})
 	go func() { _, _ = f.WriteAt([]byte("pending"), 4096) }()
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "fenced", func() bool { return a.state2().State == string(fenced) })
+	waitFor(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 	if _, err := a.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{})); err == nil {
 		t.Fatal("the node said that it stopped while a write was under way")
 	}
@@ -217,8 +217,7 @@ func TestUncleanRelease(t *testing.T) {
 	}
 }
 
-// TestKillMachines kills what looks like a machine of this run directory, and
-// nothing else.
+// TestKillMachines checks that only the VM processes of this run directory are killed.
 func TestKillMachines(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to run a process as another user")
@@ -232,9 +231,9 @@ func TestKillMachines(t *testing.T) {
 		must(t, c.Start())
 		return c
 	}
-	// An earlier version started it as root, whatever the program is called.
+	// A VM that an older version started as root, under any program name.
 	mine := start(filepath.Join(dir, "machines/vm1/qmp.sock"))
-	// The number in a pid file is another's by now, and who names a machine's folder is none.
+	// A reused PID in a pid file, and a process that merely names a VM's directory, are not VMs.
 	other := start("/somewhere/machines/vm3/qmp.sock")
 	shell := start(filepath.Join(dir, "machines/vm1/qmp.sock"))
 	for name, c := range map[string]*exec.Cmd{"vm1": mine, "vm3": other} {
@@ -242,7 +241,7 @@ func TestKillMachines(t *testing.T) {
 		must(t, os.MkdirAll(folder, 0o700))
 		must(t, os.WriteFile(filepath.Join(folder, "qemu.pid"), fmt.Appendln(nil, c.Process.Pid), 0o600))
 	}
-	// One that runs as a machine's user, and calls itself something else.
+	// A process that runs as a VM's user under a different program name.
 	const user = 2_100_012_345
 	hidden := exec.Command("/bin/sleep", "1000")
 	hidden.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user}}
@@ -267,7 +266,7 @@ func TestKillMachines(t *testing.T) {
 	}
 }
 
-// TestConfigure refuses nonsense, and an epoch that is over.
+// TestConfigure checks that invalid configurations and ended epochs are refused.
 func TestConfigure(t *testing.T) {
 	r := newRig(t)
 	a := r.start(1, 5)
@@ -277,7 +276,7 @@ func TestConfigure(t *testing.T) {
 		{ClusterId: "cluster1", NodeId: 1, LeasePeers: []string{r.peer}, LeaseMs: 60, HeartbeatMs: 50},
 	} {
 		if _, err := a.api.Configure(background, connect.NewRequest(m)); connect.CodeOf(err) != connect.CodeInvalidArgument {
-			t.Errorf("%v: %v", m, err)
+			t.Errorf("Configure(%v) = %v, want InvalidArgument", m, err)
 		}
 	}
 	old := &keeperpb.ConfigureRequest{
@@ -297,8 +296,8 @@ func TestConfigure(t *testing.T) {
 	}
 }
 
-// TestKeyRemoved: a node whose key was removed while its lease is valid stops and
-// kills its machines at its first write.
+// TestKeyRemoved checks that a node whose key was removed during a valid lease stops and kills its VMs at its
+// first write.
 func TestKeyRemoved(t *testing.T) {
 	r := newRig(t)
 	a, b := r.start(1, 1), r.start(2, 1)
@@ -316,18 +315,18 @@ func TestKeyRemoved(t *testing.T) {
 	b.kills = func() { once.Do(func() { close(killed) }) }
 	_, err = a.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x102, VictimNode: 2}))
 	must(t, err)
-	// The keeper may have noticed by itself meanwhile, and the mount be gone.
+	// The keeper may already have noticed, and removed the mount.
 	if _, err := f.WriteAt([]byte("late"), 0); !errors.Is(err, syscall.EIO) && !errors.Is(err, syscall.ECONNABORTED) && !errors.Is(err, syscall.ENOTCONN) {
 		t.Errorf("a write after the fence: %v, want it refused", err)
 	}
 	<-killed
-	if s := b.state2(); s.State != string(fenced) {
+	if s := b.fetchStatus(); s.State != string(fenced) {
 		t.Errorf("status %v", s)
 	}
 }
 
-// TestPathLost: the path to the LUN goes away and comes back, in the middle of
-// checkpoints too; writers wait, and see no error.
+// TestPathLost checks that writers wait and see no error when the path to the LUN is lost and returns, even
+// during checkpoints.
 func TestPathLost(t *testing.T) {
 	r := newRig(t)
 	a := r.start(1, 1)
@@ -336,7 +335,7 @@ func TestPathLost(t *testing.T) {
 	r.coordinate(a, 1)
 	var writes, broken atomic.Int64
 	a.onLUN(func(op disk.Op) error {
-		// Every 97th write and every 5th root fail, before or after they are done.
+		// Every 97th write and every 5th root write fail, before or after taking effect.
 		root := op.Off == 65536 || op.Off == 131072
 		if op.Kind != disk.OpWrite || writes.Add(1)%97 != 0 && (!root || writes.Load()%5 != 0) {
 			return nil
@@ -365,26 +364,26 @@ func TestPathLost(t *testing.T) {
 	t.Logf("%d writes failed", broken.Load())
 }
 
-// TestIdleNodeNoticesItsLostPath: a node that neither reads nor writes says that
-// it has lost the LUN, and that it has it again.
+// TestIdleNodeNoticesItsLostPath checks that a node without I/O reports both the loss and the return of its
+// path to the LUN.
 func TestIdleNodeNoticesItsLostPath(t *testing.T) {
 	r := newRig(t)
 	a := r.start(1, 1)
 	r.format(a)
 	r.attach(a, 0x101, a, 1)
 	r.coordinate(a, 1)
-	reason := func() string { return a.state2().Volumes[0].Reason }
+	reason := func() string { return a.fetchStatus().Volumes[0].Reason }
 	a.onLUN(func(disk.Op) error { return disk.ErrPathLost })
 	waitFor(t, "the path is lost", func() bool { return reason() == string(csv.ReasonPathLost) })
 	a.onLUN(func(disk.Op) error { return nil })
 	waitFor(t, "the path is back", func() bool { return reason() == "" })
 }
 
-// TestCoordinatorOnAnotherNetwork: the coordinator does not answer at its first
-// address, and is found at its second.
+// TestCoordinatorOnAnotherNetwork checks that a coordinator is reached at its second address when the first
+// does not respond.
 func TestCoordinatorOnAnotherNetwork(t *testing.T) {
 	if got := coordinatorName(&keeperpb.Coordinator{NodeId: 2, Addrs: []string{"a:1", "b:2"}}); got != "2@a:1,b:2" {
-		t.Fatal(got)
+		t.Fatalf("coordinatorName = %q, want 2@a:1,b:2", got)
 	}
 	r := newRig(t)
 	a, b := r.start(1, 1), r.start(2, 1)
@@ -397,9 +396,8 @@ func TestCoordinatorOnAnotherNetwork(t *testing.T) {
 	}
 }
 
-// TestWritesOfANodedThatWasKilledAreSettled: a noded that is started after a loss of
-// power says that it stopped only when what the one before it sent to its LUNs has
-// ended, though it has attached none of them itself.
+// TestWritesOfANodedThatWasKilledAreSettled checks that after a power failure noded reports that it has
+// stopped only when its predecessor's writes have ended, even on LUNs that it has not attached itself.
 func TestWritesOfANodedThatWasKilledAreSettled(t *testing.T) {
 	r := newRig(t)
 	a := r.start(1, 1)
@@ -410,7 +408,7 @@ func TestWritesOfANodedThatWasKilledAreSettled(t *testing.T) {
 	asItWas, err := os.ReadFile(name)
 	must(t, err)
 	must(t, a.Stop(background))
-	must(t, os.WriteFile(name, asItWas, 0o600)) // it never stopped: it lost power
+	must(t, os.WriteFile(name, asItWas, 0o600)) // simulates a power failure instead of a clean stop
 	b := r.start(1, 1)
 	b.onLUN(func(op disk.Op) error {
 		if op.Kind == disk.OpReset {
@@ -423,7 +421,7 @@ func TestWritesOfANodedThatWasKilledAreSettled(t *testing.T) {
 	}
 	b.onLUN(func(disk.Op) error { return nil })
 	before := r.lun.Resets()
-	for range 2 { // once is enough
+	for range 2 { // only the first release needs to settle
 		_, err = b.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{}))
 		must(t, err)
 		if n := r.lun.Resets() - before; n != 1 {

@@ -15,21 +15,19 @@ import (
 	"quorate/test/lab/scsivm"
 )
 
-// TestOverKernelDevices has two nodes in one machine, each with a path of its own to a LUN
-// through the machine's kernel.
+// TestOverKernelDevices runs two nodes in one VM, each with its own path to a LUN through the VM's kernel.
 func TestOverKernelDevices(t *testing.T) {
 	scsivm.Run(t, scsivm.Options{
 		Test: "TestInside", Paths: 2, Size: 256 << 20, MemoryMiB: 1024, Limit: 4 * time.Minute, Modules: []string{"fuse"},
 	})
 }
 
-// TestInside: a node loses its path, goes on through the coordinator, and by itself again
-// when it has it back; then the coordinator loses its own. What was under way each time does
-// not land over what was written since.
+// TestInside checks that a node that loses its path continues through the coordinator and returns to direct
+// access later, and then makes the coordinator lose its path. No write in flight may overwrite newer data.
 func TestInside(t *testing.T) {
 	scsivm.Inside(t)
 	r := newRig(t)
-	r.leader.lease = 5000 // the processor is emulated
+	r.leader.lease = 5000 // the CPU is emulated
 	r.urls = map[uint64]string{1: scsivm.Path(t, 0), 2: scsivm.Path(t, 1)}
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
@@ -65,7 +63,7 @@ func TestInside(t *testing.T) {
 	}
 	writing(b, onB, onA, 1)
 
-	// The coordinator: what clusterd does about it.
+	// Move the coordinator, as clusterd would.
 	moved := make(chan error, 1)
 	go func() {
 		for a.shared().Reason != string(csv.ReasonPathLost) {
@@ -87,14 +85,14 @@ func TestInside(t *testing.T) {
 	writing(a, onA, onB, 0)
 	must(t, <-moved)
 
-	// A kernel device can be fenced as ever.
+	// A kernel device can still be fenced.
 	b.kills, a.kills = func() {}, func() {}
 	_, err := b.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x101, VictimNode: 1}))
 	must(t, err)
-	waitFor(t, "fenced", func() bool { return a.state2().State == string(fenced) })
+	waitFor(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 }
 
-// TestDiskOverKernelDevices is the same with a group's disk.
+// TestDiskOverKernelDevices is TestOverKernelDevices for a group's disk.
 func TestDiskOverKernelDevices(t *testing.T) {
 	scsivm.Run(t, scsivm.Options{
 		Test: "TestDiskInside", Paths: 2, Size: 256 << 20, MemoryMiB: 1024, Limit: 4 * time.Minute,
@@ -102,12 +100,12 @@ func TestDiskOverKernelDevices(t *testing.T) {
 	})
 }
 
-// TestDiskInside: a node loses its path and its lease, with writes under way. The next one has the disk with all
-// that was synced, and nothing of the first lands there when its path is back.
+// TestDiskInside makes a node lose its path and its lease with writes in progress. It checks that the next
+// node gets the disk with all synced data, and that no old write lands when the path returns.
 func TestDiskInside(t *testing.T) {
 	scsivm.Inside(t)
 	r := newRig(t)
-	r.leader.lease = 5000 // the processor is emulated
+	r.leader.lease = 5000 // the CPU is emulated
 	r.urls = map[uint64]string{1: scsivm.Path(t, 0), 2: scsivm.Path(t, 1)}
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.formatDisk(a, 1, "ext4")
@@ -124,7 +122,7 @@ func TestDiskInside(t *testing.T) {
 		wrote <- err
 	}()
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "a has lost its lease", func() bool { return a.state2().State == string(fenced) })
+	waitFor(t, "a has lost its lease", func() bool { return a.fetchStatus().State == string(fenced) })
 	fb := r.takeDisk(b, 1)
 	r.has(fb, "x", "from a")
 	r.put(fb, "y", "from b")
@@ -132,10 +130,10 @@ func TestDiskInside(t *testing.T) {
 	if err := <-wrote; err == nil {
 		t.Error("a was told that its write is durable")
 	}
-	waitFor(t, "a has let go", func() bool { return !mounted(t, fa.Mount) && len(a.state2().Disks) == 0 })
+	waitFor(t, "a has let go", func() bool { return !mounted(t, fa.Mount) && len(a.fetchStatus().Disks) == 0 })
 	must(t, fb.Stop(background))
 	if out, err := exec.Command("e2fsck", "-f", "-n", fb.Image).CombinedOutput(); err != nil {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("e2fsck after the failover = %v, want a clean file system:\n%s", err, out)
 	}
 	must(t, fb.Start(background))
 	r.has(fb, "y", "from b")

@@ -17,19 +17,19 @@ import (
 )
 
 const (
-	// maxAsking limits how many rounds of requests may be in progress.
-	maxAsking = 8
+	// maxRenewals limits the number of concurrent renewal rounds.
+	maxRenewals = 8
 	// drainLimit is how long noded waits for I/O in progress when the node was fenced.
 	drainLimit = 300 * time.Millisecond
-	// minAsk is the shortest time limit of a request.
-	minAsk = 100 * time.Millisecond
+	// minRenewTimeout is the shortest timeout of a renewal request.
+	minRenewTimeout = 100 * time.Millisecond
 )
 
 // renew requests the lease once in each heartbeat until ctx ends.
 func (k *Keeper) renew(ctx context.Context) {
 	var client *http.Client
 	var clientOf *trust.Identity
-	asking := make(chan struct{}, maxAsking)
+	asking := make(chan struct{}, maxRenewals)
 	for {
 		k.mu.Lock()
 		conf, id, changed := k.conf, k.id, k.changed
@@ -53,8 +53,8 @@ func (k *Keeper) renew(ctx context.Context) {
 		}
 		select {
 		case asking <- struct{}{}:
-			k.work.Go(func() { defer func() { <-asking }(); k.ask(ctx, client, *conf) })
-		default: // all rounds are waiting for answers
+			k.work.Go(func() { defer func() { <-asking }(); k.renewOnce(ctx, client, *conf) })
+		default: // all rounds are still waiting for responses
 		}
 		select {
 		case <-ctx.Done():
@@ -65,18 +65,18 @@ func (k *Keeper) renew(ctx context.Context) {
 	}
 }
 
-// ask asks the leader, or every node if the leader is unknown.
-func (k *Keeper) ask(ctx context.Context, client *http.Client, conf config) {
-	ctx, cancel := context.WithTimeout(ctx, max(conf.lease()/3, minAsk))
+// renewOnce requests the lease from the leader, or from every node if the leader is unknown.
+func (k *Keeper) renewOnce(ctx context.Context, client *http.Client, conf config) {
+	ctx, cancel := context.WithTimeout(ctx, max(conf.lease()/3, minRenewTimeout))
 	defer cancel()
 	k.mu.Lock()
 	leader := k.leader
 	k.mu.Unlock()
 	if len(leader) == 0 {
-		k.askAll(ctx, client, conf, conf.LeasePeers)
+		k.renewAtAll(ctx, client, conf, conf.LeasePeers)
 		return
 	}
-	if k.askAll(ctx, client, conf, leader) {
+	if k.renewAtAll(ctx, client, conf, leader) {
 		return
 	}
 	k.mu.Lock()
@@ -86,12 +86,12 @@ func (k *Keeper) ask(ctx context.Context, client *http.Client, conf config) {
 	k.mu.Unlock()
 }
 
-// askAll sends the request to every address at once, so that the loss of one network causes no delay. It
-// tells whether any of them granted the lease.
-func (k *Keeper) askAll(ctx context.Context, client *http.Client, conf config, addrs []string) bool {
+// renewAtAll sends the request to every address concurrently, so that the loss of one network causes no
+// delay. It reports whether the lease was granted.
+func (k *Keeper) renewAtAll(ctx context.Context, client *http.Client, conf config, addrs []string) bool {
 	done := make(chan bool, len(addrs))
 	for _, p := range addrs {
-		go func() { done <- k.askOne(ctx, client, conf, p) }()
+		go func() { done <- k.renewAt(ctx, client, conf, p) }()
 	}
 	granted := false
 	for range addrs {
@@ -100,27 +100,27 @@ func (k *Keeper) askAll(ctx context.Context, client *http.Client, conf config, a
 	return granted
 }
 
-// askOne asks one clusterd, and follows its redirection to the leader.
-func (k *Keeper) askOne(ctx context.Context, client *http.Client, conf config, addr string) bool {
+// renewAt requests the lease from one clusterd, and follows its redirection to the leader.
+func (k *Keeper) renewAt(ctx context.Context, client *http.Client, conf config, addr string) bool {
 	sent := k.o.Clock()
-	r, err := k.question(ctx, client, conf, addr)
+	r, err := k.sendRenew(ctx, client, conf, addr)
 	if err == nil && !r.Granted && r.LeaderAddr != "" && r.LeaderAddr != addr {
 		addr = r.LeaderAddr
 		sent = k.o.Clock()
-		r, err = k.question(ctx, client, conf, addr)
+		r, err = k.sendRenew(ctx, client, conf, addr)
 	}
 	switch {
 	case err != nil:
-		k.refused(addr + ": " + err.Error())
+		k.recordRefusal(addr + ": " + err.Error())
 	case !r.Granted:
-		k.refused(addr + ": " + r.Reason)
+		k.recordRefusal(addr + ": " + r.Reason)
 	default:
-		return k.granted(conf, addr, sent, r)
+		return k.handleGrant(conf, addr, sent, r)
 	}
 	return false
 }
 
-func (k *Keeper) question(ctx context.Context, client *http.Client, conf config, addr string) (*keeperpb.RenewResponse, error) {
+func (k *Keeper) sendRenew(ctx context.Context, client *http.Client, conf config, addr string) (*keeperpb.RenewResponse, error) {
 	c := keeperpbconnect.NewLeaseServiceClient(client, "https://"+addr)
 	k.mu.Lock()
 	fault := k.diskFault
@@ -134,14 +134,14 @@ func (k *Keeper) question(ctx context.Context, client *http.Client, conf config,
 	return r.Msg, nil
 }
 
-func (k *Keeper) refused(why string) {
+func (k *Keeper) recordRefusal(why string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.refusal = why
 }
 
-// granted processes an answer, unless its epoch is over.
-func (k *Keeper) granted(conf config, addr string, sent time.Duration, r *keeperpb.RenewResponse) bool {
+// handleGrant processes a granted lease, unless the epoch of the request is over.
+func (k *Keeper) handleGrant(conf config, addr string, sent time.Duration, r *keeperpb.RenewResponse) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.conf == nil || k.conf.NodeEpoch != conf.NodeEpoch || (k.state != waiting && k.state != active) {
@@ -155,14 +155,14 @@ func (k *Keeper) granted(conf config, addr string, sent time.Duration, r *keeper
 	until, err := k.lease.Granted(sent, time.Duration(r.AgeMs)*time.Millisecond, duration)
 	now := k.o.Clock()
 	if err != nil || until <= now {
-		k.refusal = addr + ": the answer came too late"
+		k.refusal = addr + ": the response came too late"
 		return false
 	}
 	if k.state == active && k.until.Load() <= int64(now) {
-		return false // it has expired; watch handles that
+		return false // the lease has expired; watchLease handles that
 	}
 	k.until.Store(int64(until))
-	k.tellHolder()
+	k.notifyHolder()
 	if k.leader = r.LeaderAddrs; len(k.leader) == 0 {
 		k.leader = []string{addr}
 	}
@@ -176,8 +176,8 @@ func (k *Keeper) granted(conf config, addr string, sent time.Duration, r *keeper
 	return true
 }
 
-// watch sleeps until the lease ends, and then fences the node.
-func (k *Keeper) watch(ctx context.Context) {
+// watchLease sleeps until the lease expires, and then fences the node.
+func (k *Keeper) watchLease(ctx context.Context) {
 	for {
 		k.mu.Lock()
 		changed, on := k.changed, k.state == active
@@ -193,9 +193,9 @@ func (k *Keeper) watch(ctx context.Context) {
 		left := time.Duration(k.until.Load()) - k.o.Clock()
 		if left <= 0 {
 			k.mu.Lock()
-			why := "the lease expired; last answer: " + k.refusal
+			why := "the lease expired; last response: " + k.refusal
 			k.mu.Unlock()
-			k.lose(why)
+			k.loseLease(why)
 			continue
 		}
 		select {

@@ -12,33 +12,33 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 )
 
-// TestLeaseIsNoLongerThanNodedWasTold: the leader may grant more while the cluster's
-// timings change; and what an older, longer lease leaves is told.
-func TestLeaseIsNoLongerThanNodedWasTold(t *testing.T) {
+// TestLeaseIsCappedByConfiguration checks that noded caps a longer lease that the leader grants during a
+// change of the timings, and reports the span of an older, longer lease.
+func TestLeaseIsCappedByConfiguration(t *testing.T) {
 	r := newRig(t)
 	r.leader.lease = 5000
 	n := r.start(1, 1)
-	if st := n.state2(); st.LeaseMs != 5000 || st.Lease.SpanMs != 5000 {
-		t.Fatalf("%v", st)
+	if st := n.fetchStatus(); st.LeaseMs != 5000 || st.Lease.SpanMs != 5000 {
+		t.Fatalf("status = %v, want a lease and a span of 5000 ms", st)
 	}
 	_, err := n.api.Configure(background, connect.NewRequest(&keeperpb.ConfigureRequest{
 		ClusterId: "cluster1", NodeId: 1, NodeName: "s1", NodeEpoch: 1, LeasePeers: []string{r.peer}, LeaseMs: 1000, HeartbeatMs: heartbeatMs,
 	}))
 	must(t, err)
-	if st := n.state2(); st.LeaseMs != 1000 || st.Lease.SpanMs != 5000 {
+	if st := n.fetchStatus(); st.LeaseMs != 1000 || st.Lease.SpanMs != 5000 {
 		t.Fatalf("the lease of before is forgotten: %v", st)
 	}
-	waitFor(t, "the lease of before has run out", func() bool { return n.state2().Lease.SpanMs == 1000 })
-	if st := n.state2(); st.State != string(active) || st.Lease.RemainingMs > 1000 {
-		t.Fatalf("%v", st)
+	waitFor(t, "the lease of before has run out", func() bool { return n.fetchStatus().Lease.SpanMs == 1000 })
+	if st := n.fetchStatus(); st.State != string(active) || st.Lease.RemainingMs > 1000 {
+		t.Fatalf("status = %v, want active with at most 1000 ms remaining", st)
 	}
 }
 
-// TestLeaseIsRenewedWhileANetworkIsCut: of the leader's addresses one swallows what is
-// sent to it; the lease goes on, for one that was lost is lost for good.
+// TestLeaseIsRenewedWhileANetworkIsCut checks that the lease stays valid while one of the leader's addresses
+// drops all requests. A lost lease cannot be regained.
 func TestLeaseIsRenewedWhileANetworkIsCut(t *testing.T) {
 	r := newRig(t)
-	cut, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and never answers
+	cut, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and never responds
 	must(t, err)
 	t.Cleanup(func() { _ = cut.Close() })
 	r.leader.addrs = []string{cut.Addr().String(), r.peer}
@@ -51,13 +51,13 @@ func TestLeaseIsRenewedWhileANetworkIsCut(t *testing.T) {
 	const leases = 4
 	enough := asked() + leases*leaseMs/heartbeatMs
 	waitFor(t, "it has asked for some leases long", func() bool { return asked() >= enough })
-	if st := n.state2(); st.State != string(active) {
-		t.Fatalf("%v", st)
+	if st := n.fetchStatus(); st.State != string(active) {
+		t.Fatalf("status with one network cut = %v, want active", st)
 	}
 }
 
-// TestNextEpochWaitsForTheMountsOfTheLast: a volume that is attached by the next epoch while
-// the loss of the lease is still dealt with is not taken away with the last one's.
+// TestNextEpochWaitsForTheMountsOfTheLast checks that a volume attached in a new epoch, while the lost lease
+// is still being handled, is not removed with the old epoch's mounts.
 func TestNextEpochWaitsForTheMountsOfTheLast(t *testing.T) {
 	r := newRig(t)
 	n := r.start(1, 1)
@@ -73,7 +73,7 @@ func TestNextEpochWaitsForTheMountsOfTheLast(t *testing.T) {
 	r.leader.set(r.leader.silent, 1, false)
 	r.leader.lease = 60_000
 	n.configure(r, 2)
-	waitFor(t, "the next epoch has a lease", func() bool { return n.state2().State == string(active) })
+	waitFor(t, "the next epoch has a lease", func() bool { return n.fetchStatus().State == string(active) })
 	attached := make(chan error, 1)
 	go func() {
 		resp, err := n.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{

@@ -23,9 +23,8 @@ import (
 
 func itoa(n int) string { return strconv.Itoa(n) }
 
-// load is a process that uses a mount all the time, each kind of use in its own way, and
-// says what is not as it must be. It is a process of its own, since one that has files on
-// a mount cannot start another program while nobody serves the mount.
+// load is a process that exercises a mount continuously with several workloads, and reports inconsistencies.
+// It is a separate process, because a process with open files on an unserved mount cannot start programs.
 type load struct {
 	t    *testing.T
 	cmd  *exec.Cmd
@@ -35,11 +34,11 @@ type load struct {
 	over chan struct{}
 }
 
-// report is how far a load is.
+// report is the progress of a load.
 type report struct {
 	Done [5]int64
-	// Errors counts EIO, which a request that the kernel copies at the very moment of a
-	// SIGKILL may get.
+	// Errors counts EIO errors, which a request may get if the kernel is copying it at the moment of a
+	// SIGKILL.
 	Errors int64
 	Fault  string
 }
@@ -56,7 +55,7 @@ func loadOn(t *testing.T, dir string) *load {
 	out, err := l.cmd.StdoutPipe()
 	must(t, err)
 	must(t, l.cmd.Start())
-	t.Cleanup(func() { _ = l.cmd.Process.Kill() }) // it dies when its requests are answered
+	t.Cleanup(func() { _ = l.cmd.Process.Kill() }) // the process dies once its requests complete
 	go func() {
 		defer close(l.over)
 		for d := json.NewDecoder(out); ; {
@@ -85,8 +84,8 @@ func (l *load) total() (n int64) {
 	return n
 }
 
-// beyond waits until each use has been gone through some more times.
-func (l *load) beyond(times int64) {
+// waitForRounds waits until each workload has run the given number of further rounds.
+func (l *load) waitForRounds(times int64) {
 	l.t.Helper()
 	began := l.report()
 	for i := range began.Done {
@@ -96,11 +95,11 @@ func (l *load) beyond(times int64) {
 		})
 	}
 	if r := l.report(); r.Fault != "" {
-		l.t.Fatal(r.Fault)
+		l.t.Fatalf("the load reported a fault: %s", r.Fault)
 	}
 }
 
-// end stops it. At most so many requests may have got EIO.
+// end stops the load, and fails if more than most requests got EIO.
 func (l *load) end(most int64) {
 	l.t.Helper()
 	must(l.t, l.stop.Close())
@@ -112,7 +111,7 @@ func (l *load) end(most int64) {
 	l.t.Logf("%+v", r)
 }
 
-// user is a load, in its own process.
+// user is the state of a load inside its process.
 type user struct {
 	dir    string
 	stop   atomic.Bool
@@ -122,7 +121,7 @@ type user struct {
 	fault  atomic.Pointer[string]
 }
 
-// loadMain is the load's process: it goes on until its input ends.
+// loadMain is the main function of the load's process. It runs until its input is closed.
 func loadMain(dir string) int {
 	l := &user{dir: dir}
 	go func() { _, _ = io.Copy(io.Discard, os.Stdin); l.stop.Store(true) }()
@@ -170,7 +169,7 @@ func (l *user) failed(err error) {
 	l.fault.CompareAndSwap(nil, &s)
 }
 
-// locks holds one, and sees that nobody else gets it.
+// locks holds a file lock, and checks that no other descriptor can take it.
 func (l *user) locks() func(int64) error {
 	open := func() *os.File {
 		f, err := os.OpenFile(filepath.Join(l.dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
@@ -194,7 +193,7 @@ func (l *user) locks() func(int64) error {
 	}
 }
 
-// image overwrites blocks of a file as a machine does, and reads them again.
+// image overwrites blocks of a file as a VM does, and reads them back.
 func (l *user) image() func(int64) error {
 	f, err := os.OpenFile(filepath.Join(l.dir, "image"), os.O_RDWR|os.O_CREATE|syscall.O_DIRECT, 0o600)
 	if err == nil {
@@ -204,7 +203,7 @@ func (l *user) image() func(int64) error {
 		l.failed(err)
 	}
 	rnd := rand.New(rand.NewPCG(1, 1))
-	b, err := unix.Mmap(-1, 0, 2*4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON) // aligned
+	b, err := unix.Mmap(-1, 0, 2*4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON) // page-aligned
 	if err != nil {
 		l.failed(err)
 	}
@@ -223,7 +222,7 @@ func (l *user) image() func(int64) error {
 				return err
 			}
 		}
-		for at, v := range last { // any
+		for at, v := range last { // an arbitrary block
 			if _, err := f.ReadAt(b[4096:], at); err != nil {
 				return err
 			}
@@ -236,7 +235,7 @@ func (l *user) image() func(int64) error {
 	}
 }
 
-// names makes, moves and removes what is there once.
+// names creates, renames and removes entries with unique names.
 func (l *user) names(i int64) error {
 	a, b := filepath.Join(l.dir, fmt.Sprint("a", i)), filepath.Join(l.dir, fmt.Sprint("b", i))
 	if err := os.Mkdir(a, 0o755); err != nil {
@@ -248,7 +247,7 @@ func (l *user) names(i int64) error {
 	return os.Remove(b)
 }
 
-// appends adds lines, each of which must be there once.
+// appends appends lines, each of which must appear exactly once.
 func (l *user) appends() func(int64) error {
 	name := filepath.Join(l.dir, "log")
 	return func(i int64) error {
@@ -261,7 +260,7 @@ func (l *user) appends() func(int64) error {
 	}
 }
 
-// files makes files exclusively, and reads what is in them.
+// files creates files exclusively, and reads them back.
 func (l *user) files(i int64) error {
 	name := filepath.Join(l.dir, fmt.Sprint("f", i))
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
@@ -280,7 +279,7 @@ func (l *user) files(i int64) error {
 	return errors.Join(err, os.Remove(name))
 }
 
-// lines looks at what was appended: each line is there once.
+// lines checks that each appended line appears exactly once.
 func (l *user) lines() {
 	got, err := os.ReadFile(filepath.Join(l.dir, "log"))
 	if err != nil {

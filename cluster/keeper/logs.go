@@ -11,20 +11,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Limits of the logs of one machine: console.log, to which QEMU writes everything that the guest
-// sends to its serial port, and qemu.log. They are in memory (see resources/vm), with links in the run
-// directory. Logs of machines that an earlier version started are in the run directory.
+// Limits of the logs of one VM: console.log, to which QEMU writes the guest's serial output, and qemu.log.
+// The logs are kept in memory (see resources/vm), with links in the run directory. Logs of VMs that an older
+// version started are in the run directory itself.
 const (
-	// maxLog is the memory use from which a log is shortened, in bytes.
+	// maxLog is the memory use at which a log is truncated, in bytes.
 	maxLog = 8 << 20
-	// keptLog is how much of its end is kept, in bytes. `clusterctl vm show --log` shows up to 1 MiB.
+	// keptLog is how much of a log's tail is kept, in bytes. `clusterctl vm show --log` shows up to 1 MiB.
 	keptLog = 4 << 20
 	// logInterval is how often the logs are checked.
 	logInterval = time.Second
 )
 
-// boundLogs keeps the logs of this node's machines within their limits until ctx ends. noded does this
-// because machines keep running while clusterd is stopped.
+// boundLogs keeps the logs of this node's VMs within their limits until ctx ends. noded does this because VMs
+// keep running while clusterd is stopped.
 func (k *Keeper) boundLogs(ctx context.Context) {
 	tick := time.NewTicker(logInterval)
 	defer tick.Stop()
@@ -32,7 +32,7 @@ func (k *Keeper) boundLogs(ctx context.Context) {
 	for {
 		err := shortenLogs(filepath.Join(k.o.RunDir, "machines"))
 		if err != nil && !failed {
-			k.log.Warn("cannot shorten a machine's log: it may fill the memory of all logs", zap.Error(err))
+			k.log.Warn("cannot truncate a VM's log: it may fill the memory shared by all logs", zap.Error(err))
 		}
 		failed = err != nil
 		select {
@@ -43,7 +43,7 @@ func (k *Keeper) boundLogs(ctx context.Context) {
 	}
 }
 
-// shortenLogs shortens each log below the machines' directory that is too large.
+// shortenLogs truncates each oversized log below the VMs' run directory.
 func shortenLogs(machines string) error {
 	logs, err := filepath.Glob(filepath.Join(machines, "*", "*.log*"))
 	if err != nil {
@@ -58,9 +58,9 @@ func shortenLogs(machines string) error {
 	return errors.Join(errs...)
 }
 
-// shortenLog frees the memory of a large log except that of its end. QEMU has the file open and would
-// not notice a new one, so the file stays, with a hole at its beginning. Neither its size nor the
-// position of the next line changes, so no line is lost.
+// shortenLog frees the memory of a large log except for its tail. QEMU has the file open and would not notice
+// a new one, so a hole is punched at the beginning. The file size and the write position do not change, so no
+// new line is lost.
 func shortenLog(path string) error {
 	var s unix.Stat_t
 	if err := unix.Stat(path, &s); err != nil {

@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestConsoleLogIsBounded: a machine that writes to its serial port without end takes no more
-// than so much memory, and the end of its log is complete.
+// TestConsoleLogIsBounded checks that a VM that writes endlessly to its serial port uses bounded memory, and
+// that the tail of its log is complete.
 func TestConsoleLogIsBounded(t *testing.T) {
 	k := &Keeper{o: Options{RunDir: t.TempDir()}, log: zap.NewNop()}
 	path, link := filepath.Join(t.TempDir(), "console.log"), filepath.Join(k.o.RunDir, "machines", "web1", "console.log")
 	must(t, os.MkdirAll(filepath.Dir(link), 0o700))
 	must(t, os.Symlink(path, link))
-	// QEMU opens its log in this way, once.
+	// QEMU opens its log once, with these flags.
 	log, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	must(t, err)
 	defer log.Close()

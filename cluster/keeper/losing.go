@@ -6,32 +6,32 @@ import (
 	"go.uber.org/zap"
 )
 
-// lose runs when the lease has expired or another node has removed this node's key. Its order matters:
-// see the package documentation.
-func (k *Keeper) lose(why string) {
-	k.losing.Lock()
+// loseLease runs when the lease has expired or another node has removed this node's key. The order of its
+// steps matters: see the package documentation.
+func (k *Keeper) loseLease(why string) {
+	k.leaseLossMu.Lock()
 	k.stopAll(why)
-	k.losing.Unlock()
-	k.clear()
+	k.leaseLossMu.Unlock()
+	k.clearLostMounts()
 }
 
-// clear removes the mounts of a lost epoch: only then can the next epoch use their paths. Whoever needs it
-// first calls it.
-func (k *Keeper) clear() {
+// clearLostMounts removes the mounts of a lost epoch, so that the next epoch can use their paths. The first
+// caller that needs the paths does the work.
+func (k *Keeper) clearLostMounts() {
 	k.clearing.Lock()
 	defer k.clearing.Unlock()
-	k.losing.Lock() // everything else that the lost lease has triggered is done
+	k.leaseLossMu.Lock() // waits until the rest of the lease loss has been handled
 	k.mu.Lock()
 	leaving := k.leaving
 	k.leaving = nil
 	k.mu.Unlock()
-	k.losing.Unlock()
+	k.leaseLossMu.Unlock()
 	for _, a := range leaving {
-		a.gone()
+		a.removeMount()
 	}
 }
 
-// stopAll is lose without removing the mounts, which go last. The caller holds losing.
+// stopAll is loseLease without the last step, the removal of the mounts. The caller holds leaseLossMu.
 func (k *Keeper) stopAll(why string) {
 	k.mu.Lock()
 	if k.state != active {
@@ -52,26 +52,26 @@ func (k *Keeper) stopAll(why string) {
 	k.changedLocked()
 	k.mu.Unlock()
 	n := k.o.Kill()
-	k.placing.Lock()
+	k.interfaceMu.Lock()
 	err := k.dropAddresses()
-	k.placing.Unlock()
+	k.interfaceMu.Unlock()
 	if err != nil {
 		k.log.Error("an address of the cluster could not be removed", zap.Error(err))
 	}
-	k.log.Error("fenced: all I/O is stopped and the machines are killed", zap.String("reason", why),
+	k.log.Error("fenced: all I/O is stopped and the VMs are killed", zap.String("reason", why),
 		zap.Uint64("epoch", epoch), zap.Int("machines", n), zap.Int("volumes", len(volumes)))
 	k.dropDirectories()
-	k.endFilesystems(0) // their I/O is answered by the next steps
+	k.endFilesystems(0) // the next steps unblock their I/O
 	k.dropDisks(why)
 	k.endAll(volumes)
-	k.o.Kill() // one that was being started meanwhile
-	if err := k.remember(func(*config) {}); err != nil {
+	k.o.Kill() // catches a VM that was being started meanwhile
+	if err := k.updateConfig(func(*config) {}); err != nil {
 		k.log.Error("cannot save that the epoch is over", zap.Error(err))
 	}
 }
 
-// endAll waits up to drainLimit for commands in progress on the LUNs of shut gates, and then answers
-// all waiting requests. Commands that did not end are remembered.
+// endAll waits up to drainLimit for commands in progress on the LUNs of shut gates, and then fails all
+// pending requests. Volumes with unfinished commands are recorded as unclean.
 func (k *Keeper) endAll(volumes map[string]*attached) {
 	var work sync.WaitGroup
 	for _, a := range volumes {

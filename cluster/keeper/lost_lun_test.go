@@ -14,7 +14,7 @@ import (
 	"quorate/disk"
 )
 
-// noUnit is what a target says for a LUN that it does not have.
+// noUnit returns a target's error for a LUN that does not exist.
 func noUnit(op disk.Op) error {
 	if op.Done {
 		return nil
@@ -23,7 +23,7 @@ func noUnit(op disk.Op) error {
 }
 
 func (n *testNode) volume1() *keeperpb.VolumeStatus {
-	for _, v := range n.state2().Volumes {
+	for _, v := range n.fetchStatus().Volumes {
 		if v.Name == "Volume1" {
 			return v
 		}
@@ -31,12 +31,12 @@ func (n *testNode) volume1() *keeperpb.VolumeStatus {
 	return &keeperpb.VolumeStatus{}
 }
 
-// TestLUNThatIsGoneIsALostPath: a node that neither reads nor writes notices that the SAN has no such
-// LUN any more, says so, and goes on when the LUN is back. It can stop meanwhile, and says on which
-// volume its writes may still be under way.
+// TestLUNThatIsGoneIsALostPath checks that an idle node notices and reports that its LUN no longer exists,
+// and continues when the LUN is back. Meanwhile the node can stop, and reports the volumes with writes
+// possibly in flight.
 func TestLUNThatIsGoneIsALostPath(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease = 30_000 // none is lost on a busy machine
+	r.leader.lease = 30_000 // long enough for a busy test host
 	a := r.start(1, 1)
 	r.format(a)
 	r.attach(a, 0x101, a, 1)
@@ -53,22 +53,21 @@ func TestLUNThatIsGoneIsALostPath(t *testing.T) {
 	waitFor(t, "the path is lost", func() bool { return a.volume1().Fault != "" })
 	res, err := a.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{Partly: true}))
 	must(t, err)
-	if s := a.state2(); s.State != string(released) || len(s.Volumes) != 0 {
-		t.Fatalf("%v", s)
+	if s := a.fetchStatus(); s.State != string(released) || len(s.Volumes) != 0 {
+		t.Fatalf("status after Release = %v, want released and no volumes", s)
 	}
 	if unsettled := res.Msg.Unsettled; len(unsettled) > 0 && !slices.Equal(unsettled, []string{"Volume1"}) {
-		t.Fatalf("%v", unsettled)
+		t.Fatalf("Release left %v unsettled, want at most Volume1", unsettled)
 	}
-	// The cluster gives the volume up: the node need not settle anything there any more.
+	// The cluster abandons the volume, so the node no longer has to settle it.
 	_, err = a.api.Detach(background, connect.NewRequest(&keeperpb.DetachRequest{Volume: "Volume1", Forget: true}))
 	must(t, err)
 	_, err = a.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{}))
 	must(t, err)
 }
 
-// TestNameOfALostVolumeIsUsedAgain: what may be under way to the LUN of an abandoned volume is
-// remembered for as long as the cluster may go on with that volume, and is no matter to another
-// one of that name.
+// TestNameOfALostVolumeIsUsedAgain checks that unsettled writes to an abandoned volume are remembered while
+// the cluster may still use it, and do not affect another volume with the same name.
 func TestNameOfALostVolumeIsUsedAgain(t *testing.T) {
 	r := newRig(t)
 	r.leader.lease = 30_000
@@ -87,10 +86,10 @@ func TestNameOfALostVolumeIsUsedAgain(t *testing.T) {
 	r.attach(a, 0x101, a, 1)
 	gone.Store(true)
 	a.onLUN(noUnit)
-	for range 2 { // clusterd asks again where it could not tell the cluster
+	for range 2 { // clusterd retries if it could not report the result
 		_, err := a.api.Detach(background, connect.NewRequest(&keeperpb.DetachRequest{Volume: "Volume1", Abandon: true}))
 		if err != nil && connect.CodeOf(err) != connect.CodeNotFound {
-			t.Fatal(err)
+			t.Fatalf("Detach with Abandon = %v, want nil or NotFound", err)
 		}
 	}
 	_, err := a.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
@@ -114,9 +113,9 @@ func TestNameOfALostVolumeIsUsedAgain(t *testing.T) {
 	r.coordinate(a, 1)
 }
 
-// TestVolumeWhoseTargetIsSilentHoldsUpNoOther: a LUN that does not answer keeps neither another
-// volume from being attached, nor the node from stopping.
-func TestVolumeWhoseTargetIsSilentHoldsUpNoOther(t *testing.T) {
+// TestUnresponsiveLUNBlocksNoOtherVolume checks that an unresponsive LUN prevents neither attaching another
+// volume nor stopping the node.
+func TestUnresponsiveLUNBlocksNoOtherVolume(t *testing.T) {
 	r := newRig(t)
 	r.leader.lease = 30_000
 	asked := make(chan struct{}, 1)

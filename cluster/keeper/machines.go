@@ -12,14 +12,14 @@ import (
 	"quorate/resources/vm"
 )
 
-// lookLimit is how long the search for processes that an earlier version may have started can take.
-const lookLimit = 2 * time.Second
+// scanTimeout limits the search for processes that an older version may have started.
+const scanTimeout = 2 * time.Second
 
-// killMachines sends SIGKILL to every process of this node's machines and returns how many there were.
-// They are recognised by their users, whatever program they run. If an earlier version started them as
-// root, they are recognised by their pid files and the folder in their command lines. Processes in
-// other PID namespaces are not found. A process that cannot be examined, because it waits for a page
-// of an unavailable file, does not delay the others: it is killed when that is possible.
+// killMachines sends SIGKILL to every process of this node's VMs, and returns their number. Processes are
+// recognized by their users, whatever program they run. VMs that an older version started as root are
+// recognized by their pid files and the directory in their command lines. Processes in other PID namespaces
+// are not found. A process that cannot be examined, because it waits for a page of an unavailable file, does
+// not delay the others: it is killed as soon as possible.
 func killMachines(runDir string) int { return signalMachines(runDir, syscall.SIGKILL) }
 
 // signalMachines is killMachines for any signal; 0 only counts the processes.
@@ -40,8 +40,8 @@ func signalMachines(runDir string, sig syscall.Signal) int {
 			killed.Add(1)
 		}
 	}
-	// Other processes are not examined this closely: one that is about to execute another program,
-	// and so closes a file on a mount that nobody serves, would block this.
+	// Only these processes have their command lines read. Reading that of an arbitrary process could block,
+	// if it is in execve and closes a file on an unserved mount.
 	old := vm.OfRoot(machines)
 	looked := make(chan struct{}, len(old))
 	for pid, folder := range old {
@@ -52,7 +52,7 @@ func signalMachines(runDir string, sig syscall.Signal) int {
 			looked <- struct{}{}
 		}()
 	}
-	limit := time.After(lookLimit)
+	limit := time.After(scanTimeout)
 	for range old {
 		select {
 		case <-looked:
@@ -63,7 +63,7 @@ func signalMachines(runDir string, sig syscall.Signal) int {
 	return int(killed.Load())
 }
 
-// signalIfNames sends a signal to a process whose command line names a file in a folder.
+// signalIfNames sends a signal to a process if its command line names a file in folder.
 func signalIfNames(pid int, folder string, sig syscall.Signal) bool {
 	line, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "cmdline"))
 	return err == nil && bytes.Contains(line, []byte(folder+"/")) && syscall.Kill(pid, sig) == nil

@@ -23,15 +23,16 @@ import (
 	"quorate/disk/file"
 )
 
-// asNoded names the directory of a node whose noded, or holder, this process is.
+// asNoded is the environment variable with the directory of the node for which this process acts as noded or
+// holder.
 const (
 	asNoded  = "QUORATE_TEST_NODED"
 	asHolder = "QUORATE_TEST_HOLDER"
-	// asLoad names the mount that this process uses.
+	// asLoad is the environment variable with the mount that this process exercises.
 	asLoad = "QUORATE_TEST_LOAD"
 )
 
-// TestMain is also noded, and its holder, for tests that need processes of their own.
+// TestMain also acts as noded and as its holder, for tests that need separate processes.
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(asNoded); dir != "" {
 		os.Exit(nodedMain(dir))
@@ -95,7 +96,7 @@ func nodedMain(dir string) int {
 	return 0
 }
 
-// keptLUN is a LUN of one node over files, which outlives the node's processes.
+// keptLUN is a file-backed LUN of one node, which survives the node's processes.
 type keptLUN struct {
 	disk.Device
 	path string
@@ -136,7 +137,7 @@ func (l *keptLUN) load() (disk.Reservations, error) {
 	return r, err
 }
 
-// Reserve does as much as one node asks for.
+// Reserve implements the actions that a single node needs.
 func (l *keptLUN) Reserve(_ context.Context, out disk.ReserveOut) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -33,8 +33,8 @@ const SocketName = "noded.sock"
 // handshakeTimeout limits the TLS handshake of a client.
 const handshakeTimeout = 5 * time.Second
 
-// maxHandshakes limits how many connections may be in their handshake, maxPerSource how many of them
-// from one address. A node has one connection for each volume that is coordinated here.
+// maxHandshakes limits the concurrent TLS handshakes, and maxPerSource those from one address. A node has one
+// connection for each volume that is coordinated here.
 const (
 	maxHandshakes = 256
 	maxPerSource  = 32
@@ -99,7 +99,7 @@ func (k *Keeper) listen(ctx context.Context) (net.Listener, error) {
 			shaken := handshakes.Add(conn)
 			k.work.Go(func() {
 				peer := tls.Server(conn, conf)
-				err := k.shake(ctx, peer)
+				err := k.handshake(ctx, peer)
 				shaken()
 				if err == nil {
 					handshakes.Trust(conn)
@@ -111,8 +111,8 @@ func (k *Keeper) listen(ctx context.Context) (net.Listener, error) {
 	return l, nil
 }
 
-// shake does the handshake of a connection, and closes it if that fails.
-func (k *Keeper) shake(ctx context.Context, conn *tls.Conn) error {
+// handshake performs the TLS handshake, and closes the connection on failure.
+func (k *Keeper) handshake(ctx context.Context, conn *tls.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	err := conn.HandshakeContext(ctx)
@@ -123,7 +123,7 @@ func (k *Keeper) shake(ctx context.Context, conn *tls.Conn) error {
 	return err
 }
 
-// accept serves one connection after its handshake. It must come from the node that its hello names.
+// accept serves one connection after its handshake. The hello message must name the node in the certificate.
 func (k *Keeper) accept(ctx context.Context, conn *tls.Conn) {
 	cert := conn.ConnectionState().PeerCertificates[0]
 	_, node, err := trust.PeerNode(cert)
@@ -164,8 +164,8 @@ func (k *Keeper) serveVolume(ctx context.Context, conn net.Conn, node uint64) {
 	c.Serve(ctx, conn, h)
 }
 
-// coordinatorName is the name of a coordinator for clients: node@host:port,host:port with an address on
-// each network.
+// coordinatorName returns the name by which clients dial a coordinator: node@host:port,host:port with one
+// address per network.
 func coordinatorName(c *keeperpb.Coordinator) string {
 	return fmt.Sprintf("%d@%s", c.NodeId, strings.Join(c.Addrs, ","))
 }
@@ -174,7 +174,7 @@ func coordinatorName(c *keeperpb.Coordinator) string {
 // others.
 const dialTimeout = time.Second
 
-// dial connects to a coordinator: within the process if it is on this node.
+// dial connects to a coordinator, through an in-process pipe if it is on this node.
 func (k *Keeper) dial(ctx context.Context, addr string) (net.Conn, error) {
 	num, hostports, _ := strings.Cut(addr, "@")
 	node, err := strconv.ParseUint(num, 10, 64)
@@ -226,8 +226,8 @@ func userTimeout(_, _ string, c syscall.RawConn) error {
 	return err
 }
 
-// unmountStaleLocked removes mounts of volumes and groups' disks that an earlier noded has left, and with
-// which this one does not continue.
+// unmountStaleLocked removes the mounts of volumes and group disks that a previous noded has left and this
+// process has not adopted.
 func (k *Keeper) unmountStaleLocked() {
 	mounts, err := mounttable.Read()
 	if err != nil {
@@ -249,7 +249,7 @@ func (k *Keeper) unmountStaleLocked() {
 			continue
 		}
 		flags := syscall.MNT_DETACH
-		if m.Type == "fuse.quorate" { // nobody answers there; others may still use a directory that is bind-mounted there
+		if m.Type == "fuse.quorate" { // force only unserved FUSE mounts; a bind-mounted directory may have other users
 			flags |= syscall.MNT_FORCE
 		}
 		if err := syscall.Unmount(path, flags); err != nil {

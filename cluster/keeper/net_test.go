@@ -15,7 +15,7 @@ import (
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 )
 
-// TestLargeRequestsAreRefused: a few kilobytes of gzip cannot fill the memory of noded.
+// TestLargeRequestsAreRefused checks that a few kilobytes of gzip cannot fill noded's memory.
 func TestLargeRequestsAreRefused(t *testing.T) {
 	k := &Keeper{o: Options{RunDir: t.TempDir()}, log: zap.NewNop()}
 	must(t, k.serveSocket())
@@ -30,6 +30,6 @@ func TestLargeRequestsAreRefused(t *testing.T) {
 	c := keeperpbconnect.NewKeeperServiceClient(hc, "http://noded", connect.WithSendGzip())
 	_, err := c.Evict(t.Context(), connect.NewRequest(&keeperpb.EvictRequest{Volume: string(bytes.Repeat([]byte("v"), 8<<20))}))
 	if connect.CodeOf(err) != connect.CodeResourceExhausted {
-		t.Errorf("%v", err)
+		t.Errorf("Evict with an 8 MiB name = %v, want ResourceExhausted", err)
 	}
 }

@@ -23,7 +23,7 @@ const DefaultPort = "7401"
 type Options struct {
 	// StateDir is for persistent data and the node's identity.
 	StateDir string
-	// RunDir is for the socket, and below machines for the sockets of the machines.
+	// RunDir contains noded's socket and, in the subdirectory machines, the sockets of the VMs.
 	RunDir string
 	// StorageDir is where volumes are mounted.
 	StorageDir string
@@ -36,29 +36,29 @@ type Options struct {
 	// OpenLUN opens a LUN. purpose distinguishes several uses of the same LUN by this node. Nil opens
 	// it by the scheme of the URL.
 	OpenLUN func(ctx context.Context, lun *keeperpb.Lun, purpose string) (disk.LUN, error)
-	// Clock is the time since a fixed instant; it also counts during suspend.
+	// Clock returns the time since a fixed instant, including time in suspend.
 	Clock func() time.Duration
-	// Kill kills the node's machines and returns how many there were. Nil kills the processes of the
-	// machines below RunDir, and all services.
+	// Kill kills the node's VMs and returns their number. If nil, the VM processes below RunDir and all
+	// services are killed.
 	Kill func() int
-	// Machines counts the node's machines that have a process. Nil counts those that the default of Kill
-	// would kill.
+	// Machines counts the node's VMs that have a process. If nil, it counts the processes that the default
+	// Kill would kill.
 	Machines func() int
-	// Watchdog is the device that resets the node if noded hangs or cannot end what must not run; empty:
-	// none. OpenWatchdog opens it; nil opens one of the kernel's.
+	// Watchdog is the device that resets the node if noded hangs or cannot stop workloads after losing the
+	// lease; empty for none. OpenWatchdog opens it; if nil, a kernel watchdog is opened.
 	Watchdog     string
 	OpenWatchdog func(path string) (Watchdog, error)
-	// StartHolder starts `noded hold` for RunDir, so that machines outlive this process; nil: they do
+	// StartHolder starts `noded hold` for RunDir, so that VMs survive this process. If it is nil, they do
 	// not.
 	StartHolder func() error
 	Log         *zap.Logger
 
 	portals  *iscsi.Book
-	wire     wire     // nil: the node's own interfaces
-	services services // nil if there are none
-	// leftovers end what groups have on the node beside processes, addresses and disks.
+	wire     addressConfigurer // nil: the node's own interfaces
+	services services          // nil if there are none
+	// leftovers remove the group resources on this node that are not processes, addresses or disks.
 	leftovers []func(context.Context) error
-	// disks lists where groups' disks are mounted; nil finds the mounts of images that noded serves.
+	// disks lists the mount points of group disks. If nil, the mounts of images that noded serves are listed.
 	disks func() []string
 }
 

@@ -10,16 +10,15 @@ import (
 )
 
 const (
-	// changeLimit is for how long after its first failure a command is repeated while a path to the LUN
-	// answers, and changePause is the time between the attempts.
+	// changeLimit is how long after its first failure a command is retried while another path to the LUN
+	// responds. changePause is the delay between attempts.
 	changeLimit = 3 * time.Second
 	changePause = 10 * time.Millisecond
 )
 
-// again runs a command, and repeats it if it has lost its path and the LUN has another. So a change
-// of the path is no error for the gate's users, and no reason for redirection. err is the result
-// of a first attempt that has failed, or nil.
-func (g *gate) again(ctx context.Context, err error, do func() error) error {
+// retryOnOtherPath runs a command, and retries it if its path was lost and the LUN has another. A path change
+// thus causes neither an error nor a redirection. err is the error of a failed first attempt, or nil.
+func (g *gate) retryOnOtherPath(ctx context.Context, err error, do func() error) error {
 	if err == nil {
 		if err = do(); err == nil {
 			return nil
@@ -44,8 +43,8 @@ func (g *gate) again(ctx context.Context, err error, do func() error) error {
 	return err
 }
 
-// inherit records that the previous noded may have left writes on another path. The reset by which
-// this one has begun came before their registration was removed, so it has not ended them all.
+// inherit records that the previous noded may have left writes on another path. The reset at this process's
+// start came before that path's registration was removed, so it may not have ended all of them.
 func (g *gate) inherit() {
 	if disk.HasPaths(g.LUN()) {
 		g.uncertain.Store(true)

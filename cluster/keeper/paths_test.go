@@ -9,14 +9,14 @@ import (
 	"quorate/test/lab/tgt/tgttest"
 )
 
-// TestTwoPathsAndThenNone: a node goes on over its second path without redirection, and through the
-// coordinator when it has lost that too. The writes that both paths have held up never land.
+// TestTwoPathsAndThenNone checks that a node continues over its second path without redirection, and through
+// the coordinator after losing that too. The writes delayed on both paths never land.
 func TestTwoPathsAndThenNone(t *testing.T) {
 	if tgttest.LIO() {
 		t.Skip("the cables make two portal groups of tgt's one; disk/iscsi tries LIO's")
 	}
 	r, _ := newTarget(t)
-	r.leader.lease = 5000 // it is not to end because the machine is busy
+	r.leader.lease = 5000 // long enough for a busy test host
 	portal, name, lun, err := iscsi.ParseURL(r.url)
 	must(t, err)
 	one, two := tgttest.NewCable(t, portal, 0), tgttest.NewCable(t, portal, 1)
@@ -30,10 +30,10 @@ func TestTwoPathsAndThenNone(t *testing.T) {
 	x := filepath.Join(pb, "x")
 	put(t, x, 'a')
 	waitFor(t, "both paths are ready", func() bool {
-		p := b.state2().Paths
+		p := b.fetchStatus().Paths
 		return len(p) == 2 && p[0].LatencyUs > 0 && p[1].LatencyUs > 0
 	})
-	if b.state2().Paths[0].State != string(disk.PathActive) {
+	if b.fetchStatus().Paths[0].State != string(disk.PathActive) {
 		one, two = two, one
 	}
 	for i, cable := range []*tgttest.Cable{one, two} {

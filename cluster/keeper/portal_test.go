@@ -10,8 +10,8 @@ import (
 	"quorate/test/lab/tgt/tgttest"
 )
 
-// TestSessionAtAnotherPortalIsTakenOver: nodes may reach a LUN by different portals. Whoever does
-// another's I/O ends its session where that is.
+// TestSessionAtAnotherPortalIsTakenOver checks that the node that does another node's I/O ends that node's
+// session at whichever portal it uses.
 func TestSessionAtAnotherPortalIsTakenOver(t *testing.T) {
 	r, _ := newTarget(t)
 	here := r.url
@@ -32,9 +32,9 @@ func TestSessionAtAnotherPortalIsTakenOver(t *testing.T) {
 	var other keeperpb.Session
 	must(t, proto.Unmarshal(of(b).session(), &other))
 	err = of(a).takeOver(background, &other)
-	if !tgttest.LIO() { // tgt lets both sessions be
+	if !tgttest.LIO() { // tgt allows both sessions
 		must(t, err)
-	} else { // node 2 is there, and may take it back before it is looked at
+	} else { // node 2 is running, and may reclaim the session before it is checked
 		waitFor(t, "the session of node 2 is another", func() bool { return of(b).gate.Session() != session })
 	}
 }

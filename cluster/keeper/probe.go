@@ -15,8 +15,8 @@ const (
 	probeLimit = 5 * time.Second
 )
 
-// probe checks every attached volume's key and path. Without it, a node that writes nothing, or whose
-// writes all wait for a coordinator, would not notice that it has lost them.
+// probe checks the key and path of every attached volume. Otherwise a node that writes nothing, or whose
+// writes all wait for a coordinator, would not notice losing them.
 func (k *Keeper) probe(ctx context.Context) {
 	tick := time.NewTicker(probeEvery)
 	defer tick.Stop()
@@ -30,7 +30,7 @@ func (k *Keeper) probe(ctx context.Context) {
 		now := k.o.Clock()
 		elapsed := min(now-last, 2*probeEvery)
 		last = now
-		k.tendServices()
+		k.enforceServiceLease()
 		k.mu.Lock()
 		k.probeDirectories(ctx)
 		k.probeDisks(ctx)
@@ -40,7 +40,7 @@ func (k *Keeper) probe(ctx context.Context) {
 					defer a.probing.Store(false)
 					ctx, cancel := context.WithTimeout(ctx, probeLimit)
 					defer cancel()
-					a.listen(a.gate.Check(ctx), elapsed) // the gate also stores the result
+					a.measureSilence(a.gate.Check(ctx), elapsed) // the gate also stores the result
 				})
 			}
 			if a.c.Status().Access != csv.Direct || a.gate.path.Lost() {
@@ -51,9 +51,9 @@ func (k *Keeper) probe(ctx context.Context) {
 	}
 }
 
-// listen measures for how long nodes have not answered the coordinator, if that is on this node. It
-// counts only time in which the LUN answers this node and the coordinator is not waiting for an I/O.
-func (a *attached) listen(lun error, elapsed time.Duration) {
+// measureSilence measures how long nodes have not responded to the local coordinator. It counts only time in
+// which the LUN responds to this node and the coordinator is not waiting for I/O.
+func (a *attached) measureSilence(lun error, elapsed time.Duration) {
 	c := a.coordinating()
 	var owing, at map[csv.NodeID]uint64
 	ok := false
@@ -73,8 +73,7 @@ func (a *attached) listen(lun error, elapsed time.Duration) {
 	}
 }
 
-// touch makes the client read something to find out how it reaches the LUN, even if no machine reads or
-// writes.
+// touch makes the client issue a read to test its access to the LUN, even if no VM does I/O.
 func (a *attached) touch(work *sync.WaitGroup) {
 	if a.touching.CompareAndSwap(false, true) {
 		work.Go(func() {

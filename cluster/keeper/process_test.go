@@ -18,7 +18,7 @@ import (
 	"quorate/csv/directory"
 )
 
-// process is the real noded of node 1, as a process of its own.
+// process is the real noded of node 1, run as a separate process.
 type process struct {
 	*testNode
 	r    *rig
@@ -32,7 +32,7 @@ func newProcess(t *testing.T) *process {
 	t.Helper()
 	r := newRig(t)
 	r.identity(1)
-	r.leader.lease = 8000 // a machine that is busy with other tests may start noded slowly
+	r.leader.lease = 8000 // a busy test host may start noded slowly
 	self, err := os.Executable()
 	must(t, err)
 	p := &process{r: r, bin: filepath.Join(r.base, "noded"), dir: filepath.Join(r.base, "1"), self: self}
@@ -46,7 +46,7 @@ func newProcess(t *testing.T) *process {
 
 func (p *process) run() string { return filepath.Join(p.dir, "run") }
 
-// upgrade puts another file under the program's name.
+// upgrade replaces the program file.
 func (p *process) upgrade() {
 	p.r.t.Helper()
 	must(p.r.t, os.Symlink(p.self, p.bin+".new"))
@@ -64,7 +64,7 @@ func (p *process) start() {
 
 func (p *process) answers() {
 	p.r.t.Helper()
-	waitFor(p.r.t, "noded answers", func() bool { return p.state2().State != "" })
+	waitFor(p.r.t, "noded answers", func() bool { return p.fetchStatus().State != "" })
 }
 
 func (p *process) kill() {
@@ -90,13 +90,13 @@ func (p *process) end() {
 
 func (p *process) attach(epoch uint64) string {
 	p.r.t.Helper()
-	waitFor(p.r.t, "active", func() bool { return p.state2().State == string(active) })
+	waitFor(p.r.t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	resp, err := p.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
 		Volume: "Volume1", Lun: p.r.at(), Key: 0x101, Epoch: epoch, Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{"127.0.0.1:1"}},
 	}))
 	must(p.r.t, err)
 	p.coordinate(epoch)
-	pollOnce(p.r.t, resp.Msg.Path) // asked of a noded that is gone, Go's runtime would wait in it
+	pollOnce(p.r.t, resp.Msg.Path) // otherwise Go's runtime would block polling the mount while noded is gone
 	return resp.Msg.Path
 }
 
@@ -110,18 +110,18 @@ func (p *process) tryCoordinate(epoch uint64) error {
 	return err
 }
 
-// attached tells whether the volume is attached, and coordinated here.
+// attached reports whether the volume is attached, and whether this node coordinates it.
 func (p *process) attached() (attached, coordinated bool) {
-	for _, v := range p.state2().Volumes {
+	for _, v := range p.fetchStatus().Volumes {
 		return true, v.Coordinator
 	}
 	return false, false
 }
 
-// machine is a process that the node takes for one of its machines.
+// machine starts a process that the node considers one of its VMs.
 func (p *process) machine() *exec.Cmd {
 	p.r.t.Helper()
-	const user = 2_100_012_346 // by which it is known, and by nothing else
+	const user = 2_100_012_346 // the process is recognized only by this user
 	folder := filepath.Join(p.run(), "machines", "vm")
 	must(p.r.t, os.MkdirAll(folder, 0o700))
 	must(p.r.t, os.Chown(folder, 0, user))
@@ -134,7 +134,7 @@ func (p *process) machine() *exec.Cmd {
 	return c
 }
 
-// killed waits until a machine was killed.
+// killed waits until a VM has been killed.
 func killed(t *testing.T, c *exec.Cmd) {
 	t.Helper()
 	var e *exec.ExitError
@@ -143,23 +143,23 @@ func killed(t *testing.T, c *exec.Cmd) {
 	}
 }
 
-// TestNodedIsKilledUnderLoad: noded is killed again and again, and replaced by a new
-// program, while processes use the volume; they notice nothing but a stall. The lease
-// and the epoch go on, locks are held, and what is asked for again is not done twice.
+// TestNodedIsKilledUnderLoad kills and replaces noded repeatedly while processes use the volume. It checks
+// that they notice only a stall, that lease, epoch and locks survive, and that resent requests are not
+// executed twice.
 func TestNodedIsKilledUnderLoad(t *testing.T) {
 	p := newProcess(t)
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	path := p.attach(1)
 	m := p.machine()
 	w := loadOn(t, path)
 	const kills = 8
 	for n := range kills {
-		w.beyond(20)
+		w.waitForRounds(20)
 		p.kill()
-		if n == 3 { // nobody is there for a while
+		if n == 3 { // no noded runs for a while
 			asked := w.total()
 			waitFor(t, "everything stands", func() bool { now := w.total(); same := now == asked; asked = now; return same })
 		}
@@ -169,16 +169,16 @@ func TestNodedIsKilledUnderLoad(t *testing.T) {
 		}
 		p.coordinate(1)
 	}
-	w.beyond(20)
-	up := p.state2().UptimeMs
+	w.waitForRounds(20)
+	up := p.fetchStatus().UptimeMs
 	p.upgrade()
 	must(t, p.cmd.Process.Signal(syscall.SIGHUP))
 	waitFor(t, "noded is another, and coordinates", func() bool {
-		return p.state2().UptimeMs < up && p.tryCoordinate(1) == nil
+		return p.fetchStatus().UptimeMs < up && p.tryCoordinate(1) == nil
 	})
-	w.beyond(20)
+	w.waitForRounds(20)
 	w.end(kills)
-	p.sound()
+	p.checkVolume()
 	if err := m.Process.Signal(syscall.Signal(0)); err != nil {
 		t.Errorf("the machine: %v", err)
 	}
@@ -190,8 +190,8 @@ func TestNodedIsKilledUnderLoad(t *testing.T) {
 	}
 }
 
-// sound checks the volume.
-func (p *process) sound() {
+// checkVolume checks the volume's consistency.
+func (p *process) checkVolume() {
 	p.r.t.Helper()
 	res, err := p.api.Check(background, connect.NewRequest(&keeperpb.CheckRequest{Volume: "Volume1"}))
 	must(p.r.t, err)
@@ -200,14 +200,14 @@ func (p *process) sound() {
 	}
 }
 
-// TestNodedIsAway: when no noded comes back before the lease ends, the holder kills the
-// machines and closes the mounts; the next noded begins anew.
+// TestNodedIsAway checks that the holder kills the VMs and closes the mounts if no noded returns before the
+// lease expires, and that the next noded starts from scratch.
 func TestNodedIsAway(t *testing.T) {
 	p := newProcess(t)
 	p.r.leader.lease = 3000
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	path := p.attach(1)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
@@ -227,18 +227,18 @@ func TestNodedIsAway(t *testing.T) {
 	if string(got) != "survives" {
 		t.Fatalf("read %q", got)
 	}
-	p.sound()
+	p.checkVolume()
 }
 
-// TestNodedHangs: a noded that hangs for less than its lease costs its machines a stall;
-// when it hangs for longer the holder kills them, as they run elsewhere soon. When it
-// wakes, it has lost the lease and begins anew.
+// TestNodedHangs checks that a hang shorter than the lease only stalls the VMs, and that after a longer one
+// the holder kills them, because they will soon run elsewhere. The resumed noded has lost its lease and
+// starts from scratch.
 func TestNodedHangs(t *testing.T) {
 	p := newProcess(t)
 	p.r.leader.lease = 3000
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	path := p.attach(1)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
@@ -249,30 +249,29 @@ func TestNodedHangs(t *testing.T) {
 	must(t, p.cmd.Process.Signal(syscall.SIGCONT))
 	must(t, <-read)
 	must(t, m.Process.Signal(syscall.Signal(0)))
-	if s := p.state2().State; s != string(active) {
+	if s := p.fetchStatus().State; s != string(active) {
 		t.Fatalf("noded is %s", s)
 	}
 	must(t, p.cmd.Process.Signal(syscall.SIGSTOP))
 	killed(t, m)
 	must(t, p.cmd.Process.Signal(syscall.SIGCONT))
-	waitFor(t, "it has lost the lease", func() bool { return p.state2().State == string(fenced) })
+	waitFor(t, "it has lost the lease", func() bool { return p.fetchStatus().State == string(fenced) })
 	p.configure(p.r, 2)
 	path = p.attach(2)
 	got, err := os.ReadFile(filepath.Join(path, "x"))
 	if err != nil || string(got) != "survives" {
 		t.Fatalf("read %q, %v", got, err)
 	}
-	p.sound()
+	p.checkVolume()
 }
 
-// TestNodedAndHolderAreKilled: without the holder the mounts are gone; the next noded
-// kills the machines, clears the dead mount away and begins anew. A holder that dies
-// alone is replaced.
+// TestNodedAndHolderAreKilled checks that without the holder the next noded kills the VMs, removes the dead
+// mount and starts from scratch. A holder that dies alone is replaced.
 func TestNodedAndHolderAreKilled(t *testing.T) {
 	p := newProcess(t)
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.state2().State == string(active) })
+	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	path := p.attach(1)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
@@ -295,8 +294,7 @@ func TestNodedAndHolderAreKilled(t *testing.T) {
 	p.coordinate(1)
 	p.killHolder()
 	p.kill()
-	// Of a connection that has just been cut the kernel says ECONNABORTED to what was
-	// asked before, ENOTCONN to what comes after.
+	// On a just-aborted FUSE connection, pending requests get ECONNABORTED and later ones ENOTCONN.
 	if _, err := os.Stat(filepath.Join(path, "x")); !errors.Is(err, syscall.ENOTCONN) && !errors.Is(err, syscall.ECONNABORTED) {
 		t.Fatalf("the dead mount answers: %v", err)
 	}
@@ -319,9 +317,8 @@ func (p *process) killHolder() {
 	})
 }
 
-// TestDirectoryOutlivesNoded: what a machine has open in a directory that is a volume it
-// goes on with when noded is killed and another takes its place, which binds the
-// directory to the volume's place anew, once.
+// TestDirectoryOutlivesNoded checks that a VM's open files in a directory volume survive a restart of noded,
+// and that the new noded bind-mounts the directory exactly once.
 func TestDirectoryOutlivesNoded(t *testing.T) {
 	p := newProcess(t)
 	p.start()
@@ -330,7 +327,7 @@ func TestDirectoryOutlivesNoded(t *testing.T) {
 	must(t, directory.New(dir).Mark(background, "id1"))
 	attach := func() string {
 		t.Helper()
-		waitFor(t, "active", func() bool { return p.state2().State == string(active) })
+		waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 		res, err := p.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{Volume: "Shared", Directory: dir, Id: "id1", Epoch: 1}))
 		must(t, err)
 		return res.Msg.Path
@@ -356,7 +353,7 @@ func TestDirectoryOutlivesNoded(t *testing.T) {
 	got, err := os.ReadFile(filepath.Join(dir, "x"))
 	must(t, err)
 	if string(got) != "one two three" {
-		t.Fatalf("%q", got)
+		t.Fatalf("file written across restarts of noded = %q, want \"one two three\"", got)
 	}
 	_, err = p.api.Detach(background, connect.NewRequest(&keeperpb.DetachRequest{Volume: "Shared"}))
 	must(t, err)

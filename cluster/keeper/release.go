@@ -13,13 +13,13 @@ import (
 // release stops everything cleanly and gives the lease back. unsettled are the volumes to which writes of
 // this node may still be in progress, each with the reason; all other writes have ended.
 func (k *Keeper) release(ctx context.Context) (killed int, unsettled map[string]error, err error) {
-	defer k.alone()()
+	defer k.lockAllVolumes()()
 	n := k.o.Kill()
-	k.losing.Lock() // everything that a lost lease has triggered is done
-	defer k.losing.Unlock()
-	k.placing.Lock() // until the end, because there is still a lease
-	defer k.placing.Unlock()
-	errs := []error{k.dropAddresses()} // before the server there stops: clients then wait and get no errors
+	k.leaseLossMu.Lock() // waits until a lost lease has been handled completely
+	defer k.leaseLossMu.Unlock()
+	k.interfaceMu.Lock() // held to the end, because the lease is still valid
+	defer k.interfaceMu.Unlock()
+	errs := []error{k.dropAddresses()} // before the server behind an address stops, so that clients wait instead of getting errors
 	k.endFilesystems(endTimeout)
 	dropped := k.dropDisks("the lease was given back")
 	errs = append(errs, k.endVolumes(ctx))
@@ -37,7 +37,8 @@ func (k *Keeper) release(ctx context.Context) (killed int, unsettled map[string]
 	return n, unsettled, errors.Join(errs...)
 }
 
-// endVolumes closes all at once, because one whose LUN does not answer takes the whole time limit.
+// endVolumes closes all volumes concurrently, because a volume with an unresponsive LUN takes the whole
+// timeout.
 func (k *Keeper) endVolumes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*endTimeout)
 	defer cancel()
@@ -59,7 +60,7 @@ func (k *Keeper) endVolumes(ctx context.Context) error {
 	})
 }
 
-// eachOf runs a function for each element at the same time.
+// eachOf calls a function for all elements concurrently.
 func eachOf[T any](all []T, do func(T) error) error {
 	errs := make([]error, len(all))
 	var work sync.WaitGroup
@@ -92,8 +93,8 @@ func (k *Keeper) settle(ctx context.Context) map[string]error {
 	return unsettled
 }
 
-// settleOne is settle for one volume. id is the LUN on which the cluster has the volume, or empty. If this
-// node used another LUN by that name, the cluster no longer uses that LUN, and nothing has to end there.
+// settleOne settles one volume. id is the volume's current LUN in the cluster, or empty. If this node used a
+// different LUN under that name, the cluster no longer uses that LUN and nothing needs to be settled.
 func (k *Keeper) settleOne(ctx context.Context, name, id string) error {
 	k.mu.Lock()
 	a := k.unclean[name]
@@ -115,5 +116,5 @@ func (k *Keeper) settleOne(ctx context.Context, name, id string) error {
 
 // forget records that no command of this node can be in progress on a volume's LUN.
 func (k *Keeper) forget(name string) error {
-	return k.remember(func(c *config) { delete(c.LUNs, name) })
+	return k.updateConfig(func(c *config) { delete(c.LUNs, name) })
 }

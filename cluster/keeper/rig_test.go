@@ -34,7 +34,7 @@ func must(t *testing.T, err error) {
 
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	const limit = time.Minute // for a machine that is busy with other tests
+	const limit = time.Minute // long enough for a busy test host
 	for end := time.Now().Add(limit); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("did not come about in %v: %s", limit, what)
@@ -42,7 +42,7 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// reads fails unless a file has this text.
+// reads fails the test unless a file has this content.
 func reads(t *testing.T, path, want string) {
 	t.Helper()
 	got, err := os.ReadFile(path)
@@ -52,14 +52,14 @@ func reads(t *testing.T, path, want string) {
 	}
 }
 
-// leader answers for the lease, as clusterd would.
+// leader grants leases, as clusterd would.
 type leader struct {
 	mu      sync.Mutex
-	silent  map[uint64]bool // nodes that get no answer
+	silent  map[uint64]bool // nodes that get no response
 	refused map[uint64]bool
 	asked   map[uint64]int
 	lease   int64    // milliseconds
-	addrs   []string // that it names as its own
+	addrs   []string // addresses that the leader reports as its own
 }
 
 func (l *leader) Renew(ctx context.Context, r *connect.Request[keeperpb.RenewRequest]) (*connect.Response[keeperpb.RenewResponse], error) {
@@ -98,19 +98,19 @@ type rig struct {
 	leader *leader
 	peer   string // the leader's address
 	nodes  map[uint64]*testNode
-	url    string            // of a real LUN, where there is one
-	urls   map[uint64]string // the same, where each node has it elsewhere
+	url    string            // URL of a real LUN, if any
+	urls   map[uint64]string // URL by node, if the nodes reach the LUN differently
 	suffix string            // of initiator names
-	// services are those of the nodes, nil where they have none.
+	// services are the nodes' services, or nil.
 	services services
-	adjust   func(*Options) // of each keeper; nil: nothing
+	adjust   func(*Options) // changes the options of each keeper; may be nil
 }
 
 type testNode struct {
 	*Keeper
 	id   uint64
 	path string
-	// nexus is by which it reaches the volume in memory.
+	// nexus is the node's nexus to the in-memory volume.
 	nexus string
 
 	polled bool
@@ -195,11 +195,11 @@ func (r *rig) start(node, epoch uint64) *testNode {
 	n.api = keeperpbconnect.NewKeeperServiceClient(keeperpb.SocketClient(filepath.Join(o.RunDir, SocketName)), "http://noded")
 	r.nodes[node] = n
 	n.configure(r, epoch)
-	waitFor(r.t, "active", func() bool { return n.state2().State == string(active) })
+	waitFor(r.t, "active", func() bool { return n.fetchStatus().State == string(active) })
 	return n
 }
 
-// overMemory lets a node reach the LUN in memory by a nexus of its own.
+// overMemory gives a node its own nexus to the in-memory LUN.
 func (r *rig) overMemory(n *testNode, o *Options) {
 	o.OpenLUN = func(_ context.Context, _ *keeperpb.Lun, purpose string) (disk.LUN, error) {
 		name := n.nexusOf(purpose)
@@ -216,7 +216,7 @@ func (r *rig) overMemory(n *testNode, o *Options) {
 	}
 }
 
-// nexusOf is the nexus of a node for a purpose.
+// nexusOf returns the name of a node's nexus for a purpose.
 func (n *testNode) nexusOf(purpose string) string { return fmt.Sprintf("%d/%s/%p", n.id, purpose, n) }
 
 func (n *testNode) configure(r *rig, epoch uint64) {
@@ -229,7 +229,7 @@ func (n *testNode) configure(r *rig, epoch uint64) {
 	must(r.t, err)
 }
 
-func (n *testNode) state2() *keeperpb.StatusResponse {
+func (n *testNode) fetchStatus() *keeperpb.StatusResponse {
 	s, err := n.api.Status(background, connect.NewRequest(&keeperpb.StatusRequest{}))
 	if err != nil {
 		return &keeperpb.StatusResponse{}
@@ -249,7 +249,7 @@ func (n *testNode) onLUN(hook func(disk.Op) error) {
 	n.hook = hook
 }
 
-// at names the LUN.
+// at returns the rig's LUN.
 func (r *rig) at() *keeperpb.Lun {
 	if r.url != "" {
 		return &keeperpb.Lun{Url: r.url}
@@ -257,7 +257,7 @@ func (r *rig) at() *keeperpb.Lun {
 	return &keeperpb.Lun{Url: "memory:"}
 }
 
-// from names the LUN as a node has it.
+// from returns the LUN as a node reaches it.
 func (r *rig) from(n *testNode) *keeperpb.Lun {
 	if url := r.urls[n.id]; url != "" {
 		return &keeperpb.Lun{Url: url}
@@ -300,9 +300,8 @@ func (n *testNode) poll(r *rig) {
 	}
 }
 
-// pollOnce makes the kernel learn that files on a mount cannot be polled. Go's
-// runtime polls what it opens, and a process that serves the mount itself, as tests
-// do, could wait for its own answer.
+// pollOnce makes the kernel learn that files on a mount cannot be polled. Go's runtime polls every file that
+// it opens, so a test process that serves the mount itself could deadlock.
 func pollOnce(t *testing.T, dir string) {
 	t.Helper()
 	fd, err := unix.Open(filepath.Join(dir, ".go-fuse-epoll-hack"), unix.O_RDONLY|unix.O_CLOEXEC, 0)

@@ -135,7 +135,7 @@ func (s service) Relinquish(ctx context.Context, r *connect.Request[keeperpb.Rel
 	}
 	a.admin.Lock()
 	defer a.admin.Unlock()
-	if err := s.k.letGo(ctx, a, r.Msg.Epoch); err != nil {
+	if err := s.k.releaseCoordination(ctx, a, r.Msg.Epoch); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&keeperpb.RelinquishResponse{}), nil
@@ -185,8 +185,8 @@ func (s service) FenceKey(ctx context.Context, r *connect.Request[keeperpb.Fence
 	return connect.NewResponse(&keeperpb.FenceKeyResponse{Generation: gen}), nil
 }
 
-// evict tells the coordinator of a volume, if it is on this node, that a node is fenced at an epoch, or at
-// any epoch if that is 0.
+// evict tells the local coordinator of a volume, if any, that a node is fenced at an epoch, or at every epoch
+// if epoch is 0.
 func (k *Keeper) evict(volume string, node, epoch uint64) error {
 	a, err := k.volume(volume)
 	if err != nil {
@@ -290,7 +290,7 @@ func (a *attached) status() *keeperpb.VolumeStatus {
 	v.Coordinator, v.Size, v.Used, v.Free = true, cs.Usage.Size, cs.Usage.Used, cs.Usage.Free
 	for _, n := range slices.Sorted(maps.Keys(silence)) {
 		if at, holds := cs.Holders[n]; !holds || at != owedAt[n] {
-			continue // it was evicted or has connected again since the last measurement
+			continue // the node was evicted or has reconnected since the last measurement
 		}
 		v.Owing = append(v.Owing, &keeperpb.Owing{Node: uint64(n), Ms: silence[n].Milliseconds()})
 	}

@@ -13,20 +13,20 @@ import (
 	"quorate/resources/share"
 )
 
-// services are the services of the groups of resources on this node. noded only has to end them with its
-// lease.
+// services controls the services of the resource groups on this node. noded only has to stop them when its
+// lease ends.
 type services interface {
-	// Prepare makes the preparations for starting services.
+	// Prepare sets the node up for starting services.
 	Prepare() error
-	// Shut ends all services, and those that are started before Admit.
+	// Shut kills all services, including any that are started before the next Admit.
 	Shut() (int, error)
 	Admit() error
 	// Processes returns the number of processes.
 	Processes() int
 }
 
-// theServices returns the services of the node, or nil if it cannot have any.
-func (o Options) theServices() services {
+// findServices returns the node's service host, or nil if the node cannot run services.
+func (o Options) findServices() services {
 	h, err := hosted.Find(o.RunDir, "")
 	if err != nil {
 		o.Log.Info("this node cannot run services of groups", zap.Error(err))
@@ -35,7 +35,7 @@ func (o Options) theServices() services {
 	return h
 }
 
-// killer kills the machines and ends the services.
+// killer returns a function that kills the VMs and the services.
 func killer(machines func() int, s services, log *zap.Logger) func() int {
 	return func() int {
 		n := machines()
@@ -73,48 +73,47 @@ func (k *Keeper) admitServicesLocked() {
 	}
 }
 
-// tendServices ends services that were started without a lease, by a clusterd that hung. With a lease, it
-// allows services to run: a holder that was late may have ended them meanwhile.
-func (k *Keeper) tendServices() {
+// enforceServiceLease kills services that a hung clusterd started without a lease. With a lease it allows
+// services to run, because a delayed holder may have blocked them meanwhile.
+func (k *Keeper) enforceServiceLease() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch {
 	case k.o.services == nil:
 		return
 	case k.state == active:
-		if k.permit() == nil { // otherwise it has just expired, and they end
+		if k.permit() == nil { // otherwise the lease has just expired, and the services are about to be killed
 			k.admitServicesLocked()
 		}
 		return
 	}
 	n, err := k.o.services.Shut()
 	if n > 0 || err != nil {
-		k.log.Warn("ended services that were started without a lease", zap.Int("processes", n), zap.Error(err))
+		k.log.Warn("killed services that were started without a lease", zap.Int("processes", n), zap.Error(err))
 	}
 }
 
-// leftovers are the functions that end what resources leave on a node without a process: a type of
-// resources that does so has one here. They run before the disks below are removed.
+// leftovers returns the cleanup functions for resource types that leave state on a node without a process.
+// They run before the underlying disks are removed.
 func leftovers() []func(context.Context) error {
 	return []func(context.Context) error{share.Local().EndAll}
 }
 
-// leftoversLimit is how long all of them together may take.
+// leftoversLimit is the total timeout of the cleanup functions.
 const leftoversLimit = 2 * time.Second
 
-// endFilesystems ends the leftovers of groups, such as exports, and then removes their mounted
-// disks. It waits for a limited time, because the kernel may first need an answer of this very
-// process.
+// endFilesystems removes the leftovers of groups, such as exports, and then their mounted disks. It waits
+// only for limit, because the kernel may first need a response from this very process.
 func (k *Keeper) endFilesystems(limit time.Duration) {
-	within(limit, func() {
-		within(leftoversLimit, func() {
+	runWithTimeout(limit, func() {
+		runWithTimeout(leftoversLimit, func() {
 			ctx, cancel := context.WithTimeout(context.Background(), leftoversLimit)
 			defer cancel()
 			var all sync.WaitGroup
 			for _, end := range k.o.leftovers {
 				all.Go(func() {
 					if err := end(ctx); err != nil {
-						k.log.Warn("something of a group, such as an export, is still on this node", zap.Error(err))
+						k.log.Warn("a group resource, such as an export, could not be removed from this node", zap.Error(err))
 					}
 				})
 			}
@@ -126,8 +125,8 @@ func (k *Keeper) endFilesystems(limit time.Duration) {
 	})
 }
 
-// within runs a function that may hang, and waits for it for a limited time.
-func within(limit time.Duration, do func()) {
+// runWithTimeout runs a function that may hang, and waits at most limit for it.
+func runWithTimeout(limit time.Duration, do func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

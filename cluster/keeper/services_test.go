@@ -5,13 +5,13 @@ import (
 	"testing"
 )
 
-// cgroups notes what noded does with services.
+// cgroups is a fake service host that records noded's calls.
 type cgroups struct {
 	mu      sync.Mutex
 	there   bool
 	running int
 	shut    bool
-	stuck   bool // the kernel lets none go
+	stuck   bool // the processes cannot be killed
 }
 
 func (c *cgroups) Prepare() error {
@@ -45,7 +45,7 @@ func (c *cgroups) Processes() int {
 	return c.running
 }
 
-// start is what clusterd does, in time or late.
+// start starts a service, as clusterd would, with or without a lease.
 func (c *cgroups) start() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,8 +58,8 @@ func (c *cgroups) state() (there, shut bool, running int) {
 	return c.there, c.shut, c.running
 }
 
-// TestServicesEndWithTheLease: what is started without one ends too, and they run again by the
-// next.
+// TestServicesEndWithTheLease checks that services are killed when the lease ends or if started without one,
+// and can run again under the next lease.
 func TestServicesEndWithTheLease(t *testing.T) {
 	r := newRig(t)
 	c := &cgroups{}

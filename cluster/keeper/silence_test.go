@@ -9,12 +9,11 @@ import (
 	"quorate/disk"
 )
 
-// TestNodeThatOwesAnAnswerIsCounted: a node whose write hangs at the LUN cannot give back
-// the lease by which it writes; the coordinator's noded counts for how long, and no more
-// once it has answered.
-func TestNodeThatOwesAnAnswerIsCounted(t *testing.T) {
+// TestUnresponsiveNodeIsTimed checks that the coordinator's noded measures how long a node with a hung write
+// fails to return its file lease, and stops when the node responds.
+func TestUnresponsiveNodeIsTimed(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease = 30_000 // none is lost on a busy machine
+	r.leader.lease = 30_000 // long enough for a busy test host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)
@@ -22,7 +21,7 @@ func TestNodeThatOwesAnAnswerIsCounted(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(pb, "x"), []byte("of node 2"), 0o600))
 
 	owed := func() int64 {
-		for _, v := range a.state2().Volumes {
+		for _, v := range a.fetchStatus().Volumes {
 			if len(v.Owing) == 1 && v.Owing[0].Node == 2 {
 				return v.Owing[0].Ms
 			}

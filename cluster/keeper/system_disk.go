@@ -17,7 +17,8 @@ import (
 const (
 	// diskInterval is how often noded checks the file system of its state directory.
 	diskInterval = 2 * time.Second
-	// The file system is considered full with fewer free bytes than diskFullBelow, and then until it has diskFreeFrom.
+	// The file system is considered full below diskFullBelow free bytes, and stays so until diskFreeFrom
+	// bytes are free.
 	diskFullBelow, diskFreeFrom = 1 << 20, 4 << 20
 	// spareSuffix names the file that reserves space for the next version of the configuration file.
 	spareSuffix = ".spare"
@@ -25,8 +26,8 @@ const (
 	configPadding = 16 << 10
 )
 
-// watchSystemDisk keeps the fault of the system disk current, which each request for the lease reports. It has its own goroutine
-// because a broken disk may hang.
+// watchSystemDisk keeps the system disk's fault up to date; each lease request reports it. It has its own
+// goroutine because a broken disk may hang.
 func (k *Keeper) watchSystemDisk(ctx context.Context) {
 	for was := ""; ; {
 		fault := diskFault(k.o.StateDir, was != "")
@@ -82,7 +83,7 @@ func writeConfig(path string, text []byte) error {
 	switch {
 	case err == nil:
 		if spare, err := os.Stat(path + spareSuffix); err != nil || spare.Size() < int64(len(data)) {
-			_ = durable.Write(path+spareSuffix, padded(nil, len(data)), 0o600) // the next write tries again
+			_ = durable.Write(path+spareSuffix, padded(nil, len(data)), 0o600) // the next write retries
 		}
 	case errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT):
 		if writeToSpare(path, text) == nil {

@@ -19,12 +19,12 @@ import (
 
 const target = "iqn.2026-11.io.quorate:keeper"
 
-// newTarget is a rig whose LUN of 1 TiB is on a real iSCSI target.
+// newTarget returns a rig with a 1 TiB LUN on a real iSCSI target.
 func newTarget(t *testing.T) (*rig, tgttest.Target) {
 	t.Helper()
 	r := newRig(t)
 	if tgttest.LIO() {
-		r.leader.lease = 5000 // the target's machine can starve a short one
+		r.leader.lease = 5000 // the target's VM can starve a short lease
 	}
 	tg, portal := tgttest.Start(t, tgt.Options{
 		IQN:  target,
@@ -34,9 +34,8 @@ func newTarget(t *testing.T) (*rig, tgttest.Target) {
 	return r, tg
 }
 
-// TestTarget: a large LUN is formatted at once; two nodes use it over iSCSI; the
-// target restarts and forgets all keys under a writer; a node is fenced under its
-// writes and another takes the volume over.
+// TestTarget checks a real target: a large LUN is formatted quickly, two nodes use it over iSCSI, the target
+// restarts and forgets all keys during writes, and a writing node is fenced and replaced.
 func TestTarget(t *testing.T) {
 	r, tg := newTarget(t)
 	a, b := r.start(1, 1), r.start(2, 1)
@@ -67,10 +66,10 @@ func TestTarget(t *testing.T) {
 	must(t, f.Sync())
 	must(t, os.WriteFile(filepath.Join(pa, "y"), want, 0o600))
 
-	// Node 1, which coordinates, is lost to the leader; node 2 fences it and
-	// takes over, its own file open all the while.
+	// Node 1, the coordinator, loses contact with the leader. Node 2 fences it and takes over, keeping its
+	// own file open.
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "node 1 fenced", func() bool { return a.state2().State == string(fenced) })
+	waitFor(t, "node 1 fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 	begin = time.Now()
 	_, err = b.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x101, VictimNode: 1}))
 	must(t, err)
@@ -94,7 +93,7 @@ func TestTarget(t *testing.T) {
 	}
 }
 
-// TestQEMU lets QEMU's own tools write and check through the mounts.
+// TestQEMU writes and verifies data through the mounts with QEMU's own tools.
 func TestQEMU(t *testing.T) {
 	for _, tool := range []string{"qemu-img", "qemu-io"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -102,7 +101,7 @@ func TestQEMU(t *testing.T) {
 		}
 	}
 	r, _ := newTarget(t)
-	r.leader.lease = time.Minute.Milliseconds() // this much I/O can starve a short one on a small machine
+	r.leader.lease = time.Minute.Milliseconds() // this much I/O can starve a short lease on a small host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa := r.attach(a, 0x101, a, 1)
@@ -111,7 +110,7 @@ func TestQEMU(t *testing.T) {
 	run := func(argv ...string) string {
 		out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%v: %v\n%s", argv, err, out)
+			t.Fatalf("%v failed: %v\n%s", argv, err, out)
 		}
 		return string(out)
 	}
@@ -129,6 +128,6 @@ func TestQEMU(t *testing.T) {
 	run("qemu-io", "-f", "raw", "--cache=none", "-c", "write -P 7 5G 8M", "-c", "flush", img)
 	out := run("qemu-io", "-f", "raw", "--cache=none", "-c", "read -P 7 5G 8M", "-c", "read -P 0 6G 1M", filepath.Join(pa, "d.raw"))
 	if strings.Contains(out, "failed") {
-		t.Fatal(out)
+		t.Fatalf("qemu-io on the other node did not read the written pattern:\n%s", out)
 	}
 }

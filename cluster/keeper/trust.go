@@ -20,17 +20,17 @@ func (s service) Trust(_ context.Context, r *connect.Request[keeperpb.TrustReque
 	id, conf := k.id, k.conf
 	k.mu.Unlock()
 	if id == nil {
-		return connect.NewResponse(&keeperpb.TrustResponse{}), nil // noded reads them when it joins
+		return connect.NewResponse(&keeperpb.TrustResponse{}), nil // noded reads the certificates when it joins
 	}
 	members := trust.Members{Keys: r.Msg.Members, Next: r.Msg.NextNode}
 	if conf != nil && !conf.Members.Equal(members) {
-		if err := k.remember(func(c *config) { c.Members = members }); err != nil {
+		if err := k.updateConfig(func(c *config) { c.Members = members }); err != nil {
 			return nil, err
 		}
 		k.expelPeers()
 	}
 	k.mu.Lock()
-	k.told = k.o.Clock()
+	k.membersAt = k.o.Clock()
 	k.mu.Unlock()
 	changed, err := id.Reload()
 	if err != nil {
@@ -47,14 +47,14 @@ func (s service) Trust(_ context.Context, r *connect.Request[keeperpb.TrustReque
 // five seconds. While clusterd is stopped, nodes may be added that need a volume which is coordinated here.
 const membersLife = 30 * time.Second
 
-// admits refuses nodes that are not members: see trust.Members.
+// admits refuses nodes that are not members; see trust.Members.
 func (k *Keeper) admits(cert *x509.Certificate) error {
 	_, node, err := trust.PeerNode(cert)
 	if err != nil {
 		return err
 	}
 	k.mu.Lock()
-	conf, told := k.conf, k.told
+	conf, told := k.conf, k.membersAt
 	k.mu.Unlock()
 	if conf == nil {
 		return nil
@@ -78,8 +78,8 @@ func (k *Keeper) notePeer(conn net.Conn, cert *x509.Certificate) (remove func())
 	}
 }
 
-// expelPeers closes the connections of former members without waiting: the other side is notified, and may
-// not receive anything any more.
+// expelPeers closes the connections of former members in the background, because closing notifies the peer,
+// which may no longer be receiving.
 func (k *Keeper) expelPeers() {
 	k.mu.Lock()
 	peers := make(map[net.Conn]*x509.Certificate, len(k.peers))

@@ -15,7 +15,7 @@ import (
 	"quorate/csv/csvpb"
 )
 
-// TestRemovedNodeLosesItsConnections, and gets no other.
+// TestRemovedNodeLosesItsConnections checks that a removed node is disconnected and cannot reconnect.
 func TestRemovedNodeLosesItsConnections(t *testing.T) {
 	r := newRig(t)
 	a, removed := r.start(1, 1), r.identity(3)
@@ -36,7 +36,7 @@ func TestRemovedNodeLosesItsConnections(t *testing.T) {
 	})
 	_, err = a.api.Trust(background, connect.NewRequest(&keeperpb.TrustRequest{Members: map[uint64][]byte{1: nil, 2: nil}, NextNode: 4}))
 	must(t, err)
-	for range 2 { // the second is refused in its handshake, which the client hears when it reads
+	for range 2 { // the second connection is refused in the handshake, which the client sees on its first read
 		if _, err := conn.Read(make([]byte, 1)); err == nil || isTimeout(err) {
 			t.Fatalf("a node that was removed has a connection: %v", err)
 		}
@@ -51,9 +51,9 @@ func isTimeout(err error) bool {
 	return is && timeout.Timeout()
 }
 
-// TestNodedSaysWhatItTrusts also before it is configured: the cluster goes by that when it has
-// every node show another certificate.
-func TestNodedSaysWhatItTrusts(t *testing.T) {
+// TestNodedReportsItsTrustedCAs checks that noded reports its CAs even before it is configured. The cluster
+// relies on that when it rotates the certificates.
+func TestNodedReportsItsTrustedCAs(t *testing.T) {
 	auth, err := trust.NewAuthority("cluster1")
 	must(t, err)
 	r := &rig{t: t, base: t.TempDir(), auth: auth}
@@ -71,8 +71,9 @@ func TestNodedSaysWhatItTrusts(t *testing.T) {
 	}
 }
 
-// TestNodeThatNobodyKnowsGetsNoVolume: not while clusterd says who is a member.
-func TestNodeThatNobodyKnowsGetsNoVolume(t *testing.T) {
+// TestUnknownNodeGetsNoVolume checks that an unknown node is refused while clusterd keeps the member list
+// current.
+func TestUnknownNodeGetsNoVolume(t *testing.T) {
 	r := newRig(t)
 	cert, err := x509.ParseCertificate(r.identity(7).Shown())
 	if err != nil {
@@ -83,7 +84,7 @@ func TestNodeThatNobodyKnowsGetsNoVolume(t *testing.T) {
 	if err := k.admits(cert); err != nil {
 		t.Errorf("before clusterd has said anything: %v", err)
 	}
-	k.told = now
+	k.membersAt = now
 	if err := k.admits(cert); !errors.Is(err, trust.ErrUnknown) {
 		t.Errorf("while clusterd says who is a member: %v", err)
 	}

@@ -5,32 +5,33 @@ import (
 	"fmt"
 )
 
-// Each volume is attached and detached on its own: one whose LUN does not answer does not delay the others.
-// Whoever ends everything waits for no LUN: attempts in progress are cancelled.
+// Each volume is attached and detached independently, so an unresponsive LUN does not delay the others. An
+// operation on all volumes waits for no LUN: it cancels the attempts in progress.
 
-// alone waits until no volume is being attached or detached, and prevents that until done is called.
-func (k *Keeper) alone() (done func()) {
+// lockAllVolumes waits until no volume is being attached or detached, and blocks such operations until done
+// is called.
+func (k *Keeper) lockAllVolumes() (done func()) {
 	k.mu.Lock()
-	k.rush()
+	k.cancelAttach()
 	k.mu.Unlock()
 	k.attaching.Lock()
 	k.mu.Lock()
-	k.patience, k.rush = context.WithCancel(context.Background())
+	k.attachCtx, k.cancelAttach = context.WithCancel(context.Background())
 	k.mu.Unlock()
 	return k.attaching.Unlock
 }
 
-// turn lets the caller attach, detach or repair a volume. The returned context ends with ctx, and when
-// somebody waits in alone.
-func (k *Keeper) turn(ctx context.Context, volume string) (_ context.Context, done func(), err error) {
+// lockVolume locks a volume for attaching, detaching or repair. The returned context ends with ctx, or when a
+// caller waits in lockAllVolumes.
+func (k *Keeper) lockVolume(ctx context.Context, volume string) (_ context.Context, done func(), err error) {
 	k.attaching.RLock()
-	end, err := k.coming.take(ctx, volume)
+	end, err := k.volumeLocks.take(ctx, volume)
 	if err != nil {
 		k.attaching.RUnlock()
 		return nil, nil, fmt.Errorf("volume %q: %w", volume, err)
 	}
 	k.mu.Lock()
-	patience := k.patience
+	patience := k.attachCtx
 	k.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(patience, cancel)

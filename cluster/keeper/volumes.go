@@ -38,13 +38,13 @@ func (k *Keeper) volume(name string) (*attached, error) {
 	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("volume %q is not attached on this node: attach it first", name))
 }
 
-// attach opens the LUN, registers the key, starts the client and mounts.
+// attach opens the LUN, registers the key, starts the client and mounts the volume.
 func (k *Keeper) attach(ctx context.Context, m *keeperpb.AttachRequest) (string, error) {
 	if m.Volume == "" || strings.ContainsAny(m.Volume, "/\x00") || m.Volume[0] == '.' {
 		return "", invalid("volume: %q is not a valid name", m.Volume)
 	}
 	if m.Directory != "" {
-		return k.attachInOrder(ctx, m)
+		return k.attachDirectoryVolume(ctx, m)
 	}
 	if m.Lun == nil || m.Lun.Url == "" || m.Key == 0 || m.Coordinator == nil || m.Epoch == 0 {
 		return "", invalid("attach volume %q: lun, key, coordinator and epoch are required", m.Volume)
@@ -52,19 +52,19 @@ func (k *Keeper) attach(ctx context.Context, m *keeperpb.AttachRequest) (string,
 	if err := k.needLease(); err != nil {
 		return "", err
 	}
-	ctx, done, err := k.turn(ctx, m.Volume)
+	ctx, done, err := k.lockVolume(ctx, m.Volume)
 	if err != nil {
 		return "", err
 	}
 	defer done()
-	k.clear()
+	k.clearLostMounts()
 	if a, err := k.volume(m.Volume); err == nil {
 		if a.key != disk.Key(m.Key) {
 			return "", connect.NewError(connect.CodeFailedPrecondition,
 				fmt.Errorf("volume %q is attached with key %s, not %s: detach it first", m.Volume, a.key, disk.Key(m.Key)))
 		}
-		k.coordinator(a, coordinatorName(m.Coordinator), m.Epoch)
-		if err := k.keep(a, false); err != nil {
+		k.setCoordinator(a, coordinatorName(m.Coordinator), m.Epoch)
+		if err := k.giveToHolder(a, false); err != nil {
 			a.log.Warn("the next noded will not know the coordinator", zap.Error(err))
 		}
 		return a.path, nil
@@ -86,19 +86,19 @@ func (k *Keeper) attach(ctx context.Context, m *keeperpb.AttachRequest) (string,
 		a.gate.close()
 		_ = a.gate.Close()
 		a.abort()
-		a.gone()
+		a.removeMount()
 		return "", connect.NewError(connect.CodeFailedPrecondition, errors.New("the lease was lost meanwhile"))
 	}
 	k.log.Info("volume attached", zap.String("volume", a.name), zap.String("path", a.path), zap.Stringer("key", a.key))
 	return a.path, nil
 }
 
-// attachInOrder is attach for a volume that is a directory.
-func (k *Keeper) attachInOrder(ctx context.Context, m *keeperpb.AttachRequest) (string, error) {
+// attachDirectoryVolume implements attach for a volume that is a directory.
+func (k *Keeper) attachDirectoryVolume(ctx context.Context, m *keeperpb.AttachRequest) (string, error) {
 	if err := k.needLease(); err != nil {
 		return "", err
 	}
-	ctx, done, err := k.turn(ctx, m.Volume)
+	ctx, done, err := k.lockVolume(ctx, m.Volume)
 	if err != nil {
 		return "", err
 	}
@@ -110,8 +110,8 @@ func (k *Keeper) attachInOrder(ctx context.Context, m *keeperpb.AttachRequest) (
 	return k.attachDirectory(ctx, m, path)
 }
 
-// named is a volume that is not open yet.
-func (k *Keeper) named(m *keeperpb.AttachRequest) *attached {
+// newAttached returns the state of a volume that is not open yet.
+func (k *Keeper) newAttached(m *keeperpb.AttachRequest) *attached {
 	a := &attached{name: m.Volume, lun: m.Lun, initiator: m.Lun.InitiatorName, open: k.o.OpenLUN, path: m.Path, key: disk.Key(m.Key), typ: disk.Type(m.Type), plain: k.log, log: k.log.With(zap.String("volume", m.Volume))}
 	if a.initiator == "" {
 		a.initiator = k.o.InitiatorName
@@ -126,9 +126,9 @@ func (k *Keeper) named(m *keeperpb.AttachRequest) *attached {
 	return a
 }
 
-// open is attach without its checks, or continues where the previous noded stopped.
+// open implements attach without the checks, or adopts a volume from the previous noded.
 func (k *Keeper) open(ctx context.Context, m *keeperpb.AttachRequest, in *inherited) (*attached, error) {
-	a := k.named(m)
+	a := k.newAttached(m)
 	lun, err := k.o.OpenLUN(ctx, m.Lun, volumePurpose)
 	if err != nil {
 		return nil, fmt.Errorf("attach volume %q: %w", m.Volume, err)
@@ -143,33 +143,33 @@ func (k *Keeper) open(ctx context.Context, m *keeperpb.AttachRequest, in *inheri
 		return nil, err
 	}
 	if in != nil {
-		if err := over(ctx, lun, a.key); err != nil {
+		if err := settlePreviousWrites(ctx, lun, a.key); err != nil {
 			return nil, err
 		}
 	}
 	a.id = lun.Info().ID
-	if err := k.remember(func(c *config) { c.LUNs[a.name] = usedLUN{a.lun, a.key, a.id} }); err != nil {
+	if err := k.updateConfig(func(c *config) { c.LUNs[a.name] = usedLUN{a.lun, a.key, a.id} }); err != nil {
 		return nil, fmt.Errorf("attach volume %q: %w", m.Volume, err)
 	}
-	guard, err := k.guard(ctx, lun, a)
+	guard, err := k.register(ctx, lun, a)
 	if err != nil {
 		return nil, fmt.Errorf("attach volume %q: %w", m.Volume, err)
 	}
 	a.gate = newGate(guard, func(err error) {
-		k.work.Go(func() { k.lose(fmt.Sprintf("volume %q: %v", m.Volume, err)) })
+		k.work.Go(func() { k.loseLease(fmt.Sprintf("volume %q: %v", m.Volume, err)) })
 	})
 	if in != nil {
 		a.gate.inherit()
 	}
-	if err := k.show(a, m, in); err != nil {
+	if err := k.mountVolume(a, m, in); err != nil {
 		return nil, err
 	}
 	ok = true
 	return a, nil
 }
 
-// show creates a volume's client and its mount.
-func (k *Keeper) show(a *attached, m *keeperpb.AttachRequest, in *inherited) error {
+// mountVolume creates a volume's client and its mount.
+func (k *Keeper) mountVolume(a *attached, m *keeperpb.AttachRequest, in *inherited) error {
 	if in != nil {
 		a.hand = in.hand
 	} else {
@@ -177,7 +177,7 @@ func (k *Keeper) show(a *attached, m *keeperpb.AttachRequest, in *inherited) err
 		_, _ = rand.Read(inc[:]) // never fails
 		a.hand.Incarnation = binary.LittleEndian.Uint64(inc[:]) | 1
 	}
-	if err := k.noteOpen(a, in); err != nil {
+	if err := k.recordOpenFiles(a, in); err != nil {
 		return fmt.Errorf("attach volume %q: %w", m.Volume, err)
 	}
 	co := client.Options{
@@ -199,11 +199,11 @@ func (k *Keeper) show(a *attached, m *keeperpb.AttachRequest, in *inherited) err
 		return err
 	}
 	if in != nil {
-		k.coordinator(a, in.hand.Coordinator, in.hand.Epoch)
-		return k.keep(a, false)
+		k.setCoordinator(a, in.hand.Coordinator, in.hand.Epoch)
+		return k.giveToHolder(a, false)
 	}
-	if err := k.handed(a, m); err != nil {
-		a.log.Error("machines on this volume cannot outlive noded", zap.Error(err))
+	if err := k.registerWithHolder(a, m); err != nil {
+		a.log.Error("VMs on this volume will not survive a restart of noded", zap.Error(err))
 	}
 	return nil
 }
@@ -234,8 +234,8 @@ func readLabel(ctx context.Context, lun disk.LUN) (l volume.Label, err error) {
 	return l, err
 }
 
-// guard registers on the LUN.
-func (k *Keeper) guard(ctx context.Context, lun disk.LUN, a *attached) (*disk.Guard, error) {
+// register registers this node's key on the LUN, and returns the guard.
+func (k *Keeper) register(ctx context.Context, lun disk.LUN, a *attached) (*disk.Guard, error) {
 	g, err := k.newGuard(ctx, lun, a.lun.Url, a.key, a.typ)
 	if err == nil {
 		err = g.Admit(ctx, a.key)
@@ -243,7 +243,7 @@ func (k *Keeper) guard(ctx context.Context, lun disk.LUN, a *attached) (*disk.Gu
 	return g, err
 }
 
-// newGuard makes the gate of a LUN, which is still shut.
+// newGuard creates the guard of a LUN, which admits no I/O yet.
 func (k *Keeper) newGuard(ctx context.Context, lun disk.LUN, url string, key disk.Key, typ disk.Type) (*disk.Guard, error) {
 	var caps disk.Capabilities
 	ask := func() (err error) {
@@ -252,7 +252,7 @@ func (k *Keeper) newGuard(ctx context.Context, lun disk.LUN, url string, key dis
 	}
 	err := pastAttentions(ask)
 	if errors.Is(err, disk.ErrConflict) {
-		// If others hold a reservation, a target may answer this only to registered nodes.
+		// If another node holds a reservation, a target may report its capabilities only to registered nodes.
 		if err = reserve(ctx, lun, disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: key}); err == nil {
 			err = pastAttentions(ask)
 		}
@@ -263,10 +263,10 @@ func (k *Keeper) newGuard(ctx context.Context, lun disk.LUN, url string, key dis
 	return disk.NewGuard(lun, disk.GuardOptions{Type: typ, Permit: k.permit, Persist: caps.Persist, Paths: !overISCSI(url)})
 }
 
-// maxAttentions limits how many unit attentions may come before an answer.
+// maxAttentions limits how many consecutive unit attentions a command tolerates.
 const maxAttentions = 8
 
-// pastAttentions repeats a command as long as it is answered with a unit attention.
+// pastAttentions retries a command as long as it fails with a unit attention.
 func pastAttentions(ask func() error) (err error) {
 	for range maxAttentions {
 		var ua *disk.AttentionError
@@ -306,13 +306,13 @@ func (k *Keeper) format(ctx context.Context, m *keeperpb.FormatRequest) (volume.
 	return l, err
 }
 
-// detach ends the use of a volume.
+// detach detaches a volume.
 //
-// It waits for whoever opens or repairs a volume. When it returns that there is none of that name, no command
-// of this node is in progress on its LUN.
+// It waits for any open or repair of the volume in progress. If it reports that the volume is not attached,
+// no command of this node is in progress on its LUN.
 func (k *Keeper) detach(ctx context.Context, m *keeperpb.DetachRequest) error {
 	name := m.Volume
-	ctx, done, err := k.turn(ctx, name)
+	ctx, done, err := k.lockVolume(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -354,8 +354,8 @@ func (k *Keeper) detach(ctx context.Context, m *keeperpb.DetachRequest) error {
 	return k.forget(name)
 }
 
-// abandon ends the use of a volume whose LUN is gone, without sending any command to it. Commands that may
-// be in progress are settled before this node uses the LUN again.
+// abandon detaches a volume whose LUN is gone, without sending any command to the LUN. Commands that may be
+// in progress are settled before this node uses the LUN again.
 func (k *Keeper) abandon(name string) error {
 	a, err := k.volume(name)
 	if err != nil {
@@ -370,7 +370,7 @@ func (k *Keeper) abandon(name string) error {
 	a.gate.close()
 	_ = a.gate.Close()
 	a.abort()
-	a.gone()
+	a.removeMount()
 	k.log.Warn("volume detached without its LUN, which is gone", zap.String("volume", name))
 	return nil
 }
@@ -395,7 +395,7 @@ func (k *Keeper) fenceKey(ctx context.Context, m *keeperpb.FenceKeyRequest) (uin
 	a.admin.Lock()
 	defer a.admin.Unlock()
 	var proof disk.Proof
-	err = a.gate.quiet(ctx, func() error {
+	err = a.gate.quiesce(ctx, func() error {
 		if a.gate.Withdrawn() { // the node that fences must be registered; the gate stays shut
 			if err := reserve(ctx, a.gate.LUN(), disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: a.key}); err != nil {
 				return err

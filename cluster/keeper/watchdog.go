@@ -13,10 +13,10 @@ import (
 // Watchdog is a device that resets the node unless it is reset in time ("petted"). It runs from the moment
 // when it is opened.
 type Watchdog interface {
-	// SetTimeout sets after what time it resets the node, and restarts that time. It returns the time that
-	// the device has chosen, which is at least one second.
+	// SetTimeout sets the time after which the device resets the node, and restarts the timer. It returns the
+	// timeout that the device has chosen, which is at least one second.
 	SetTimeout(time.Duration) (time.Duration, error)
-	// Pet restarts the time.
+	// Pet restarts the timer.
 	Pet() error
 	// Disarm stops the watchdog permanently.
 	Disarm() error
@@ -25,21 +25,22 @@ type Watchdog interface {
 const (
 	// petsPerTimeout is how often the watchdog is petted within its timeout.
 	petsPerTimeout = 5
-	// endingLooks is how often noded checks, while it stops and within half the timeout, whether
-	// anything is left running.
-	endingLooks = 50
+	// shutdownChecks is how many times a stopping noded checks, within half the timeout, whether anything is
+	// still running.
+	shutdownChecks = 50
 	// watchdogRetry is the time between attempts to open an unavailable device.
 	watchdogRetry = 5 * time.Second
 )
 
-// guarded is noded's state of the watchdog.
-type guarded struct {
-	timeout time.Duration // 0: it is not running
-	fault   string        // why it is not running, or is no longer petted
+// watchdogState is the state of the watchdog as noded knows it.
+type watchdogState struct {
+	timeout time.Duration // 0 if the watchdog is not running
+	fault   string        // why the watchdog is not running, or is no longer petted
 }
 
-// watchdogTimeout is when the device should reset a node whose noded hangs: in whole seconds, as devices need
-// it, and before the last renewed lease ends. After that, other nodes take over.
+// watchdogTimeout returns the time after which the device should reset a node whose noded hangs. It is in
+// whole seconds, as devices require, and ends before the last renewed lease does, after which other nodes
+// take over.
 func watchdogTimeout(lease, heartbeat time.Duration) time.Duration {
 	return max((lease - 2*heartbeat).Truncate(time.Second), time.Second)
 }
@@ -66,7 +67,7 @@ func (k *Keeper) watchdog(ctx context.Context) {
 			k.pet(ctx, w)
 			return
 		}
-		k.guardedBy(guarded{fault: err.Error()})
+		k.setWatchdogState(watchdogState{fault: err.Error()})
 		select {
 		case <-ctx.Done():
 		case <-time.After(watchdogRetry):
@@ -74,17 +75,17 @@ func (k *Keeper) watchdog(ctx context.Context) {
 	}
 }
 
-// pet pets the watchdog until ctx ends, unless there is a danger. Then it disarms the device,
-// unless there still is one.
+// pet pets the watchdog until ctx ends, except while resetReason reports a danger. Afterwards it disarms the
+// device, unless the danger persists.
 func (k *Keeper) pet(ctx context.Context, w Watchdog) {
 	var wanted time.Duration
-	var is guarded
+	var is watchdogState
 	for ctx.Err() == nil {
 		k.mu.Lock()
 		want := watchdogTimeout(k.conf.lease(), k.conf.heartbeat())
 		k.mu.Unlock()
 		var err error
-		if is.fault = k.danger(); is.fault == "" {
+		if is.fault = k.resetReason(); is.fault == "" {
 			if want != wanted {
 				is.timeout, err = w.SetTimeout(want)
 				wanted = want
@@ -96,16 +97,16 @@ func (k *Keeper) pet(ctx context.Context, w Watchdog) {
 				is.fault, wanted = err.Error(), 0
 			}
 		}
-		k.guardedBy(is)
+		k.setWatchdogState(is)
 		select {
 		case <-ctx.Done():
 		case <-time.After(max(is.timeout, time.Second) / petsPerTimeout):
 		}
 	}
-	why := k.danger()
-	for left := endingLooks; why != "" && left > 0; left-- { // killed processes are still ending
-		time.Sleep(max(is.timeout, time.Second) / (2 * endingLooks))
-		why = k.danger()
+	why := k.resetReason()
+	for left := shutdownChecks; why != "" && left > 0; left-- { // killed processes are still exiting
+		time.Sleep(max(is.timeout, time.Second) / (2 * shutdownChecks))
+		why = k.resetReason()
 	}
 	if why != "" {
 		k.log.Error("noded stops without stopping the watchdog, which will reset the node", zap.String("reason", why))
@@ -116,23 +117,23 @@ func (k *Keeper) pet(ctx context.Context, w Watchdog) {
 	}
 }
 
-// danger returns why the node should be reset: it has no lease, so other nodes may have taken over,
-// but something of the cluster still runs here. Empty: there is no danger. Writes to volumes are
-// not a danger, because no gate lets them through without a lease. But whoever reads a group's disk
-// here, such as the kernel's NFS server, reads old data.
-func (k *Keeper) danger() string {
+// resetReason returns why the node should be reset, or "" if there is no danger. The danger is that the node
+// has no lease, so that other nodes may have taken over, while cluster workloads still run here. Writes to
+// volumes are safe, because no gate passes them without a lease. But a local reader of a group's disk, such
+// as the kernel's NFS server, would read stale data.
+func (k *Keeper) resetReason() string {
 	if k.permit() == nil {
 		return ""
 	}
 	if n := k.o.Machines(); n > 0 {
-		return fmt.Sprintf("%d machines cannot be ended although the node has no lease", n)
+		return fmt.Sprintf("%d VMs cannot be killed although the node has no lease", n)
 	}
 	k.mu.Lock()
 	s := k.o.services
 	k.mu.Unlock()
 	if s != nil {
 		if n := s.Processes(); n > 0 {
-			return fmt.Sprintf("%d processes of services cannot be ended although the node has no lease", n)
+			return fmt.Sprintf("%d service processes cannot be killed although the node has no lease", n)
 		}
 	}
 	if disks := k.o.disks(); len(disks) > 0 {
@@ -144,8 +145,8 @@ func (k *Keeper) danger() string {
 	return ""
 }
 
-// guardedBy stores the state of the watchdog, and logs it if it has changed.
-func (k *Keeper) guardedBy(is guarded) {
+// setWatchdogState stores the state of the watchdog, and logs a new fault.
+func (k *Keeper) setWatchdogState(is watchdogState) {
 	k.mu.Lock()
 	was := k.guarded
 	k.guarded = is
@@ -155,7 +156,7 @@ func (k *Keeper) guardedBy(is guarded) {
 	}
 }
 
-// watchdogStatus is the state of the watchdog, or nil if none is configured.
+// watchdogStatus returns the status of the watchdog, or nil if none is configured.
 func (k *Keeper) watchdogStatus() *keeperpb.WatchdogStatus {
 	if k.o.Watchdog == "" {
 		return nil

@@ -19,8 +19,8 @@ type watchdogDevice struct{ f *os.File }
 
 var _ Watchdog = watchdogDevice{}
 
-// openWatchdog opens a device. From then on it runs, even if it is closed or its process ends,
-// unless Disarm is called.
+// openWatchdog opens a watchdog device. From then on the timer runs until Disarm is called, even if the
+// device is closed or the process exits.
 func openWatchdog(path string) (Watchdog, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	switch {
@@ -46,8 +46,8 @@ func openWatchdog(path string) (Watchdog, error) {
 // it has the magic close (drivers/char/ipmi/ipmi_watchdog.c).
 const ipmiWatchdog = "IPMI"
 
-// unfitWatchdog returns why a device would not reset a node whose noded has ended or hangs,
-// according to what its driver reports (WDIOC_GETSUPPORT), or nil.
+// unfitWatchdog returns an error if, according to its driver (WDIOC_GETSUPPORT), a device would not reset a
+// node whose noded has exited or hangs.
 func unfitWatchdog(info *unix.WatchdogInfo, noWayOut bool) error {
 	driver := unix.ByteSliceToString(info.Identity[:])
 	switch {
@@ -59,8 +59,8 @@ func unfitWatchdog(info *unix.WatchdogInfo, noWayOut bool) error {
 	return nil
 }
 
-// noWayOut tells whether the device keeps running when it is closed. /dev/watchdog is the first of
-// the devices, with another number (Documentation/ABI/testing/sysfs-class-watchdog).
+// noWayOut reports whether the device keeps running when it is closed. /dev/watchdog is an alias of watchdog0
+// with a different device number (Documentation/ABI/testing/sysfs-class-watchdog).
 func (d watchdogDevice) noWayOut() bool {
 	const misc, watchdogMinor = 10, 130 // MISC_MAJOR and WATCHDOG_MINOR of the kernel
 	var st unix.Stat_t

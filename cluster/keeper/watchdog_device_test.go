@@ -9,17 +9,15 @@ import (
 	"quorate/test/lab/scsivm"
 )
 
-// TestOverAKernelsWatchdog: a kernel with softdog, in a machine that is reset where it is
-// not petted.
+// TestOverAKernelsWatchdog tests softdog in a VM, which is reset if the watchdog is not petted.
 func TestOverAKernelsWatchdog(t *testing.T) {
 	scsivm.Run(t, scsivm.Options{
 		Test: "TestInsideAWatchedMachine", Paths: 1, Size: 1 << 20, MemoryMiB: 512, Limit: 4 * time.Minute, Modules: []string{"softdog"},
 	})
 }
 
-// TestInsideAWatchedMachine: the machine lives while the device is petted, and when it was
-// disarmed. One that was closed otherwise, as by a noded that is replaced, runs on, and the
-// next can have it.
+// TestInsideAWatchedMachine checks that the VM survives while the device is petted and after it is disarmed.
+// A device that was merely closed, as when noded is replaced, keeps running and can be reopened.
 func TestInsideAWatchedMachine(t *testing.T) {
 	scsivm.Inside(t)
 	const device, timeout = "/dev/watchdog", 2 * time.Second
@@ -53,5 +51,5 @@ func TestInsideAWatchedMachine(t *testing.T) {
 	w = open()
 	must(t, w.Disarm())
 	runs("inactive")
-	time.Sleep(2 * timeout) // in which it would reset the machine
+	time.Sleep(2 * timeout) // an armed watchdog would reset the VM in this time
 }

@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// dog is a watchdog that notes that it would have reset the node.
+// dog is a fake watchdog that records whether it would have reset the node.
 type dog struct {
 	mu      sync.Mutex
-	least   time.Duration // the shortest timeout that it takes
+	least   time.Duration // the shortest timeout that it accepts
 	timeout time.Duration
 	petted  time.Time
 	pets    int
@@ -52,7 +52,7 @@ func (d *dog) Disarm() error {
 	return nil
 }
 
-// has looks at it as it is now.
+// has returns a condition on the watchdog's current state.
 func (d *dog) has(what func(*dog) bool) func() bool {
 	return func() bool {
 		d.mu.Lock()
@@ -65,15 +65,15 @@ func (d *dog) has(what func(*dog) bool) func() bool {
 func reset(d *dog) bool    { return d.bitten }
 func disarmed(d *dog) bool { return d.stopped }
 
-// burden is what a node has of the cluster's.
-type burden struct {
+// workloads counts the cluster's workloads on a node.
+type workloads struct {
 	machines, disks atomic.Int32
 	services        cgroups
 }
 
-// guardedNode is a node with a watchdog, and with what has says.
-func guardedNode(t *testing.T) (r *rig, n *testNode, d *dog, has *burden) {
-	r, d, has = newRig(t), &dog{}, &burden{}
+// guardedNode returns a node with a fake watchdog and adjustable workloads.
+func guardedNode(t *testing.T) (r *rig, n *testNode, d *dog, has *workloads) {
+	r, d, has = newRig(t), &dog{}, &workloads{}
 	r.services = &has.services
 	r.adjust = func(o *Options) {
 		o.Watchdog, o.OpenWatchdog = "/dev/watchdog", func(string) (Watchdog, error) { return d, nil }
@@ -82,22 +82,22 @@ func guardedNode(t *testing.T) (r *rig, n *testNode, d *dog, has *burden) {
 	}
 	n = r.start(1, 1)
 	waitFor(t, "the watchdog is running", d.has(func(d *dog) bool { return d.pets > 2 }))
-	if w := n.state2().Watchdog; w.GetDevice() != "/dev/watchdog" || w.TimeoutMs != 1000 || w.Fault != "" {
+	if w := n.fetchStatus().Watchdog; w.GetDevice() != "/dev/watchdog" || w.TimeoutMs != 1000 || w.Fault != "" {
 		t.Errorf("its status is %v", w)
 	}
 	return r, n, d, has
 }
 
-// TestWatchdogLetsAHarmlessNodeBe: with a lease machines may run; without one a node that
-// has nothing left is no danger; and noded that ends in good order stops the device.
-func TestWatchdogLetsAHarmlessNodeBe(t *testing.T) {
+// TestWatchdogSparesAHarmlessNode checks that a node is not reset while it has a lease or has no workloads,
+// and that a clean stop of noded disarms the device.
+func TestWatchdogSparesAHarmlessNode(t *testing.T) {
 	r, n, d, has := guardedNode(t)
 	has.machines.Store(2)
 	has.disks.Store(1)
 	has.services.start()
 	n.kills = func() { has.machines.Store(0); has.disks.Store(0) }
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "the lease is lost", func() bool { return n.state2().State == string(fenced) })
+	waitFor(t, "the lease is lost", func() bool { return n.fetchStatus().State == string(fenced) })
 	pets := 0
 	d.has(func(d *dog) bool { pets = d.pets; return true })()
 	waitFor(t, "it is petted on, past its timeout", d.has(func(d *dog) bool { return d.pets > pets+2*petsPerTimeout }))
@@ -107,19 +107,19 @@ func TestWatchdogLetsAHarmlessNodeBe(t *testing.T) {
 	}
 }
 
-// TestWatchdogResetsANodeWithWhatCannotBeEnded once its lease is over; and noded's end does not
-// save it.
-func TestWatchdogResetsANodeWithWhatCannotBeEnded(t *testing.T) {
-	for what, begin := range map[string]func(*burden){
-		"machine": func(l *burden) { l.machines.Store(1) },
-		"service": func(l *burden) { l.services.stuck = true; l.services.start() },
-		"disk":    func(l *burden) { l.disks.Store(1) },
+// TestWatchdogResetsANodeWithUnkillableWorkloads checks that such a node is reset once its lease has expired,
+// even if noded stops.
+func TestWatchdogResetsANodeWithUnkillableWorkloads(t *testing.T) {
+	for what, begin := range map[string]func(*workloads){
+		"machine": func(l *workloads) { l.machines.Store(1) },
+		"service": func(l *workloads) { l.services.stuck = true; l.services.start() },
+		"disk":    func(l *workloads) { l.disks.Store(1) },
 	} {
 		t.Run(what, func(t *testing.T) {
 			r, n, d, has := guardedNode(t)
 			begin(has)
 			r.leader.set(r.leader.silent, 1, true)
-			waitFor(t, "the status tells why", func() bool { return strings.Contains(n.state2().Watchdog.GetFault(), what) })
+			waitFor(t, "the status tells why", func() bool { return strings.Contains(n.fetchStatus().Watchdog.GetFault(), what) })
 			must(t, n.Stop(background))
 			waitFor(t, "the node is reset", d.has(reset))
 			if d.has(disarmed)() {
@@ -129,8 +129,9 @@ func TestWatchdogResetsANodeWithWhatCannotBeEnded(t *testing.T) {
 	}
 }
 
-// TestWatchdogIsStoppedWhenTheKilledHaveGone: noded ends a moment before they do.
-func TestWatchdogIsStoppedWhenTheKilledHaveGone(t *testing.T) {
+// TestWatchdogIsDisarmedAfterKilledProcessesExit checks that a stopping noded waits for killed processes
+// before it disarms the device.
+func TestWatchdogIsDisarmedAfterKilledProcessesExit(t *testing.T) {
 	_, n, d, has := guardedNode(t)
 	has.machines.Store(1)
 	n.kills = func() { time.AfterFunc(100*time.Millisecond, func() { has.machines.Store(0) }) }
@@ -140,7 +141,8 @@ func TestWatchdogIsStoppedWhenTheKilledHaveGone(t *testing.T) {
 	}
 }
 
-// TestWatchdogResetsANodeWhoseNodedHangs, be it in a lock that is never given back.
+// TestWatchdogResetsANodeWhoseNodedHangs checks that the node is reset if noded hangs, even on a lock that is
+// never released.
 func TestWatchdogResetsANodeWhoseNodedHangs(t *testing.T) {
 	_, n, d, _ := guardedNode(t)
 	n.Keeper.mu.Lock()
@@ -148,14 +150,14 @@ func TestWatchdogResetsANodeWhoseNodedHangs(t *testing.T) {
 	waitFor(t, "the node is reset", d.has(reset))
 }
 
-// TestWatchdogBitesBeforeOthersTakeOver: a node whose noded hangs right after it has renewed
-// its lease is reset before that is over.
+// TestWatchdogBitesBeforeOthersTakeOver checks that a node whose noded hangs right after a renewal is reset
+// before the lease expires.
 func TestWatchdogBitesBeforeOthersTakeOver(t *testing.T) {
 	for _, c := range []struct{ lease, beat, want time.Duration }{
 		{3 * time.Second, 250 * time.Millisecond, 2 * time.Second},       // normal
 		{1200 * time.Millisecond, 100 * time.Millisecond, time.Second},   // fast
 		{10 * time.Second, time.Second, 8 * time.Second},                 // wan
-		{600 * time.Millisecond, 50 * time.Millisecond, 1 * time.Second}, // a device knows no less
+		{600 * time.Millisecond, 50 * time.Millisecond, 1 * time.Second}, // devices support no shorter timeout
 	} {
 		if got := watchdogTimeout(c.lease, c.beat); got != c.want {
 			t.Errorf("a lease of %v: %v, want %v", c.lease, got, c.want)
@@ -163,8 +165,8 @@ func TestWatchdogBitesBeforeOthersTakeOver(t *testing.T) {
 	}
 }
 
-// TestWatchdogThatIsNoneIsRefused, with what to do about it.
-func TestWatchdogThatIsNoneIsRefused(t *testing.T) {
+// TestInvalidWatchdogIsRefused checks that a path that is not a watchdog is refused, with a remedy.
+func TestInvalidWatchdogIsRefused(t *testing.T) {
 	if _, err := openWatchdog(filepath.Join(t.TempDir(), "none")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a device that is not there: %v", err)
 	}

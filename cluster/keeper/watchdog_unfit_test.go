@@ -7,15 +7,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestWatchdogThatWouldNotResetIsRefused: one that stops when noded is killed, or only raises an
-// alarm. The flags are those of the kernel's drivers.
+// TestWatchdogThatWouldNotResetIsRefused checks that a watchdog that stops when noded is killed, or only
+// raises an alarm, is refused. The flags are those of the kernel's drivers.
 func TestWatchdogThatWouldNotResetIsRefused(t *testing.T) {
 	const usual = unix.WDIOF_SETTIMEOUT | unix.WDIOF_KEEPALIVEPING
 	for _, c := range []struct {
 		driver   string
 		options  uint32
 		noWayOut bool
-		want     string // empty: it is taken
+		want     string // empty if the device is accepted
 	}{
 		{"iTCO_wdt", usual | unix.WDIOF_MAGICCLOSE, false, ""},
 		{"Software Watchdog", usual | unix.WDIOF_MAGICCLOSE, true, ""},

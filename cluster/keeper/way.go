@@ -13,19 +13,20 @@ import (
 	"quorate/disk"
 )
 
-// When a node has lost its path to a volume's LUN, another node must end the commands that this node has in
-// progress there. This file has both sides, and the way back.
+// When a node has lost its path to a volume's LUN, another node must end that node's commands in progress.
+// This file implements both sides, and the return to direct access.
 //
-// With Quorate's own iSCSI and one portal, the other node takes over the session. The kernel's session
-// cannot be taken over, and with several portals there may be one at a portal that no node reaches.
-// Instead this node shuts its gate and its key is removed, in the same steps as in a
-// fence. The coordinator that does its I/O lets it back, or the cluster does by making it the
-// coordinator when the last one can no longer write. It then registers the same key again, because
-// that is the key that the cluster removes when the node fails.
+// With Quorate's own iSCSI initiator and one portal, the other node takes over the session. A kernel session
+// cannot be taken over, and with several portals a session may exist at a portal that no node reaches. In
+// those cases the node shuts its gate and its key is removed, with the same steps as in a fence. It is
+// readmitted either by the coordinator that does its I/O, or by the cluster making it the coordinator once
+// the previous one can no longer write. It then registers the same key again, because that is the key that
+// the cluster removes if the node fails.
 
 func overISCSI(url string) bool { return strings.HasPrefix(url, "iscsi://") }
 
-// byKey tells whether this node's path to the LUN is ended by the removal of its key.
+// byKey reports whether this node's access to the LUN is ended by removing its key rather than by taking over
+// its session.
 func (a *attached) byKey() bool { return !overISCSI(a.lun.Url) || disk.HasPaths(a.gate.LUN()) }
 
 // session describes how another node can end this node's path to the LUN. It contains no passwords:
@@ -33,16 +34,16 @@ func (a *attached) byKey() bool { return !overISCSI(a.lun.Url) || disk.HasPaths(
 func (a *attached) session() []byte {
 	url := a.lun.Url
 	if overISCSI(url) && a.byKey() {
-		url = "paths:" + url // nodes of every version remove the key if it does not begin with iscsi://
+		url = "paths:" + url // nodes of every version remove the key if the URL does not begin with iscsi://
 	}
 	b, err := proto.Marshal(&keeperpb.Session{Url: url, InitiatorName: a.initiator, Key: uint64(a.key)})
 	if err != nil {
-		panic(fmt.Sprintf("encode a name: %v", err)) // two strings, checked when they were received
+		panic(fmt.Sprintf("encode a name: %v", err)) // two strings, validated when they were received
 	}
 	return b
 }
 
-// supplant ends another node's path to the LUN, and what it sent.
+// supplant ends another node's access to the LUN, and its commands in progress.
 func (a *attached) supplant(ctx context.Context, session []byte) error {
 	var other keeperpb.Session
 	if err := proto.Unmarshal(session, &other); err != nil {
@@ -57,8 +58,8 @@ func (a *attached) supplant(ctx context.Context, session []byte) error {
 	return a.reset(ctx)
 }
 
-// removeKey prevents further writes of a node that has shut its gate, including what its kernel may
-// still send. When it returns, everything that was sent has ended.
+// removeKey prevents further writes by a node that has shut its gate, including any that its kernel may still
+// send. When it returns, all of that node's commands have ended.
 func (a *attached) removeKey(ctx context.Context, victim disk.Key) error {
 	switch victim {
 	case 0:
@@ -66,16 +67,16 @@ func (a *attached) removeKey(ctx context.Context, victim disk.Key) error {
 	case a.key:
 		return fmt.Errorf("volume %q: the key is this node's own", a.name)
 	}
-	return a.gate.quiet(ctx, func() error {
+	return a.gate.quiesce(ctx, func() error {
 		_, err := disk.Fence(ctx, a.gate.LUN(), disk.FenceRequest{Own: a.key, Victim: victim, Type: a.typ})
 		return err
 	})
 }
 
-// takeOver logs in to the target in another node's name, which ends that node's session there
-// (session reinstatement, RFC 7143 6.3.5). The target no longer reads what the node has sent. What
-// the target has already begun must be ended by a reset. It uses the portal of the other node,
-// because a session belongs to a portal group of its target.
+// takeOver logs in to the target with another node's name, which ends that node's session (session
+// reinstatement, RFC 7143 6.3.5). The target then ignores that node's queued commands; those already started
+// must be ended by a reset. takeOver uses the other node's portal, because a session belongs to one portal
+// group of the target.
 func (a *attached) takeOver(ctx context.Context, other *keeperpb.Session) error {
 	if other.InitiatorName == a.initiator {
 		return fmt.Errorf("volume %q: the session is this node's own", a.name)
@@ -92,7 +93,7 @@ func (a *attached) takeOver(ctx context.Context, other *keeperpb.Session) error 
 	return lun.Close()
 }
 
-// clientGate is the gate for the volume's client, or nil if its session can be taken over.
+// clientGate returns the gate for the volume's client, or nil if its session can be taken over.
 func (a *attached) clientGate() client.Gate {
 	if !a.byKey() {
 		return nil
@@ -102,7 +103,7 @@ func (a *attached) clientGate() client.Gate {
 
 type withdrawing struct{ a *attached }
 
-// Withdraw shuts the gate, unless this node coordinates: then nobody else could do its I/O.
+// Withdraw shuts the gate, unless this node is the coordinator, in which case no other node could do its I/O.
 func (w withdrawing) Withdraw() error {
 	w.a.mu.Lock()
 	defer w.a.mu.Unlock()
@@ -117,9 +118,9 @@ func (w withdrawing) Withdrawn() bool                  { return w.a.gate.Withdra
 func (w withdrawing) Lingers() bool                    { return w.a.gate.lingers() }
 func (w withdrawing) Return(ctx context.Context) error { return w.a.gate.Return(ctx) }
 
-// takeBack opens the gate of a node that is to coordinate the volume: the previous coordinator,
-// which had removed its key, can no longer write. taken is called when the node coordinates, or has
-// failed to.
+// takeBack reopens the gate of a node that is about to coordinate the volume. The previous coordinator, which
+// removed this node's key, can no longer write. Call taken when the coordinator has started or failed to
+// start.
 func (a *attached) takeBack(ctx context.Context) error {
 	a.mu.Lock()
 	a.taking = true

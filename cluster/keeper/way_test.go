@@ -14,7 +14,7 @@ import (
 	"quorate/disk"
 )
 
-// keys are those on the LUN.
+// keys returns the reservations on the LUN.
 func (r *rig) keys() disk.Reservations {
 	r.t.Helper()
 	res, err := r.lun.Nexus("look").Reservations(background)
@@ -25,13 +25,13 @@ func (r *rig) keys() disk.Reservations {
 }
 
 func (n *testNode) shared() *keeperpb.VolumeStatus {
-	for _, v := range n.state2().Volumes {
+	for _, v := range n.fetchStatus().Volumes {
 		return v
 	}
 	return &keeperpb.VolumeStatus{}
 }
 
-// cut takes a node's path to the LUN away, or gives it back.
+// cut removes or restores a node's path to the LUN.
 func (n *testNode) cut(cut bool) {
 	n.onLUN(func(disk.Op) error {
 		if cut {
@@ -60,12 +60,12 @@ func shows(t *testing.T, path string, want byte) {
 	}
 }
 
-// TestRedirectedByItsKey: where a session cannot be taken over, the key of a node that has
-// lost its path is removed, which is no fence to it: it goes on through the coordinator,
-// and writes itself again when that has let it back, with the key by which it can be fenced.
+// TestRedirectedByItsKey checks the case in which a session cannot be taken over. The key of a node without a
+// path is removed, but the node is not fenced: it continues through the coordinator, and after readmission
+// writes directly with the same key.
 func TestRedirectedByItsKey(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease = 5000 // it is not to end because the machine is busy
+	r.leader.lease = 5000 // long enough for a busy test host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)
@@ -92,14 +92,14 @@ func TestRedirectedByItsKey(t *testing.T) {
 	b.kills = func() {}
 	_, err := a.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x102, VictimNode: 2}))
 	must(t, err)
-	waitFor(t, "fenced", func() bool { return b.state2().State == string(fenced) })
+	waitFor(t, "fenced", func() bool { return b.fetchStatus().State == string(fenced) })
 }
 
-// TestLateWriteOfARedirectedNode: what the kernel of a node held back while it had no path
-// does not land when it has one, over what was written since.
+// TestLateWriteOfARedirectedNode checks that a write that a node's kernel queued without a path does not
+// overwrite newer data when the path returns.
 func TestLateWriteOfARedirectedNode(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease = 5000 // it is not to end because the machine is busy
+	r.leader.lease = 5000 // long enough for a busy test host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)
@@ -134,11 +134,11 @@ func TestLateWriteOfARedirectedNode(t *testing.T) {
 	shows(t, filepath.Join(pa, "x"), 'c')
 }
 
-// TestCoordinatorWithoutAPathLeavesItsKey: a node that coordinates and loses its path hands
-// over; the next one removes its key first, and then does its I/O.
+// TestCoordinatorWithoutAPathLeavesItsKey checks that a coordinator that loses its path hands over, and that
+// the next coordinator removes its key before doing its I/O.
 func TestCoordinatorWithoutAPathLeavesItsKey(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease = 5000 // it is not to end because the machine is busy
+	r.leader.lease = 5000 // long enough for a busy test host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)
@@ -154,7 +154,7 @@ func TestCoordinatorWithoutAPathLeavesItsKey(t *testing.T) {
 	if len(session) == 0 {
 		t.Fatal("it does not say what it may have under way")
 	}
-	a.cut(false) // before anybody has removed the key: it must wait all the same
+	a.cut(false) // the key is not removed yet, but the node must wait anyway
 	_, err = b.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: 2, Supplant: session}))
 	must(t, err)
 	if r.keys().Has(0x101) {
@@ -166,12 +166,12 @@ func TestCoordinatorWithoutAPathLeavesItsKey(t *testing.T) {
 	shows(t, filepath.Join(pb, "x"), 'b')
 	waitFor(t, "direct", func() bool { return a.shared().State == csv.Direct.String() && r.keys().Has(0x101) })
 
-	// The other way round: the one that does its I/O is lost, and it is made coordinator.
+	// The reverse case: the node that does a's I/O is lost, and a becomes the coordinator.
 	a.cut(true)
 	put(t, x, 'c')
 	waitFor(t, "redirected", func() bool { return a.shared().State == csv.Redirected.String() })
 	r.leader.set(r.leader.silent, 2, true)
-	waitFor(t, "node 2 fenced", func() bool { return b.state2().State == string(fenced) })
+	waitFor(t, "node 2 fenced", func() bool { return b.fetchStatus().State == string(fenced) })
 	a.cut(false)
 	_, err = a.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x102, VictimNode: 2}))
 	must(t, err)

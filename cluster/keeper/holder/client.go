@@ -12,18 +12,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Client is noded's connection to the holder. While it exists, the holder leaves the end of the lease
-// to noded, unless noded hangs at that time.
+// Client is noded's connection to the holder. While it is connected, the holder leaves handling the end of
+// the lease to noded, unless noded hangs at that time.
 type Client struct {
-	mu     sync.Mutex // held for each request with its answer
+	mu     sync.Mutex // held for each request and its response
 	conn   *net.UnixConn
 	holder *os.Process
 }
 
-// answerLimit limits one request: the holder never waits for anything. A holder that has not answered by
-// then hangs and is killed. Otherwise it could continue after its noded has changed to another holder,
-// find that the lease it knows is over and that it has no noded, and kill the machines.
-const answerLimit = 5 * time.Second
+// requestTimeout limits one request; the holder never blocks. A holder that has not responded by then is
+// hung, and is killed. Otherwise it could resume after its noded has switched to another holder, see an
+// expired lease and no noded, and kill the VMs.
+const requestTimeout = 5 * time.Second
 
 // Dial connects to the holder of a run directory.
 func Dial(dir string) (*Client, error) {
@@ -31,15 +31,15 @@ func Dial(dir string) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the holder: %w", err)
 	}
-	p, err := process(c)
+	p, err := peerProcess(c)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("the holder: %w", err), c.Close())
 	}
 	return &Client{conn: c, holder: p}, nil
 }
 
-// process returns who listens at the other end.
-func process(c *net.UnixConn) (*os.Process, error) {
+// peerProcess returns the process at the other end of a connection.
+func peerProcess(c *net.UnixConn) (*os.Process, error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return nil, err
@@ -52,10 +52,10 @@ func process(c *net.UnixConn) (*os.Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	return os.FindProcess(int(cred.Pid)) // by a descriptor, so that it is never another process that gets the number later
+	return os.FindProcess(int(cred.Pid)) // uses a pidfd, so a reused PID never refers to another process
 }
 
-// PID is the holder's process ID.
+// PID returns the holder's process ID.
 func (c *Client) PID() int { return c.holder.Pid }
 
 // dialPause is the time between attempts to connect to a holder that is starting.
@@ -79,10 +79,10 @@ func Await(ctx context.Context, dir string) (*Client, error) {
 	}
 }
 
-func (c *Client) ask(m message, f *os.File) (message, *os.File, error) {
+func (c *Client) roundTrip(m message, f *os.File) (message, *os.File, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_ = c.conn.SetDeadline(time.Now().Add(answerLimit))
+	_ = c.conn.SetDeadline(time.Now().Add(requestTimeout))
 	err := send(c.conn, m, f)
 	var a message
 	var out *os.File
@@ -104,38 +104,38 @@ func (c *Client) ask(m message, f *os.File) (message, *os.File, error) {
 // Put stores a mount and replaces one of the same name. If Dev is nil, only the state of that mount
 // changes.
 func (c *Client) Put(m Mount) error {
-	_, _, err := c.ask(message{Op: opPut, Name: m.Name, Init: m.Init, Meta: m.Meta}, m.Dev)
+	_, _, err := c.roundTrip(message{Op: opPut, Name: m.Name, Init: m.Init, Meta: m.Meta}, m.Dev)
 	return err
 }
 
-// Drop removes a mount; it is no error if there is none of that name.
+// Drop removes a mount. An unknown name is not an error.
 func (c *Client) Drop(name string) error {
-	_, _, err := c.ask(message{Op: opDrop, Name: name}, nil)
+	_, _, err := c.roundTrip(message{Op: opDrop, Name: name}, nil)
 	return err
 }
 
-// List returns the names of the mounts, and when the lease ends, on the node's clock.
+// List returns the names of the mounts, and the lease's expiry time on the node's clock.
 func (c *Client) List() (names []string, until time.Duration, err error) {
-	a, _, err := c.ask(message{Op: opList}, nil)
+	a, _, err := c.roundTrip(message{Op: opList}, nil)
 	return a.Names, a.Until, err
 }
 
 // Get returns a mount, which the holder also keeps.
 func (c *Client) Get(name string) (Mount, error) {
-	a, f, err := c.ask(message{Op: opGet, Name: name}, nil)
+	a, f, err := c.roundTrip(message{Op: opGet, Name: name}, nil)
 	if err == nil && f == nil {
 		err = errors.New("holder: received a mount without its file descriptor")
 	}
 	return Mount{Name: name, Dev: f, Init: a.Init, Meta: a.Meta}, err
 }
 
-// Lease reports when the lease ends.
+// Lease tells the holder when the lease expires.
 func (c *Client) Lease(until time.Duration) error {
-	_, _, err := c.ask(message{Op: opLease, Until: until}, nil)
+	_, _, err := c.roundTrip(message{Op: opLease, Until: until}, nil)
 	return err
 }
 
-// Close disconnects from the holder, which continues with what it keeps.
+// Close disconnects from the holder, which keeps its mounts.
 func (c *Client) Close() error {
 	_ = c.holder.Release()
 	return c.conn.Close()

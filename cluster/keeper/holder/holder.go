@@ -17,12 +17,12 @@ import (
 type Options struct {
 	// RunDir is noded's run directory.
 	RunDir string
-	// Clock is noded's clock: the time since a fixed instant, which also counts during suspend.
+	// Clock is noded's clock: the time since a fixed instant, including time in suspend.
 	Clock func() time.Duration
-	// Kill kills the node's machines and returns how many there were.
+	// Kill kills the node's VMs and returns their number.
 	Kill func() int
-	// Lapse is called when the lease is over although a noded is connected, earlier than Kill. It ends
-	// what does not use noded's disks, and so continues while noded hangs. Nil: there is nothing to end.
+	// Lapse, if not nil, is called before Kill when the lease has expired although a noded is connected. It
+	// stops the workloads that do not use noded's disks and would keep running while noded hangs.
 	Lapse func()
 	Log   *zap.Logger
 }
@@ -35,15 +35,15 @@ func (o Options) Validate() error {
 	return nil
 }
 
-// hangLimit is how long a connected noded may be without a message after the end of the lease until it
-// counts as hanging. The time starts when the holder notices: a holder that hung itself first reads
-// the messages that it got.
+// hangLimit is how long a connected noded may be silent after the lease has expired before it is considered
+// hung. The time starts when the holder notices the expiry, so a holder that was hung itself first reads its
+// pending messages.
 const hangLimit = 250 * time.Millisecond
 
-// lapseLimit is the same for Lapse.
+// lapseLimit is the corresponding delay before Lapse is called.
 const lapseLimit = 25 * time.Millisecond
 
-// idleLimit is how long a holder that keeps nothing waits for a noded.
+// idleLimit is how long an empty holder waits for a noded.
 const idleLimit = 10 * time.Second
 
 // holder is a running holder.
@@ -55,17 +55,17 @@ type holder struct {
 	// mu guards everything below.
 	mounts map[string]Mount
 	until  time.Duration // end of the lease
-	noded  int           // connections
+	noded  int           // number of noded connections
 	done   bool          // the lease was given back
-	idle   time.Duration // since when there is no connection
-	silent time.Duration // since when the lease is over although a noded is connected; otherwise 0
-	lapsed bool          // Lapse was called since then
+	idle   time.Duration // time since which no noded is connected
+	silent time.Duration // time since which the lease has been expired with a noded connected; otherwise 0
+	lapsed bool          // Lapse has been called for this expiry
 	over   bool
 	wake   chan struct{}
 }
 
-// Run keeps what it gets until ctx ends, until the lease has expired and there is no noded or it
-// hangs, or until there is nothing to keep.
+// Run stores the mounts that it is given. It returns when ctx ends, when the lease has expired and noded is
+// absent or hung, or when there is nothing left to keep.
 func Run(ctx context.Context, o Options) error {
 	if err := o.Validate(); err != nil {
 		return fmt.Errorf("holder: %w", err)
@@ -112,7 +112,7 @@ func listen(dir string) (*net.UnixListener, error) {
 	return l, os.Chmod(addr.Name, 0o600)
 }
 
-// watch returns when there is nothing left to do.
+// watch returns when the holder should exit.
 func (h *holder) watch(ctx context.Context) {
 	for {
 		left, act := h.due()
@@ -135,9 +135,8 @@ func (h *holder) watch(ctx context.Context) {
 	}
 }
 
-// due returns how long to wait: 0 means until something changes, a negative value means not at all. act
-// tells whether to kill the machines. After that, or if there is nothing to keep, the holder serves
-// nobody any more.
+// due returns how long to wait: 0 means until something changes, and a negative value means exit now. act
+// reports whether to kill the VMs. After that, or with nothing to keep, the holder accepts no more clients.
 func (h *holder) due() (left time.Duration, act bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -157,8 +156,8 @@ func (h *holder) due() (left time.Duration, act bool) {
 	return left, false
 }
 
-// hangsLocked applies while a noded is connected. When the lease is over, noded ends the machines and
-// reports it, unless it hangs.
+// hangsLocked implements due while a noded is connected. When the lease expires, noded itself kills the VMs
+// and reports that, unless it hangs.
 func (h *holder) hangsLocked(now time.Duration) (left time.Duration, act bool) {
 	switch {
 	case h.until == 0:
@@ -182,12 +181,12 @@ func (h *holder) hangsLocked(now time.Duration) (left time.Duration, act bool) {
 	return left, h.over
 }
 
-// expire does what noded would have done: the lease is over.
+// expire handles an expired lease as noded would have done.
 func (h *holder) expire() {
 	n := h.o.Kill()
-	h.log.Error("the lease has expired and noded is not running or hangs: killing the machines", zap.Int("machines", n))
+	h.log.Error("the lease has expired and noded is not running or hangs: killing the VMs", zap.Int("machines", n))
 	h.close()
-	h.o.Kill() // one that was being started meanwhile
+	h.o.Kill() // catches a VM that was being started meanwhile
 }
 
 // close closes the mounts.
@@ -207,7 +206,7 @@ func (h *holder) changedLocked() {
 	}
 }
 
-// serve answers one noded.
+// serve handles the requests of one noded.
 func (h *holder) serve(ctx context.Context, c *net.UnixConn) {
 	defer func() { _ = c.Close() }()
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
@@ -234,15 +233,15 @@ func (h *holder) serve(ctx context.Context, c *net.UnixConn) {
 		if err != nil {
 			return
 		}
-		answer, out := h.answer(m, f)
+		answer, out := h.handle(m, f)
 		if err := send(c, answer, out); err != nil {
 			return
 		}
 	}
 }
 
-// answer executes a message.
-func (h *holder) answer(m message, f *os.File) (message, *os.File) {
+// handle executes a request and returns the response.
+func (h *holder) handle(m message, f *os.File) (message, *os.File) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	old, have := h.mounts[m.Name]
@@ -275,7 +274,7 @@ func (h *holder) answer(m message, f *os.File) (message, *os.File) {
 	case m.Op == opLease:
 		h.until, h.done = m.Until, m.Until == 0
 		if h.o.Clock() < h.until {
-			h.silent = 0 // a renewal counts even if it has expired again when the holder next looks
+			h.silent = 0 // a renewal proves that noded is alive, even if it has expired by the next check
 		}
 		h.changedLocked()
 		return message{}, nil

@@ -21,7 +21,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// started is a holder with a clock that the test moves, and a count of its kills.
+// started runs a holder with a clock that the test controls, and a channel that counts its kills.
 func started(t *testing.T) (dir string, now *atomic.Int64, kills chan struct{}, ended chan error) {
 	t.Helper()
 	dir, now, kills, ended = t.TempDir(), &atomic.Int64{}, make(chan struct{}, 8), make(chan error, 1)
@@ -53,8 +53,8 @@ func connected(t *testing.T, dir string) *Client {
 	return c
 }
 
-// TestNextNodedGetsTheMounts: a noded that comes after one that is gone finds the same
-// descriptors, and what was said of them.
+// TestNextNodedGetsTheMounts checks that a new noded gets the descriptors and the state that its predecessor
+// stored.
 func TestNextNodedGetsTheMounts(t *testing.T) {
 	dir, _, kills, _ := started(t)
 	c := connected(t, dir)
@@ -62,7 +62,7 @@ func TestNextNodedGetsTheMounts(t *testing.T) {
 	must(t, err)
 	must(t, c.Lease(time.Hour))
 	must(t, c.Put(Mount{Name: "v", Dev: w, Init: []byte{1, 0, 2}, Meta: []byte("a")}))
-	must(t, c.Put(Mount{Name: "v", Init: []byte{1, 0, 2}, Meta: []byte("b")})) // more is known
+	must(t, c.Put(Mount{Name: "v", Init: []byte{1, 0, 2}, Meta: []byte("b")})) // updates only the state
 	must(t, w.Close())
 	must(t, c.Close())
 	c = connected(t, dir)
@@ -71,11 +71,11 @@ func TestNextNodedGetsTheMounts(t *testing.T) {
 	if len(names) != 1 || names[0] != "v" || until != time.Hour {
 		t.Fatalf("%v until %v", names, until)
 	}
-	for range 2 { // it goes on to keep it
+	for range 2 { // the holder keeps the mount after Get
 		m, err := c.Get("v")
 		must(t, err)
 		if string(m.Init) != "\x01\x00\x02" || string(m.Meta) != "b" {
-			t.Fatalf("%+v", m)
+			t.Fatalf("Get = %+v, want the Init and Meta of the last Put", m)
 		}
 		_, err = m.Dev.WriteString("x")
 		must(t, err)
@@ -85,7 +85,7 @@ func TestNextNodedGetsTheMounts(t *testing.T) {
 		t.Error("there is no w")
 	}
 	must(t, c.Drop("v"))
-	got, err := io.ReadAll(r) // ends: nobody has it open
+	got, err := io.ReadAll(r) // returns because the write end is closed everywhere
 	must(t, err)
 	if string(got) != "xx" {
 		t.Errorf("read %q", got)
@@ -97,8 +97,8 @@ func TestNextNodedGetsTheMounts(t *testing.T) {
 	}
 }
 
-// TestLeaseEndsWithoutNoded: when the lease has ended and no noded is there, the machines
-// are killed and the mounts closed; while one is there that has said so, that is its business.
+// TestLeaseEndsWithoutNoded checks that the holder kills the VMs and closes the mounts when the lease expires
+// without a noded, and leaves that to a connected noded that has reported the expiry.
 func TestLeaseEndsWithoutNoded(t *testing.T) {
 	dir, now, kills, ended := started(t)
 	c := connected(t, dir)
@@ -115,7 +115,7 @@ func TestLeaseEndsWithoutNoded(t *testing.T) {
 	err = <-ended
 	ended <- err
 	must(t, err)
-	if len(kills) != 2 { // and once more, for one that was being started
+	if len(kills) != 2 { // the second kill catches a VM that was being started
 		t.Errorf("%d kills", len(kills))
 	}
 	if _, err := io.ReadAll(r); err != nil {
@@ -127,8 +127,8 @@ func TestLeaseEndsWithoutNoded(t *testing.T) {
 	}
 }
 
-// TestLeaseEndsWhileNodedHangs: a noded that is there and has not said that the lease is
-// over, or goes on, when it is, hangs: its machines are no longer this node's to run.
+// TestLeaseEndsWhileNodedHangs checks that the holder kills the VMs if a connected noded reports neither a
+// renewal nor the end of an expired lease.
 func TestLeaseEndsWhileNodedHangs(t *testing.T) {
 	dir, now, kills, ended := started(t)
 	c := connected(t, dir)
@@ -136,7 +136,7 @@ func TestLeaseEndsWhileNodedHangs(t *testing.T) {
 	must(t, err)
 	must(t, c.Put(Mount{Name: "v", Dev: w}))
 	must(t, w.Close())
-	for i := range 10 { // it is renewed, if late
+	for i := range 10 { // late renewals
 		must(t, c.Lease(time.Duration(i+1)*time.Second))
 		now.Store(int64(i+1) * int64(time.Second))
 	}
@@ -145,7 +145,7 @@ func TestLeaseEndsWhileNodedHangs(t *testing.T) {
 		t.Fatalf("%d kills though the lease goes on", len(kills))
 	}
 	now.Store(int64(time.Minute))
-	for err == nil { // what it is told makes it look at the clock
+	for err == nil { // each message makes the holder check the clock
 		err = c.Lease(time.Minute)
 		now.Add(int64(hangLimit / 4))
 	}

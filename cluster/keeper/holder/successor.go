@@ -23,9 +23,9 @@ func (c *Client) Outdated() bool {
 	return false
 }
 
-// StartSuccessor starts a second holder by calling start, and connects to it. The present holder keeps what it
-// has and its connections, but no longer its socket: the caller must Kill it. After an error, it has its
-// socket again.
+// StartSuccessor starts a second holder by calling start, and connects to it. The current holder keeps its
+// mounts and connections but loses its socket, so the caller must Kill it. After an error it gets its socket
+// back.
 func StartSuccessor(ctx context.Context, dir string, start func() error) (*Client, error) {
 	path := socketPath(dir)
 	aside := path + ".previous"
@@ -45,8 +45,8 @@ func StartSuccessor(ctx context.Context, dir string, start func() error) (*Clien
 }
 
 // Kill kills the holder and disconnects. A holder that stopped by itself would remove its successor's socket,
-// and one that was only disconnected would kill the machines at the end of the lease that it knows.
+// and one that was only disconnected would kill the VMs when its last known lease expires.
 func (c *Client) Kill() {
-	_ = c.holder.Kill() // it fails only if the process has ended
+	_ = c.holder.Kill() // fails only if the process has already exited
 	_ = c.Close()
 }

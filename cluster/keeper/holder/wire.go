@@ -26,7 +26,7 @@ const (
 	opLease = "lease" // set when the lease ends
 )
 
-// message is a request or its answer. The socket preserves message boundaries.
+// message is a request or a response. The socket preserves message boundaries.
 type message struct {
 	Op    string        `json:"op,omitempty"`
 	Name  string        `json:"name,omitempty"`
@@ -37,12 +37,12 @@ type message struct {
 	Error string        `json:"error,omitempty"`
 }
 
-// Mount is what the holder keeps of one mount.
+// Mount is the holder's record of one mount.
 type Mount struct {
 	Name string
-	// Dev is the kernel's end.
+	// Dev is the mount's /dev/fuse descriptor.
 	Dev *os.File
-	// Init is the kernel's first message, Meta the state that the next noded needs.
+	// Init is the kernel's FUSE_INIT message. Meta is the state that the next noded needs.
 	Init, Meta []byte
 }
 

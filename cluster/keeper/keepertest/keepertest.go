@@ -1,6 +1,6 @@
-// Package keepertest has nodeds that tests bring along: each answers a part of its API.
+// Package keepertest provides fakes of noded, each of which implements a part of its API.
 //
-// It is used by tests alone.
+// It is used only by tests.
 package keepertest
 
 import (
@@ -13,21 +13,21 @@ import (
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 )
 
-// Silent is a noded that says nothing.
+// Silent is a fake noded that is unavailable.
 type Silent struct {
 	keeperpbconnect.KeeperServiceClient
 }
 
 // Status implements keeperpbconnect.KeeperServiceClient.
 func (Silent) Status(context.Context, *connect.Request[keeperpb.StatusRequest]) (*connect.Response[keeperpb.StatusResponse], error) {
-	return nil, connect.NewError(connect.CodeUnavailable, errors.New("nobody is there"))
+	return nil, connect.NewError(connect.CodeUnavailable, errors.New("noded is not running"))
 }
 
-// LUN has one LUN, and shows it as a file.
+// LUN is a fake noded that has one LUN, and exposes it as a file.
 type LUN struct {
 	Silent
 	File   string
-	Refuse error // an attach
+	Refuse error // returned by AttachDisk
 	Asked  *keeperpb.AttachDiskRequest
 	Disk   *keeperpb.DiskStatus
 	Forced bool

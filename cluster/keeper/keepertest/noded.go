@@ -24,17 +24,17 @@ const (
 	released = "released"
 )
 
-// Noded is a noded without root's rights: it keeps the node's epoch in memory, requests the lease
-// from the real nodes, and kills the machines when the lease ends. Its volumes are directories that
-// all nodes have at the volume's path already, because it mounts nothing. It has no LUNs, and holds no
-// addresses: such requests are answered as unimplemented.
+// Noded is a fake noded that needs no root privileges. It keeps the node's epoch in memory, requests the
+// lease from the real nodes, and kills the VMs when the lease ends. It mounts nothing, so its volumes must be
+// directories that already exist at the volume's path on all nodes. Requests for LUNs and addresses fail as
+// unimplemented.
 type Noded struct {
 	keeperpbconnect.UnimplementedKeeperServiceHandler
-	// Listen is where it would serve other nodes, host:port.
+	// Listen is the host:port that it reports for other nodes.
 	Listen string
 	// Renew asks the clusterd at an address for the lease.
 	Renew func(ctx context.Context, addr string, q *keeperpb.RenewRequest) (*keeperpb.RenewResponse, error)
-	// Kill kills the node's machines and returns how many there were.
+	// Kill kills the node's VMs and returns their number.
 	Kill func() int
 
 	mu sync.Mutex
@@ -48,21 +48,21 @@ type Noded struct {
 	volumes map[string]*keeperpb.VolumeStatus
 }
 
-// asks is how many requests for the lease fit into its duration, if they are not answered.
-const asks = 3
+// requestsPerLease is how many unanswered lease requests fit into one lease.
+const requestsPerLease = 3
 
-// idle is how often a Noded without a configuration looks for one.
+// idle is how often an unconfigured Noded checks for a configuration.
 const idle = 10 * time.Millisecond
 
-// Run requests the lease, and fences the node when that has ended, until ctx ends. Then the machines
-// are killed, as when the power of the node fails.
+// Run renews the lease, and fences the node when the lease expires, until ctx ends. Then it kills the VMs, as
+// a power failure would.
 func (n *Noded) Run(ctx context.Context) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	defer func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.end(fenced, "noded has ended")
+		n.end(fenced, "noded has exited")
 	}()
 	n.mu.Lock()
 	n.started = time.Now()
@@ -78,7 +78,7 @@ func (n *Noded) Run(ctx context.Context) {
 			if !now.Before(next) {
 				conf, addrs := n.conf, n.leader
 				next = now.Add(time.Duration(conf.HeartbeatMs) * time.Millisecond)
-				asking.Go(func() { n.ask(ctx, conf, addrs) })
+				asking.Go(func() { n.requestLease(ctx, conf, addrs) })
 			}
 			wait = next.Sub(now)
 		}
@@ -94,16 +94,16 @@ func (n *Noded) Run(ctx context.Context) {
 	}
 }
 
-// end ends everything that needs the lease. The caller holds mu.
+// end stops everything that needs the lease. The caller holds mu.
 func (n *Noded) end(state, reason string) (killed int) {
 	killed = n.Kill()
 	n.volumes, n.until, n.leader, n.state, n.reason = nil, time.Time{}, nil, state, reason
 	return killed
 }
 
-// ask requests the lease from the leader, or from all nodes where that is not known.
-func (n *Noded) ask(ctx context.Context, conf *keeperpb.ConfigureRequest, addrs []string) {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(conf.LeaseMs)*time.Millisecond/asks)
+// requestLease requests the lease from the leader, or from all nodes if the leader is unknown.
+func (n *Noded) requestLease(ctx context.Context, conf *keeperpb.ConfigureRequest, addrs []string) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(conf.LeaseMs)*time.Millisecond/requestsPerLease)
 	defer cancel()
 	if len(addrs) == 0 {
 		addrs = conf.LeasePeers
@@ -113,15 +113,15 @@ func (n *Noded) ask(ctx context.Context, conf *keeperpb.ConfigureRequest, addrs 
 		work.Go(func() {
 			sent := time.Now()
 			r, err := n.Renew(ctx, addr, &keeperpb.RenewRequest{ClusterId: conf.ClusterId, NodeId: conf.NodeId, NodeEpoch: conf.NodeEpoch})
-			n.answered(conf, addr, sent, r, err)
+			n.handleResponse(conf, addr, sent, r, err)
 		})
 	}
 	work.Wait()
 }
 
-// answered processes an answer, unless its epoch is over. A refusal makes the next request go to
-// all nodes, because another one may lead now.
-func (n *Noded) answered(conf *keeperpb.ConfigureRequest, addr string, sent time.Time, r *keeperpb.RenewResponse, err error) {
+// handleResponse processes a response, unless its epoch is over. After a refusal the next request goes to all
+// nodes, because the leader may have changed.
+func (n *Noded) handleResponse(conf *keeperpb.ConfigureRequest, addr string, sent time.Time, r *keeperpb.RenewResponse, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
@@ -135,7 +135,7 @@ func (n *Noded) answered(conf *keeperpb.ConfigureRequest, addr string, sent time
 	}
 	until := sent.Add(time.Duration(min(r.LeaseMs, n.conf.LeaseMs)-r.AgeMs) * time.Millisecond)
 	if now := time.Now(); !now.Before(until) || n.state == active && !now.Before(n.until) {
-		return // it came too late
+		return // the response came too late
 	}
 	if until.After(n.until) {
 		n.until = until
@@ -143,7 +143,7 @@ func (n *Noded) answered(conf *keeperpb.ConfigureRequest, addr string, sent time
 	n.state, n.reason, n.leader = active, "", []string{addr}
 }
 
-// Leased tells whether the node has a lease now, without which its machines cannot write.
+// Leased reports whether the node currently has a lease, without which its VMs cannot write.
 func (n *Noded) Leased() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -172,7 +172,7 @@ func (n *Noded) Configure(_ context.Context, r *connect.Request[keeperpb.Configu
 // Attach implements keeperpbconnect.KeeperServiceHandler, for directories.
 func (n *Noded) Attach(_ context.Context, r *connect.Request[keeperpb.AttachRequest]) (*connect.Response[keeperpb.AttachResponse], error) {
 	if r.Msg.Directory == "" || r.Msg.Directory != r.Msg.Path {
-		return nil, connect.NewError(connect.CodeUnimplemented, errors.New("this noded mounts nothing: a volume must be a directory that lies at its path"))
+		return nil, connect.NewError(connect.CodeUnimplemented, errors.New("this noded mounts nothing: a volume must be a directory that already exists at its path"))
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -207,7 +207,7 @@ func (n *Noded) Release(context.Context, *connect.Request[keeperpb.ReleaseReques
 	return connect.NewResponse(&keeperpb.ReleaseResponse{Killed: int32(n.end(state, "the lease was given back"))}), nil
 }
 
-// Trust implements keeperpbconnect.KeeperServiceHandler. A Noded shows no certificate, for it serves
+// Trust implements keeperpbconnect.KeeperServiceHandler. A Noded presents no certificate, because it serves
 // no other nodes.
 func (n *Noded) Trust(context.Context, *connect.Request[keeperpb.TrustRequest]) (*connect.Response[keeperpb.TrustResponse], error) {
 	return connect.NewResponse(&keeperpb.TrustResponse{}), nil
