@@ -12,11 +12,11 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// heldTimeout is for how long the cluster's address may take to come up.
+// heldTimeout is the timeout for the cluster address to come online.
 const heldTimeout = 20 * time.Second
 
-// ForAHost refuses an address for a group that no host can have on its network. A text that is no
-// address the database refuses.
+// ForAHost refuses a group address that is not a valid host address on its network. Text that is not an
+// address is left for the database to refuse.
 func (m *Member) ForAHost(text string) (err error) {
 	ip, bad := netip.ParseAddr(text)
 	m.DB.View(func(s *pb.State) {
@@ -29,10 +29,11 @@ func (m *Member) ForAHost(text string) (err error) {
 	return err
 }
 
-// Reserved says what an address is for that no host can have on a subnet, or nothing.
+// Reserved describes the purpose of an address that no host can have on a subnet. It returns "" for a usable
+// address.
 func Reserved(subnet string, ip netip.Addr) string {
 	p, err := netip.ParsePrefix(subnet)
-	// Networks of two addresses have neither, and those of one are a host's own (RFC 3021, RFC 6164).
+	// Networks of one or two addresses have no network or broadcast address (RFC 3021, RFC 6164).
 	if err != nil || !p.Contains(ip) || p.Bits() >= ip.BitLen()-1 {
 		return ""
 	}
@@ -45,13 +46,13 @@ func Reserved(subnet string, ip netip.Addr) string {
 	return ""
 }
 
-// SetAddress gives the cluster an address, or takes it away.
+// SetAddress sets the cluster address, or removes it if ip is empty.
 func (m *Member) SetAddress(ctx context.Context, ip string) error {
 	_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{Address: &ip}}})
 	return err
 }
 
-// AddressIsHeld waits until a node answers for the cluster's address.
+// AddressIsHeld waits until a node has brought the cluster address online.
 func (m *Member) AddressIsHeld(ctx context.Context) error {
 	return m.Until(ctx, heldTimeout, "the cluster's address is online", func(s *pb.State) (bool, error) {
 		g := s.Groups[cluster.ClusterGroup]
@@ -59,7 +60,7 @@ func (m *Member) AddressIsHeld(ctx context.Context) error {
 		case g == nil || g.Status.GetEpoch() != g.Epoch:
 			return false, nil
 		case g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED:
-			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s; Quorate tries again", g.Status.Detail))
+			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s; Quorate will retry", g.Status.Detail))
 		}
 		return g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE, nil
 	})

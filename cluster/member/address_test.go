@@ -16,13 +16,13 @@ func TestAddressesThatNoHostCanHave(t *testing.T) {
 		{"192.168.100.0/24", "192.168.100.254", ""},
 		{"192.168.100.0/24", "192.168.101.255", ""}, // of another network
 		{"192.168.0.0/16", "192.168.100.255", ""},
-		{"192.168.100.11/24", "192.168.100.0", "itself"}, // as an interface has it
+		{"192.168.100.11/24", "192.168.100.0", "itself"}, // in the form of an interface address
 		{"192.168.100.4/30", "192.168.100.7", "broadcast"},
 		{"192.168.100.4/31", "192.168.100.4", ""},
 		{"192.168.100.4/31", "192.168.100.5", ""},
 		{"192.168.100.4/32", "192.168.100.4", ""},
 		{"0.0.0.0/0", "255.255.255.255", "broadcast"},
-		{"2001:db8::/64", "2001:db8::", "itself"}, // every router there answers for it
+		{"2001:db8::/64", "2001:db8::", "itself"}, // the subnet-router anycast address
 		{"2001:db8::/64", "2001:db8::ffff:ffff:ffff:ffff", ""},
 		{"2001:db8::/127", "2001:db8::", ""},
 		{"2001:db8::/128", "2001:db8::", ""},
@@ -53,10 +53,10 @@ func TestModeThatHasNoUseForTheWitness(t *testing.T) {
 }
 
 func TestGroupsGetNoAddressThatNoHostCanHave(t *testing.T) {
-	m := on(1, func(s *pb.State) { s.Networks = map[string]*pb.Network{"a": {Subnet: "192.168.100.0/24"}} })
+	m := newTestMember(1, func(s *pb.State) { s.Networks = map[string]*pb.Network{"a": {Subnet: "192.168.100.0/24"}} })
 	for ip, good := range map[string]bool{"192.168.100.0": false, "192.168.100.255": false, "192.168.100.50": true, "10.0.0.0": true, "": true} {
 		if err := m.ForAHost(ip); (err == nil) != good {
-			t.Errorf("%s: %v", ip, err)
+			t.Errorf("ForAHost(%q) = %v, want success: %v", ip, err, good)
 		}
 	}
 }

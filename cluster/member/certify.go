@@ -18,19 +18,19 @@ import (
 	"quorate/cluster/trust"
 )
 
-// Sign signs a certificate for the member by, where this node has the newest authority's key.
+// Sign signs a certificate requested by the member by, if this node has the key of the newest CA.
 func (m *Member) Sign(r *apipb.CertifyRequest, by uint64) (*apipb.CertifyResponse, error) {
 	signer, t := m.ID.Signer(), m.DB.Trust()
 	authority := uint64(0)
 	if n := len(t.GetAuthorities()); n > 0 {
 		newest := t.Authorities[n-1]
 		if signer == nil || !bytes.Equal(newest.Certificate, signer.Certificate()) {
-			return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("node %s does not have the authority's key", m.ID.NodeName))
+			return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("node %s does not have the CA key", m.ID.NodeName))
 		}
 		authority = newest.Id
 	}
 	if signer == nil {
-		return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("node %s does not have the authority's key", m.ID.NodeName))
+		return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("node %s does not have the CA key", m.ID.NodeName))
 	}
 	var cert []byte
 	var err error
@@ -41,7 +41,7 @@ func (m *Member) Sign(r *apipb.CertifyRequest, by uint64) (*apipb.CertifyRespons
 		cert, err = signer.SignAdminRequest(r.SigningRequest, m.ID.ClusterID, r.User)
 	} else {
 		var name string
-		if name, err = m.certifiable(r, by); err == nil {
+		if name, err = m.certifiableNode(r, by); err == nil {
 			cert, err = signer.SignNode(r.SigningRequest, m.ID.ClusterID, name, nodeOr(r.Node, by))
 		}
 	}
@@ -58,9 +58,9 @@ func nodeOr(node, by uint64) uint64 {
 	return node
 }
 
-// certifiable is the name of the node that a certificate is for: the member that asks, or one
-// that is being added. Its key is the one that it has told before.
-func (m *Member) certifiable(r *apipb.CertifyRequest, by uint64) (name string, err error) {
+// certifiableNode returns the name of the node that a certificate is for: the requesting member, or a node
+// that is being added. The request must use the key that the node registered before.
+func (m *Member) certifiableNode(r *apipb.CertifyRequest, by uint64) (name string, err error) {
 	key, err := trust.RequestedKeyHash(r.SigningRequest)
 	if err != nil {
 		return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the signing request: %w", err))
@@ -72,18 +72,18 @@ func (m *Member) certifiable(r *apipb.CertifyRequest, by uint64) (name string, e
 		case n == nil:
 			err = connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no node %d", id))
 		case id != by && n.Fence.GetReason() != cluster.ReasonJoining:
-			err = connect.NewError(connect.CodePermissionDenied, fmt.Errorf("node %s gets its certificates itself", n.Name))
+			err = connect.NewError(connect.CodePermissionDenied, fmt.Errorf("node %s must request its own certificates", n.Name))
 		default:
 			name = n.Name
 			if AdmitsNode(s, id, key) != nil {
-				err = connect.NewError(connect.CodePermissionDenied, fmt.Errorf("the signing request is for another key than that of node %s", n.Name))
+				err = connect.NewError(connect.CodePermissionDenied, fmt.Errorf("the signing request does not use the key of node %s", n.Name))
 			}
 		}
 	})
 	return name, err
 }
 
-// Certify has a certificate signed, here or by a node that has the authority's key.
+// Certify gets a certificate signed, by this node or by another node that has the CA key.
 func (m *Member) Certify(ctx context.Context, r *apipb.CertifyRequest) (*apipb.CertifyResponse, error) {
 	res, err := m.Sign(r, m.ID.NodeID)
 	if err == nil || connect.CodeOf(err) != connect.CodeUnavailable {
@@ -100,17 +100,18 @@ func (m *Member) Certify(ctx context.Context, r *apipb.CertifyRequest) (*apipb.C
 		return signed.Msg, nil
 	}
 	errs = append([]error{err}, errs...)
-	return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("no node that has the authority's key answers: start one of them (`clusterctl trust show` names them), or evict them and create a new authority with `clusterctl trust rotate`: %w", errors.Join(errs...)))
+	return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("no node that has the CA key responds: start one of them (`clusterctl trust show` names them), or evict them and create a new CA with `clusterctl trust rotate`: %w", errors.Join(errs...)))
 }
 
-// keyStaysTimeout is for how long a node that is to go waits until another has the authority's key.
+// keyStaysTimeout is how long a leaving node waits for another node to get the CA key.
 const keyStaysTimeout = 15 * time.Second
 
-// KeyStays waits until a node may go without the authority's key going with it, as when both nodes
-// that had it are removed one right after the other. From one that is down no other gets it.
+// KeyStays waits until a node can be removed without losing the CA key, which could happen if both nodes with
+// the key were removed in quick succession. It does not wait for a node that is down, which cannot pass the
+// key on.
 func (m *Member) KeyStays(ctx context.Context, node uint64) error {
 	name := ""
-	err := m.Until(ctx, keyStaysTimeout, "another node has the authority's key", func(s *pb.State) (bool, error) {
+	err := m.Until(ctx, keyStaysTimeout, "another node has the CA key", func(s *pb.State) (bool, error) {
 		n := s.Nodes[node]
 		name = n.GetName()
 		return n.GetState() != pb.NodeState_NODE_STATE_UP || len(s.Nodes) == 1 || !cluster.TakesTheKey(s, node), nil
@@ -122,15 +123,15 @@ func (m *Member) KeyStays(ctx context.Context, node uint64) error {
 		"To remove the node anyway, stop clusterd there first, and run `clusterctl trust rotate` afterwards", name))
 }
 
-// SecretFor is a key for the member by, if it is to have it. Whoever has a key has heard of what
-// the key was made for, the removal of a node: so it is given to none that was removed.
+// SecretFor returns a key for the member by, if that member is entitled to it. A node that has a key has also
+// seen the node removal for which the key was created, so it never gives the key to the removed node.
 func (m *Member) SecretFor(by uint64, r *apipb.SecretRequest) ([]byte, error) {
 	t := m.DB.Trust()
 	if r.Authority == 0 {
 		key := m.ID.Gossip()
 		if hash := sha256.Sum256(key); t.GetGossip() != r.Gossip || !bytes.Equal(hash[:], t.GetGossipHash()) {
 			if key = m.Keys.MadeGossip(t.GetGossipHash()); key == nil || t.GetGossip() != r.Gossip {
-				return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("node %s does not have the key of generation %d for gossip", m.ID.NodeName, r.Gossip))
+				return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("node %s does not have the gossip key of generation %d", m.ID.NodeName, r.Gossip))
 			}
 		}
 		return key, nil
@@ -138,7 +139,7 @@ func (m *Member) SecretFor(by uint64, r *apipb.SecretRequest) ([]byte, error) {
 	signs := false
 	m.DB.View(func(s *pb.State) { signs = slices.Contains(cluster.Signers(s), by) })
 	if !signs {
-		return nil, connect.NewError(connect.CodePermissionDenied, errors.New("only the nodes that sign certificates get the authority's key"))
+		return nil, connect.NewError(connect.CodePermissionDenied, errors.New("only the nodes that sign certificates get the CA key"))
 	}
 	for _, a := range t.GetAuthorities() {
 		if a.Id != r.Authority {
@@ -153,10 +154,10 @@ func (m *Member) SecretFor(by uint64, r *apipb.SecretRequest) ([]byte, error) {
 			return key, err
 		}
 	}
-	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("node %s does not have the key of authority %d", m.ID.NodeName, r.Authority))
+	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("node %s does not have the key of CA %d", m.ID.NodeName, r.Authority))
 }
 
-// MayBeUser refuses what cannot be the name of an administrator.
+// MayBeUser returns an error if name is not a valid user name.
 func (m *Member) MayBeUser(name string) (err error) {
 	m.DB.View(func(s *pb.State) { err = cluster.CheckLabel(s, "user", name) })
 	return err

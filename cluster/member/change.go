@@ -24,14 +24,14 @@ import (
 // changeTimeout is how long a change may take. A guest may need some seconds to release a device.
 const changeTimeout = 2 * time.Minute
 
-// How long a change waits for the lane of its machine, and how often it polls.
+// How long a change waits for its VM's lane, and how often it polls.
 const (
 	laneTimeout = 10 * time.Second
 	lanePoll    = 10 * time.Millisecond
 )
 
-// ChangeMachine changes a machine of this node. Nothing else is done with the machine meanwhile.
-// saved: it has a saved state, from which it continues with its former settings.
+// ChangeMachine changes a VM on this node, excluding other actions on the VM meanwhile. saved means that the
+// VM has a saved state, from which it will resume with its previous settings.
 func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved bool, c changes.Change) (changes.Result, error) {
 	var out changes.Result
 	release, err := m.takeLanes(ctx, name)
@@ -39,7 +39,7 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 		return out, err
 	}
 	defer release()
-	// A caller who gives up does not leave half a change.
+	// A cancelled request must not leave a partial change.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
 	defer cancel()
 	mc, err := m.RunningMachine(ctx, name)
@@ -52,7 +52,8 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 		if err := m.mayChange(name, folder, was, next); err != nil || mc == nil || len(next.Networks) <= len(was.Networks) {
 			return err
 		}
-		// The address is claimed before the NIC is plugged in: another machine may be starting with it, or getting it too.
+		// Claim the MAC address before the NIC is plugged in: another VM may be starting with it, or adding
+		// it too.
 		running := mc.Settings()
 		running.Networks = slices.Concat(running.Networks, next.Networks[len(was.Networks):])
 		if err := m.ClaimIdentity(ctx, name, running); err != nil {
@@ -66,17 +67,18 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 	if errors.Is(err, changes.ErrRefused) {
 		err = connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	if mc != nil { // another machine may next get the address of a NIC that was removed, or was not added
-		_ = m.ClaimIdentity(ctx, name, mc.Settings()) // the agent repeats it
+	if mc != nil { // frees the MAC address of a NIC that was removed or not added
+		_ = m.ClaimIdentity(ctx, name, mc.Settings()) // the agent retries on failure
 	}
 	if err == nil {
-		m.Log.Info("machine changed", zap.String("machine", name), zap.String("change", fmt.Sprintf("%T", c)), zap.Int("at its next start", len(out.Waits)))
+		m.Log.Info("VM changed", zap.String("machine", name), zap.String("change", fmt.Sprintf("%T", c)), zap.Int("at its next start", len(out.Waits)))
 	}
 	return out, err
 }
 
-// takeLanes keeps this node's agent from working on a machine until release. Under a claim, only an action that has just ended can
-// still have the machine's lane, so takeLanes waits for it; the operations on the disks are kept away by the claim, if they conflict.
+// takeLanes keeps this node's agent from working on a VM until release is called. Under a claim, only an
+// action that is just finishing can still hold the VM's lane, so takeLanes waits for it. The claim itself
+// excludes conflicting disk operations.
 func (m *Member) takeLanes(ctx context.Context, name string) (release func(), err error) {
 	machine, storage := cluster.StartMachine{Group: name}.Lane(), cluster.MoveStorage{Group: name}.Lane()
 	backup := cluster.RunBackup{Group: name}.Lane()
@@ -101,22 +103,23 @@ func (m *Member) takeLanes(ctx context.Context, name string) (release func(), er
 	return func() { m.Busy.End(backup); m.Busy.End(storage); m.Busy.End(machine) }, nil
 }
 
-// errBusy refuses a change of a VM on which this node's agent works. It names the operation, if the database has one.
+// errBusy refuses a change of a VM that this node's agent is working on. It names the operation, if the
+// database has one.
 func (m *Member) errBusy(ctx context.Context, name string) error {
 	why := ""
 	m.DB.View(func(s *pb.State) {
-		// A rename can run beside no operation, so each one that holds the VM is in its way.
+		// A rename conflicts with every operation, so this finds whichever one holds the VM.
 		why = cluster.WaitsFor(s, name, pb.Operation_OPERATION_RENAME, claim.ID(ctx))
 	})
 	if why == "" {
-		why = fmt.Sprintf("its node is still working on its process, which may not answer. Check `clusterctl vm show %s`, and repeat the command",
+		why = fmt.Sprintf("its node is still working on its process, which may be unresponsive. Check `clusterctl vm show %s`, and retry the command",
 			shell.Quote(name))
 	}
 	return refusal("%s cannot be changed now: %s", name, why)
 }
 
-// mayChange refuses new settings that nodes of an older version could not read, and cards with the
-// address of another machine's.
+// mayChange refuses new settings that older nodes could not read, and NICs with the MAC address of another
+// VM.
 func (m *Member) mayChange(name, folder string, was, next vm.Settings) (err error) {
 	m.DB.View(func(s *pb.State) {
 		older := func(v vm.Settings) bool { return reflect.DeepEqual(v, resources.AsOf(v, cluster.FormatOf(s))) }

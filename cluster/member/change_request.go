@@ -14,7 +14,7 @@ import (
 	"quorate/resources/vm/changes"
 )
 
-// ChangeOf is what a request asks for.
+// ChangeOf converts a request into the change that it describes.
 func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Change, error) {
 	switch k := r.Change.(type) {
 	case *apipb.VmChangeRequest_Set:
@@ -34,7 +34,7 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 		return changes.AddCard{Network: network, MAC: n.Mac, Model: n.Model, VLAN: int(n.Vlan)}, err
 	case *apipb.VmChangeRequest_SetCard:
 		n := k.SetCard
-		c := changes.SetCard{Card: n.Card, Model: n.Model, VLAN: number(n.Vlan)}
+		c := changes.SetCard{Card: n.Card, Model: n.Model, VLAN: optionalInt(n.Vlan)}
 		if n.Network == nil {
 			return c, nil
 		}
@@ -44,17 +44,17 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 	case *apipb.VmChangeRequest_RemoveCard:
 		return changes.RemoveCard{Card: k.RemoveCard.Card}, nil
 	}
-	return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("the request names no change that this node's version knows"))
+	return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("the request contains no change that this node's version supports"))
 }
 
-// fitsOn is Fits for a volume by its name.
+// fitsOn calls Fits for the volume with this name.
 func (m *Member) fitsOn(volume string, size int64) (err error) {
 	m.DB.View(func(s *pb.State) { err = Fits(s.Volumes[volume], size) })
 	return err
 }
 
 func settingsOf(s *apipb.VmSet) changes.Set {
-	c := changes.Set{MemoryMiB: s.MemoryMib, CPUs: number(s.Cpus), Sockets: number(s.Sockets), Description: s.Description, OnShutdown: s.OnShutdown, Boot: s.Boot}
+	c := changes.Set{MemoryMiB: s.MemoryMib, CPUs: optionalInt(s.Cpus), Sockets: optionalInt(s.Sockets), Description: s.Description, OnShutdown: s.OnShutdown, Boot: s.Boot}
 	if s.CpuModel != nil {
 		model := agent.ModelNamed(*s.CpuModel)
 		c.CPUModel = &model
@@ -69,7 +69,7 @@ func settingsOf(s *apipb.VmSet) changes.Set {
 	return c
 }
 
-func number[T int32 | uint32](n *T) *int {
+func optionalInt[T int32 | uint32](n *T) *int {
 	if n == nil {
 		return nil
 	}
@@ -77,8 +77,8 @@ func number[T int32 | uint32](n *T) *int {
 	return &out
 }
 
-// Fits refuses a disk that is larger than a file of its volume can be. A volume that is a
-// directory has the limits of its own file system, which are not known here.
+// Fits refuses a disk that exceeds the maximum file size of its volume. A directory volume has the limits of
+// its own file system, which are not known here.
 func Fits(v *pb.Volume, size int64) error {
 	if v == nil || v.Directory != "" || size <= volume.MaxFileSize {
 		return nil

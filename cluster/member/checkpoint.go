@@ -21,10 +21,10 @@ import (
 	"quorate/resources/vm/overlay"
 )
 
-// checkpointFolderTimeout is how long an answer about checkpoints waits for the machine's folder or its owner.
+// checkpointFolderTimeout is how long a checkpoint query waits for the VM's directory or its owner.
 const checkpointFolderTimeout = 3 * time.Second
 
-// inFolder runs a function that reads a machine's folder, and does not wait long if its volume hangs.
+// inFolder runs a function that reads a VM's directory, and times out if the volume hangs.
 func inFolder(ctx context.Context, read func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, checkpointFolderTimeout)
 	defer cancel()
@@ -34,11 +34,12 @@ func inFolder(ctx context.Context, read func(context.Context) error) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return connect.NewError(connect.CodeUnavailable, errors.New("the machine's volume does not answer on this node: see `clusterctl csv list`"))
+		return connect.NewError(connect.CodeUnavailable, errors.New("the VM's volume does not respond on this node: see `clusterctl csv list`"))
 	}
 }
 
-// withCheckpoints returns a copy of a machine, after the database has adopted the checkpoints of its folder.
+// withCheckpoints returns a copy of a VM's group, after the database has adopted the checkpoints in its
+// directory.
 func (m *Member) withCheckpoints(ctx context.Context, name string) (*pb.Group, error) {
 	g, err := m.machineNamed(name)
 	if err != nil {
@@ -52,19 +53,19 @@ func (m *Member) withCheckpoints(ctx context.Context, name string) (*pb.Group, e
 	return m.machineNamed(name)
 }
 
-// machineNamed returns a copy of a highly available machine.
+// machineNamed returns a copy of a highly available VM's group.
 func (m *Member) machineNamed(name string) (g *pb.Group, err error) {
 	m.DB.View(func(s *pb.State) { g = proto.CloneOf(s.Groups[name]) })
 	switch {
 	case g == nil:
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no highly available machine %q: see `clusterctl vm list`, and add it with `clusterctl vm add`", name))
+		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no highly available VM %q: see `clusterctl vm list`, and add it with `clusterctl vm add`", name))
 	case g.Type != cluster.TypeVM:
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not a machine: only machines have checkpoints", name))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not a VM: only VMs have checkpoints", name))
 	}
 	return g, nil
 }
 
-// checkpointNamed returns a checkpoint by its name in any case, or the current one for an empty name.
+// checkpointNamed finds a checkpoint by name, ignoring case. An empty name means the current checkpoint.
 func checkpointNamed(g *pb.Group, name string) (*pb.Checkpoint, error) {
 	usable := cluster.UsableCheckpoints(g.Checkpoints)
 	for _, c := range usable {
@@ -73,13 +74,13 @@ func checkpointNamed(g *pb.Group, name string) (*pb.Checkpoint, error) {
 		}
 	}
 	if len(usable) == 0 {
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no checkpoints: make one with `clusterctl checkpoint create %s`", g.Name, shell.Quote(g.Name)))
+		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no checkpoints: create one with `clusterctl checkpoint create %s`", g.Name, shell.Quote(g.Name)))
 	}
 	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no checkpoint %q: see `clusterctl checkpoint list %s`", g.Name, name, shell.Quote(g.Name)))
 }
 
-// ListCheckpoints returns the checkpoints of a machine. Without its folder they have no sizes, and without
-// its owner a merge has no progress.
+// ListCheckpoints returns the checkpoints of a VM. Sizes are missing if its directory is unreachable, and
+// merge progress if its owner is.
 func (m *Member) ListCheckpoints(ctx context.Context, name string, askOwner bool) (*apipb.CheckpointListResponse, error) {
 	g, err := m.withCheckpoints(ctx, name)
 	if g == nil {
@@ -109,7 +110,7 @@ func (m *Member) ListCheckpoints(ctx context.Context, name string, askOwner bool
 	return out, nil
 }
 
-// CreateCheckpoint makes a checkpoint, and waits until it is complete.
+// CreateCheckpoint creates a checkpoint, and waits until it is complete.
 func (m *Member) CreateCheckpoint(ctx context.Context, r *apipb.CheckpointCreateRequest) (*apipb.CheckpointInfo, error) {
 	if _, err := m.withCheckpoints(ctx, r.Name); err != nil {
 		return nil, err
@@ -124,10 +125,10 @@ func (m *Member) CreateCheckpoint(ctx context.Context, r *apipb.CheckpointCreate
 			return c, nil
 		}
 	}
-	return nil, errors.Join(connect.NewError(connect.CodeAborted, fmt.Errorf("the checkpoint of %s does not exist any more: see `clusterctl events`", r.Name)), err)
+	return nil, errors.Join(connect.NewError(connect.CodeAborted, fmt.Errorf("the checkpoint of %s no longer exists: see `clusterctl events`", r.Name)), err)
 }
 
-// requestOfOwner proposes a request for a machine's checkpoints, and waits until its owner has carried it out.
+// requestOfOwner proposes a checkpoint request for a VM, and waits until the VM's owner has executed it.
 func (m *Member) requestOfOwner(ctx context.Context, name string, cmd *pb.Command) (id uint64, err error) {
 	res, err := m.Propose(ctx, cmd)
 	if err != nil {
@@ -136,19 +137,19 @@ func (m *Member) requestOfOwner(ctx context.Context, name string, cmd *pb.Comman
 	return res.Number, m.Until(ctx, agent.StateTimeout, "the owner of "+name+" has changed its checkpoints", func(s *pb.State) (bool, error) {
 		cp := s.Groups[name].GetCheckpoints()
 		if cp.GetFailed() == res.Number {
-			what := "the checkpoint of " + name + " was not made"
+			what := "the checkpoint of " + name + " was not created"
 			if cmd.GetCheckpointRevert() != nil {
-				what = name + " did not return to the checkpoint, and is off"
+				what = name + " was not reverted to the checkpoint, and is off"
 			}
 			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s: %s", what, cp.FailedWhy))
 		}
-		// The work that has carried it out must have ended too, unless other work follows at once.
+		// The work that executed the request must have ended too, unless more work follows immediately.
 		_, merges := cluster.NextMerge(cp)
 		return cp.GetRequest().GetId() != res.Number && (cp.GetWork() == 0 || merges || cp.GetRequest() != nil), nil
 	})
 }
 
-// RevertCheckpoint returns a machine to a checkpoint, and waits until it runs again if it is to.
+// RevertCheckpoint reverts a VM to a checkpoint and, if the VM should run, waits until it is running again.
 func (m *Member) RevertCheckpoint(ctx context.Context, r *apipb.CheckpointRevertRequest) (*apipb.CheckpointRevertResponse, error) {
 	g, err := m.withCheckpoints(ctx, r.Name)
 	if err != nil {
@@ -166,7 +167,7 @@ func (m *Member) RevertCheckpoint(ctx context.Context, r *apipb.CheckpointRevert
 	return &apipb.CheckpointRevertResponse{Checkpoint: to.Name, Group: info, Trash: entry}, err
 }
 
-// revert checks a revert and carries it out. It returns the entry of the trash that has the discarded state, if any.
+// revert checks and executes a revert. It returns the trash entry with the discarded state, if any.
 func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, revert *pb.CheckpointRevert) (entry string, err error) {
 	if err := m.checkRevert(ctx, g, to, revert); err != nil {
 		return "", err
@@ -180,7 +181,7 @@ func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, rev
 	err = m.Until(ctx, agent.StateTimeout, name+" runs again", func(s *pb.State) (bool, error) {
 		g := s.Groups[name]
 		if g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0 {
-			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s has returned to the checkpoint %s, but did not start: %s", name, to.Name, g.Status.Detail))
+			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s was reverted to the checkpoint %s, but did not start: %s", name, to.Name, g.Status.Detail))
 		}
 		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE || cluster.StartHeld(s, g) != "", nil
 	})
@@ -190,14 +191,14 @@ func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, rev
 	return entry, err
 }
 
-// DeleteCheckpoints deletes checkpoints of a machine, and returns their names. They are merged afterwards.
+// DeleteCheckpoints deletes checkpoints of a VM, and returns their names. Their layers are merged afterwards.
 func (m *Member) DeleteCheckpoints(ctx context.Context, r *apipb.CheckpointDeleteRequest) (names []string, err error) {
 	g, err := m.withCheckpoints(ctx, r.Name)
 	if err != nil {
 		return nil, err
 	}
 	if r.All == (len(r.Checkpoints) > 0) {
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name the checkpoints that are to be deleted, or ask for all"))
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name the checkpoints to delete, or request all"))
 	}
 	var chosen []*pb.Checkpoint
 	if r.All {
@@ -223,13 +224,13 @@ func (m *Member) DeleteCheckpoints(ctx context.Context, r *apipb.CheckpointDelet
 	return names, err
 }
 
-// FlattenFor prepares a clone of a machine that may have checkpoints: of the one with this name, or for
-// an empty name of the present state.
+// FlattenFor prepares the clone of a VM that may have checkpoints. The clone is made from the named
+// checkpoint, or from the current state if name is empty.
 func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name string) error {
 	if name == "" {
 		cp, err := m.Checkpoints.Folders.Index(ctx, c.From)
 		if g, _ := m.machineNamed(machine); g != nil && cluster.CheckpointsUnsettled(g) {
-			return refusal("the list of checkpoints of %s is not yet written to its folder: see `clusterctl task list %s`, and repeat the command",
+			return refusal("the list of checkpoints of %s is not yet written to its directory: see `clusterctl task list %s`, and retry the command",
 				machine, shell.Quote(machine))
 		}
 		if len(cp.GetList()) > 0 {
@@ -253,7 +254,7 @@ func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name stri
 		if err == nil {
 			err = overlay.RestoreTPM(c.From, of.Id, to)
 		}
-		// What is merged into the layers of a checkpoint changes it only after it was deleted.
+		// A merge changes the layers of a checkpoint only after the checkpoint was deleted.
 		now, nowErr := m.GroupNow(ctx, machine)
 		if still := cluster.CheckpointOf(now.GetCheckpoints(), of.Id); nowErr == nil && (still == nil || still.Deleted) {
 			return fmt.Errorf("the checkpoint %s was deleted while it was copied", of.Name)

@@ -12,10 +12,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Claim makes this node the only one that gets a disk ready for something: it comes
-// before the first write. The command that gives the disk its role names the claim. end
-// is called when that is over, and gives the claim up where the disk was not used. A
-// database that has no claims yet gives none.
+// Claim gives this node the exclusive right to prepare a disk, and must precede the first write. The command
+// that assigns the disk's role names the claim. Call end afterwards; it releases the claim if the disk was
+// not used. If the database format has no claims yet, id is 0.
 func (m *Member) Claim(ctx context.Context, d *pb.Disk, purpose string) (id uint64, end func(used bool), err error) {
 	if !m.claiming.Begin(d.Id) {
 		return 0, nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("this node is preparing %s: wait until it has finished", d.Name))
@@ -40,7 +39,7 @@ func (m *Member) Claim(ctx context.Context, d *pb.Disk, purpose string) (id uint
 		}
 		release := &pb.DiskClaim{Disk: d.Id, Claim: cmd.Claim, Release: true}
 		if _, err := m.Propose(m.Ctx, &pb.Command{Kind: &pb.Command_DiskClaim{DiskClaim: release}}); err != nil {
-			m.Log.Warn("cannot release the claim on a disk: this node claims it again", zap.String("disk", d.Name), zap.Error(err))
+			m.Log.Warn("cannot release the claim on a disk; this node can still claim it again", zap.String("disk", d.Name), zap.Error(err))
 		}
 	}, nil
 }

@@ -14,12 +14,11 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 )
 
-// closeMargin is for how long a volume may take to be closed when its machines had the time to shut down.
+// closeMargin is the extra time that closing a volume may take after its VMs' shutdown timeout.
 const closeMargin = time.Minute
 
-// UntilClosed waits until a volume is closed on every node, or gone where still agrees
-// to that; where it takes too long it says what is waited for. saves: machines are saved
-// first.
+// UntilClosed waits until a volume is closed on every node, or removed if still accepts that. On a timeout
+// the error says what is still pending. saves means that VMs are saved first.
 func (m *Member) UntilClosed(ctx context.Context, name string, still func(*pb.Volume) error, saves bool) error {
 	limit := m.LongestStop(ctx, name) + closeMargin
 	if saves {
@@ -50,7 +49,7 @@ func (m *Member) UntilClosed(ctx context.Context, name string, still func(*pb.Vo
 	return err
 }
 
-// NotSavedFor says why a machine of a volume that is being closed was not saved.
+// NotSavedFor returns why a VM on a volume that is being closed was not saved.
 func (m *Member) NotSavedFor(volume string) (why string) {
 	m.DB.View(func(s *pb.State) {
 		if v := s.Volumes[volume]; v != nil {
@@ -60,7 +59,7 @@ func (m *Member) NotSavedFor(volume string) (why string) {
 	return why
 }
 
-// UntilMounted waits until every node that is up has a volume, and it is served.
+// UntilMounted waits until a volume is ready and mounted on every node that is up.
 func (m *Member) UntilMounted(ctx context.Context, name string) error {
 	return m.Until(ctx, volumeTimeout, name+" is mounted on every node", func(s *pb.State) (bool, error) {
 		v := s.Volumes[name]
@@ -76,8 +75,8 @@ func (m *Member) UntilMounted(ctx context.Context, name string) error {
 	})
 }
 
-// CheckClosed has this node's noded check a volume that nobody has open. While it mends
-// it, the node says so: one that is lost meanwhile must be fenced on that LUN.
+// CheckClosed makes this node's noded check an offline volume. A repair is reported to the database, because
+// a node that is lost during a repair must be fenced on that LUN.
 func (m *Member) CheckClosed(ctx context.Context, v *pb.Volume, repair bool) (*keeperpb.CheckResponse, error) {
 	var d *pb.Disk
 	var epoch uint64
@@ -99,7 +98,7 @@ func (m *Member) CheckClosed(ctx context.Context, v *pb.Volume, repair bool) (*k
 	if !m.Busy.Begin(lane) {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is being opened or closed on this node: try again in a moment", v.Name))
 	}
-	defer func() { m.Busy.End(lane); m.Poke() }() // and it is said to be closed again
+	defer func() { m.Busy.End(lane); m.Poke() }() // the agent then reports the volume as closed again
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{
 		Name: v.Name, Node: m.ID.NodeID, NodeEpoch: epoch, CloseEpoch: v.CloseEpoch, Status: &pb.VolumeStatus{State: cluster.Repairing},
 	}}}); err != nil {

@@ -11,7 +11,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Until waits for the replica to show something.
+// Until waits until a condition on the local replica holds. what describes the condition in the timeout
+// error.
 func (m *Member) Until(ctx context.Context, limit time.Duration, what string, ok func(*pb.State) (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -30,7 +31,7 @@ func (m *Member) Until(ctx context.Context, limit time.Duration, what string, ok
 		case <-ctx.Done():
 			return connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf("waited %v until %s, without success: see `clusterctl status` and `clusterctl events`", limit, what))
 		case <-m.Ctx.Done():
-			return connect.NewError(connect.CodeUnavailable, errors.New("clusterd stops: ask again"))
+			return connect.NewError(connect.CodeUnavailable, errors.New("clusterd is stopping: retry the command"))
 		case <-next:
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// CpuInfo is which processor machines get, and which nodes have it.
+// CpuInfo returns the CPU model that VMs get, and which nodes support it.
 func (m *Member) CpuInfo() (out *apipb.ClusterCpuResponse) {
 	m.DB.View(func(s *pb.State) { out = answer.CPU(s) })
 	return out

@@ -18,24 +18,24 @@ import (
 	"quorate/internal/shell"
 )
 
-// joinTimeout is for how long a new member may take until it is up.
+// joinTimeout is the timeout for a new member to come up.
 const joinTimeout = 60 * time.Second
 
-// Teller reports what a long command does.
+// Teller reports the progress of a long-running command.
 type Teller func(*apipb.Progress) error
 
-// Say tells that a step begins.
+// Say reports that a step begins.
 func (t Teller) Say(step, format string, a ...any) {
 	_ = t(&apipb.Progress{Step: step, Detail: fmt.Sprintf(format, a...)})
 }
 
-// Warn tells what did not go as it was asked for, and does not keep the command from going on.
+// Warn reports a problem that does not stop the command.
 func (t Teller) Warn(step, format string, a ...any) {
 	_ = t(&apipb.Progress{Step: step, Warning: fmt.Sprintf(format, a...)})
 }
 
-// Complete gives a cluster that was founded its portals, its address, the other nodes, its
-// disks and its quorum. What is there already it leaves as it is.
+// Complete sets up a newly founded cluster: portals, address, other nodes, disks and quorum. It is
+// idempotent.
 func (m *Member) Complete(ctx context.Context, r *apipb.CreateRequest, others []*Enrollee, tell Teller) error {
 	if err := m.WaitLeader(ctx); err != nil {
 		return err
@@ -56,7 +56,7 @@ func (m *Member) Complete(ctx context.Context, r *apipb.CreateRequest, others []
 	if err := m.AllCameUp(ctx, joinTimeout); err != nil {
 		return err
 	}
-	if err := m.furnish(ctx, r, tell); err != nil {
+	if err := m.setUpStorage(ctx, r, tell); err != nil {
 		return err
 	}
 	if r.Ip != "" {
@@ -69,9 +69,9 @@ func (m *Member) Complete(ctx context.Context, r *apipb.CreateRequest, others []
 	return nil
 }
 
-// setFirstAddress gives a new cluster its address. The cluster leaves a network alone that
-// leads to the SAN; where an administrator puts the address there, servers, clients and SAN
-// share it, as with one network card for everything.
+// setFirstAddress sets the address of a new cluster. By default the cluster does not use a SAN network. If an
+// administrator puts the address there, nodes, clients and SAN share that network, as with a single NIC for
+// everything.
 func (m *Member) setFirstAddress(ctx context.Context, ip string, tell Teller) error {
 	var set *pb.NetworkSet
 	m.DB.View(func(s *pb.State) {
@@ -90,11 +90,11 @@ func (m *Member) setFirstAddress(ctx context.Context, ip string, tell Teller) er
 	return m.SetAddress(ctx, ip)
 }
 
-// Stays refuses to count a node as a member that is on its way out, as one whose joining failed.
+// Stays returns an error if a node is leaving the cluster, for example after a failed join.
 func (m *Member) Stays(id uint64) (err error) {
 	m.DB.View(func(s *pb.State) {
 		if n := s.Nodes[id]; n.GetLeaving() {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("node %s is leaving the cluster: run the command again when `clusterctl node list` does not show it any more", n.Name))
+			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("node %s is leaving the cluster: run the command again when `clusterctl node list` no longer shows it", n.Name))
 		}
 	})
 	return err
@@ -106,12 +106,12 @@ type Enrollee struct {
 	About *apipb.NodeDescription
 }
 
-// WaitLeader waits until this node hears a leader.
+// WaitLeader waits until this node knows a leader.
 func (m *Member) WaitLeader(ctx context.Context) error {
-	return m.wait(ctx, joinTimeout, "this node leads", func(s consensus.Status) bool { return s.Leader != 0 })
+	return m.waitForRaft(ctx, joinTimeout, "the cluster has a leader", func(s consensus.Status) bool { return s.Leader != 0 })
 }
 
-func (m *Member) wait(ctx context.Context, limit time.Duration, what string, ok func(consensus.Status) bool) error {
+func (m *Member) waitForRaft(ctx context.Context, limit time.Duration, what string, ok func(consensus.Status) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
@@ -130,8 +130,8 @@ func (m *Member) wait(ctx context.Context, limit time.Duration, what string, ok 
 	}
 }
 
-// Admit makes new nodes members, one after the other, and waits until each is up.
-// Whether it then has a vote follows from how many there are.
+// Admit adds new nodes one at a time, and waits until each is up. Whether a node gets a vote depends on the
+// number of nodes.
 func (m *Member) Admit(ctx context.Context, others []*Enrollee, tell Teller) error {
 	for _, o := range others {
 		if err := m.Joinable(ctx, o); err != nil {
@@ -146,14 +146,14 @@ func (m *Member) Admit(ctx context.Context, others []*Enrollee, tell Teller) err
 		if text := m.ProcessorLacks(o.Name); text != "" {
 			tell.Warn("processor", "%s", text)
 		}
-		for _, text := range m.networksLack(o.Name) {
+		for _, text := range m.missingNetworks(o.Name) {
 			tell.Warn("network", "%s", text)
 		}
 	}
 	return nil
 }
 
-// AdmitOne makes a server a node, or leaves it as it was: one that is not up within limit is taken out again.
+// AdmitOne adds a server as a node. If the node is not up within limit, it is removed again.
 func (m *Member) AdmitOne(ctx context.Context, o *Enrollee, limit time.Duration) error {
 	if o.About.Joined {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("it is already in cluster %s", o.About.ClusterName))
@@ -162,10 +162,10 @@ func (m *Member) AdmitOne(ctx context.Context, o *Enrollee, limit time.Duration)
 	for _, a := range o.About.Addresses {
 		node.Addresses = append(node.Addresses, &pb.NodeAddress{Network: a.Network, Host: a.Host})
 	}
-	if err := m.CertificatesCount(ctx); err != nil { // asked first: the new node has none yet
+	if err := m.CertificatesCount(ctx); err != nil { // checked first, because the new node has no certificate yet
 		return err
 	}
-	id, err := m.nodeID(ctx, node)
+	id, err := m.proposeNodeAdd(ctx, node)
 	if err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (m *Member) AdmitOne(ctx context.Context, o *Enrollee, limit time.Duration)
 		_, err = o.Join(ctx, connect.NewRequest(req))
 	}
 	if err != nil {
-		return errors.Join(err, m.takeOut(ctx, id, o.Name))
+		return errors.Join(err, m.removeFailedNode(ctx, id, o.Name))
 	}
 	err = m.Until(ctx, limit, o.Name+" is up", func(s *pb.State) (bool, error) {
 		n := s.Nodes[id]
@@ -190,19 +190,19 @@ func (m *Member) AdmitOne(ctx context.Context, o *Enrollee, limit time.Duration)
 		}
 		return n.State == pb.NodeState_NODE_STATE_UP, nil
 	})
-	// Where the command is interrupted, or clusterd stops here, it is left to come up.
+	// If the command is interrupted or this clusterd stops, the node is left to come up.
 	if connect.CodeOf(err) != connect.CodeDeadlineExceeded || ctx.Err() != nil {
 		return err
 	}
-	if rerr := m.takeOut(ctx, id, o.Name); rerr != nil {
+	if rerr := m.removeFailedNode(ctx, id, o.Name); rerr != nil {
 		return errors.Join(err, rerr)
 	}
 	return fmt.Errorf("%w: it was removed again. The logs of its clusterd and noded have the reason. Solve the problem, and run the same command again", err)
 }
 
-// takeOut removes a node whose joining failed. It may have begun all the same, and have a vote by
-// now. It goes also where the administrator has interrupted the command.
-func (m *Member) takeOut(ctx context.Context, id uint64, name string) error {
+// removeFailedNode removes a node whose join failed. The node may have started anyway, and have a vote by
+// now. It is removed even if the administrator has interrupted the command.
+func (m *Member) removeFailedNode(ctx context.Context, id uint64, name string) error {
 	ctx = context.WithoutCancel(ctx)
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: id}}}); err != nil {
 		return err
@@ -210,10 +210,10 @@ func (m *Member) takeOut(ctx context.Context, id uint64, name string) error {
 	return m.Until(ctx, joinTimeout, name+" is removed again", func(s *pb.State) (bool, error) { return s.Nodes[id] == nil, nil })
 }
 
-// Issue puts a certificate for the new node into what it is told.
+// Issue adds a certificate for the new node to its join request.
 func (m *Member) Issue(ctx context.Context, o *Enrollee, req *apipb.JoinRequest) error {
 	req.CaCert = trust.EncodeCertificates(m.ID.Authorities()...)
-	if len(o.About.SigningRequest) == 0 { // its version makes its certificate itself, as all nodes of this cluster then do
+	if len(o.About.SigningRequest) == 0 { // this old version signs its own certificate, as do all nodes of such a cluster
 		signer := m.ID.Signer()
 		if signer == nil {
 			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("its version %s is too old for this cluster: upgrade it first", o.About.Version))
@@ -228,15 +228,15 @@ func (m *Member) Issue(ctx context.Context, o *Enrollee, req *apipb.JoinRequest)
 	}
 	req.NodeCert = res.Certificate
 	if signer := m.ID.Signer(); signer != nil && len(m.DB.Trust().GetAuthorities()) == 0 {
-		// Where the database names no authority every node has the key: any of them may be the
-		// last, or get back its version of before, which does not start without it.
+		// If the database lists no CA, every node needs the key: any node may be the last one, or be
+		// downgraded to a version that does not start without it.
 		_, req.CaKey, err = signer.PEM()
 	}
 	return err
 }
 
-// AllCameUp waits for nodes that an earlier run has added. Where that was ended before they had
-// joined, they never come up by themselves.
+// AllCameUp waits for nodes that a previous run has added. If that run ended before they joined, they never
+// come up by themselves.
 func (m *Member) AllCameUp(ctx context.Context, limit time.Duration) error {
 	missing := ""
 	err := m.Until(ctx, limit, "all nodes are up", func(s *pb.State) (bool, error) {
@@ -254,7 +254,7 @@ func (m *Member) AllCameUp(ctx context.Context, limit time.Duration) error {
 	return err
 }
 
-func (m *Member) nodeID(ctx context.Context, node *pb.Node) (uint64, error) {
+func (m *Member) proposeNodeAdd(ctx context.Context, node *pb.Node) (uint64, error) {
 	res, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: node}}})
 	if err != nil {
 		return 0, err

@@ -16,10 +16,10 @@ import (
 	"quorate/csv/volume"
 )
 
-// volumeTimeout is for how long a new volume may take until every node has it.
+// volumeTimeout is the timeout for a new volume to be mounted on every node.
 const volumeTimeout = 60 * time.Second
 
-// Format makes an empty volume of a disk.
+// Format creates an empty volume on a disk.
 func (m *Member) Format(ctx context.Context, d *pb.Disk, name string, force bool) error {
 	if err := volume.CheckSize(d.Size); err != nil {
 		return fmt.Errorf("%s cannot be a volume: %w", d.Name, err)
@@ -40,8 +40,7 @@ func (m *Member) Format(ctx context.Context, d *pb.Disk, name string, force bool
 	return err
 }
 
-// AdoptVolume takes the volume that is on a disk, and returns its name and the epoch by which
-// it is coordinated first.
+// AdoptVolume imports the existing volume on a disk, and returns its name and its first coordination epoch.
 func (m *Member) AdoptVolume(ctx context.Context, d *pb.Disk, q *apipb.CsvAddRequest) (string, uint64, error) {
 	key := uint64(0)
 	m.DB.View(func(s *pb.State) {

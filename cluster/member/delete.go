@@ -16,7 +16,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// FindOnly is Find for what cannot be undone: it refuses to choose between folders on several volumes.
+// FindOnly is Find for irreversible operations: it refuses to choose between directories on several volumes.
 func (m *Member) FindOnly(name, volume string) (string, error) {
 	found, err := m.Find(name, volume)
 	if err != nil || volume != "" || m.Known(name) {
@@ -26,13 +26,13 @@ func (m *Member) FindOnly(name, volume string) (string, error) {
 	m.DB.View(func(s *pb.State) { others = slices.Sorted(maps.Keys(s.Volumes)) })
 	for _, other := range others {
 		if _, err := m.Find(name, other); err == nil && other != found {
-			return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("there is a machine %q on %s and on %s: name the volume with --volume", name, found, other))
+			return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("there is a VM %q on %s and on %s: name the volume with --volume", name, found, other))
 		}
 	}
 	return found, nil
 }
 
-// UsedByOthers returns a file in a machine's folder that another machine uses, and that machine.
+// UsedByOthers returns a file in a VM's directory that another VM uses, and that VM.
 func (m *Member) UsedByOthers(name, folder string) (path, user string) {
 	by, _ := m.MediaUsers()
 	for _, path := range slices.Sorted(maps.Keys(by)) {
@@ -45,8 +45,8 @@ func (m *Member) UsedByOthers(name, folder string) (path, user string) {
 	return "", ""
 }
 
-// ToDelete says what is deleted with the machine in folder. It refuses to delete files that another
-// machine uses.
+// ToDelete describes what would be deleted with the VM in folder. It refuses to delete files that another VM
+// uses.
 func (m *Member) ToDelete(name, folder string) (*apipb.VmDeleteResponse, error) {
 	if path, user := m.UsedByOthers(name, folder); path != "" {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s uses %s, which would be deleted with %s: give it a file of its own first", user, path, name))
@@ -57,7 +57,7 @@ func (m *Member) ToDelete(name, folder string) (*apipb.VmDeleteResponse, error) 
 		place.Settings = settings
 	} else if errors.Is(err, fs.ErrNotExist) {
 		return nil, err
-	} // the files of a machine whose settings cannot be read are all named as foreign ones
+	} // if the settings cannot be read, all files are listed as foreign
 	out := &apipb.VmDeleteResponse{Folder: filepath.Clean(folder), Stays: place.DisksElsewhere()}
 	out.Foreign, err = place.Foreign()
 	return out, err

@@ -20,11 +20,11 @@ import (
 	"quorate/csv/directory"
 )
 
-// directoryTimeout bounds the test of a directory by all nodes.
+// directoryTimeout limits the test of a directory by all nodes.
 const directoryTimeout = 30 * time.Second
 
-// AdoptDirectory tests a directory from every node that is up, marks it, and returns the
-// id by which it is known again. end takes the mark away where it was not used.
+// AdoptDirectory tests a directory from every node that is up, marks it as a volume, and returns the ID in
+// the marker. end removes the marker if the directory was not used.
 func (m *Member) AdoptDirectory(ctx context.Context, dir string) (id string, end func(used bool), err error) {
 	if err := m.DB.Allowed(&pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Directory: dir}}}); err != nil {
 		return "", nil, err
@@ -54,8 +54,8 @@ func (m *Member) AdoptDirectory(ctx context.Context, dir string) (id string, end
 	}, nil
 }
 
-// testDirectory has every other node that is up answer in the directory, and looks for
-// the answers.
+// testDirectory asks every other node that is up to write a response into the directory, and checks that the
+// responses are visible here.
 func (m *Member) testDirectory(ctx context.Context, d *directory.Directory, dir string) (err error) {
 	kind, err := m.Server.SharedKind(dir)
 	if err != nil {
@@ -100,7 +100,7 @@ func (m *Member) askDirectory(ctx context.Context, t *directory.Test, n *pb.Node
 	case res.Msg.Error != "":
 		return errors.New(res.Msg.Error)
 	case res.Msg.Kind != kind:
-		return fmt.Errorf("it is on %s there, and on %s here", res.Msg.Kind, kind)
+		return fmt.Errorf("the directory is on %s there, but on %s here", res.Msg.Kind, kind)
 	}
 	return t.Answered(ctx, n.Name, q.Answer)
 }

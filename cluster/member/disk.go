@@ -19,9 +19,9 @@ import (
 	"quorate/resources/filesystem"
 )
 
-// AddDisk gets the disk ready that is to be added, so that it is there when the group starts it.
-// What else is wrong the database says, and before anything is made. end is called when it was
-// added, or not.
+// AddDisk prepares a disk resource that is being added, so that it exists when the group starts it. The
+// command is validated against the database before anything is created. Call end after the command has
+// succeeded or failed.
 func (m *Member) AddDisk(ctx context.Context, set *pb.ResourceSet, force bool) (end func(used bool), err error) {
 	res, end := set.Resource, func(bool) {}
 	if !set.Add || res.Type != resources.TypeDisk {
@@ -32,13 +32,13 @@ func (m *Member) AddDisk(ctx context.Context, set *pb.ResourceSet, force bool) (
 	}
 	s := m.DB.Clone()
 	var lun *pb.Disk
-	if named := res.Settings["lun"]; named != "" { // by whatever
+	if named := res.Settings["lun"]; named != "" { // by name, ID, serial number or URL
 		if lun, err = DiskNamed(s, named); err != nil {
 			return nil, err
 		}
 		res.Settings = maps.Clone(res.Settings)
 		res.Settings["lun"] = lun.Name
-		lun.Claim = nil // of s alone: whether this node gets it is asked below
+		lun.Claim = nil // only in the copy s: the real claim is made below
 	}
 	if tried := cluster.Try(s, &pb.Command{Kind: &pb.Command_ResourceSet{ResourceSet: proto.CloneOf(set)}}); tried.Code != pb.Code_CODE_OK {
 		return nil, &replica.RefusedError{Result: tried}
@@ -63,7 +63,7 @@ func (m *Member) AddDisk(ctx context.Context, set *pb.ResourceSet, force bool) (
 	return end, nil
 }
 
-// makeImage makes one on a volume.
+// makeImage creates the image file of a disk resource on a volume.
 func (m *Member) makeImage(ctx context.Context, s *pb.State, set *pb.ResourceSet) error {
 	res := set.Resource
 	volume := res.Settings["volume"]
@@ -75,14 +75,14 @@ func (m *Member) makeImage(ctx context.Context, s *pb.State, set *pb.ResourceSet
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if err := filesystem.Create(ctx, m.ImageOf(set.Group, res), size); err != nil {
-		return fmt.Errorf("make the disk %s: %w", res.Name, err)
+		return fmt.Errorf("create the disk %s: %w", res.Name, err)
 	}
 	return nil
 }
 
-// taken takes a LUN that no group has for this node, while do is done with its file. Nobody else can
-// write to it then, nor is registered there afterwards.
-func (m *Member) taken(ctx context.Context, group string, res *pb.Resource, how func(*keeperpb.AttachDiskRequest), do func(path string) error) error {
+// withExclusiveLUN attaches an unassigned LUN exclusively to this node, and calls do with its file. No other
+// node can write to it meanwhile, or is registered on it afterwards.
+func (m *Member) withExclusiveLUN(ctx context.Context, group string, res *pb.Resource, how func(*keeperpb.AttachDiskRequest), do func(path string) error) error {
 	o := agent.OwnLUN{A: m.Agent, Group: group, Res: res}
 	m.DB.View(func(s *pb.State) { o.NodeEpoch = s.Nodes[m.ID.NodeID].GetEpoch() })
 	q, err := o.Request()
@@ -98,13 +98,13 @@ func (m *Member) taken(ctx context.Context, group string, res *pb.Resource, how 
 	return errors.Join(err, o.LetGo(ctx, err != nil))
 }
 
-// prepareLUN looks whether this node can take a LUN for itself and what is on it, and formats it where
-// that is wanted.
+// prepareLUN checks that this node can reserve a LUN and that its contents are suitable, and formats it if
+// requested.
 func (m *Member) prepareLUN(ctx context.Context, set *pb.ResourceSet, force bool) error {
 	ctx, cancel := context.WithTimeout(ctx, agent.FormatTime)
 	defer cancel()
 	name, format := set.Resource.Settings["lun"], set.Resource.Settings["format"]
-	err := m.taken(ctx, set.Group, set.Resource, func(q *keeperpb.AttachDiskRequest) {
+	err := m.withExclusiveLUN(ctx, set.Group, set.Resource, func(q *keeperpb.AttachDiskRequest) {
 		q.Empty, q.Force = format != "", format != "" && force
 	}, func(path string) error {
 		if format == "" {
@@ -127,8 +127,8 @@ func (m *Member) prepareLUN(ctx context.Context, set *pb.ResourceSet, force bool
 	return connect.NewError(connect.CodeFailedPrecondition, err)
 }
 
-// ClearLUNs removes what nodes that were lost have left registered on the LUNs of resources that were
-// removed: under that nothing but a group could use them.
+// ClearLUNs removes the registrations that lost nodes have left on the LUNs of removed resources. With those
+// registrations only a group could use the LUNs.
 func (m *Member) ClearLUNs(ctx context.Context, group string, gone []*pb.Resource) error {
 	ctx, cancel := context.WithTimeout(ctx, agent.LetGoTime)
 	defer cancel()
@@ -139,9 +139,9 @@ func (m *Member) ClearLUNs(ctx context.Context, group string, gone []*pb.Resourc
 		if lun == nil {
 			continue
 		}
-		_, end, err := m.Claim(ctx, lun, "what was a disk of "+group)
+		_, end, err := m.Claim(ctx, lun, "former disk of "+group)
 		if err == nil {
-			err = m.taken(ctx, group, res, func(q *keeperpb.AttachDiskRequest) { q.Force = true }, func(string) error { return nil })
+			err = m.withExclusiveLUN(ctx, group, res, func(q *keeperpb.AttachDiskRequest) { q.Force = true }, func(string) error { return nil })
 			end(false)
 		}
 		if err != nil {

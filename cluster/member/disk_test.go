@@ -20,14 +20,14 @@ import (
 	"quorate/resources"
 )
 
-// on is a node that knows its own number alone, and a database that change has filled.
-func on(node uint64, change func(*pb.State)) *Member {
+// newTestMember returns a member that has only a node ID and a database filled by change.
+func newTestMember(node uint64, change func(*pb.State)) *Member {
 	m := &Member{Agent: &agent.Agent{Config: agent.Config{ID: &trust.Identity{NodeID: node, NodeName: fmt.Sprintf("s%d", node)}, DB: replica.New(), Log: zap.NewNop()}}}
-	m.DB.View(change) // nobody else has it yet
+	m.DB.View(change) // no other goroutine uses the state yet
 	return m
 }
 
-// withLUN is a node, and a group's disk that is a LUN.
+// withLUN returns a node and a group's disk resource that is a LUN.
 func withLUN(t *testing.T) (*keepertest.LUN, *Member, *pb.Resource) {
 	t.Helper()
 	s, err := san.Open(san.Options{StateDir: t.TempDir(), Log: zap.NewNop()})
@@ -38,7 +38,7 @@ func withLUN(t *testing.T) (*keepertest.LUN, *Member, *pb.Resource) {
 	if err := os.WriteFile(k.File, make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	m := on(2, func(s *pb.State) {
+	m := newTestMember(2, func(s *pb.State) {
 		s.Cluster = &pb.Cluster{Id: "c", Sensitivity: "normal"}
 		s.Nodes = map[uint64]*pb.Node{2: {Id: 2, Epoch: 7}}
 		s.Disks = map[string]*pb.Disk{"naa.1": {Id: "naa.1", Name: "Cluster Disk 1", Url: "/dev/there", NodeUrls: map[uint64]string{2: "/dev/here"}}}
@@ -47,8 +47,8 @@ func withLUN(t *testing.T) (*keepertest.LUN, *Member, *pb.Resource) {
 	return k, m, &pb.Resource{Name: "data", Type: resources.TypeDisk, Settings: map[string]string{"lun": "Cluster Disk 1", "mount": filepath.Join(t.TempDir(), "db")}}
 }
 
-// TestLUNIsRefusedWithWhatToDo instead.
-func TestLUNIsRefusedWithWhatToDo(t *testing.T) {
+// TestLUNIsRefusedWithRemedy checks that the refusal of a LUN says what to do instead.
+func TestLUNIsRefusedWithRemedy(t *testing.T) {
 	k, m, res := withLUN(t)
 	holds := connect.NewError(connect.CodeAlreadyExists, errors.New("it bears a GPT partition table"))
 	for _, c := range []struct {
@@ -72,22 +72,22 @@ func TestLUNIsRefusedWithWhatToDo(t *testing.T) {
 	}
 }
 
-// TestDisksAreAddedWhenEveryNodeIsThere: one that is down would otherwise be waited for, and
-// nobody be told what to do.
-func TestDisksAreAddedWhenEveryNodeIsThere(t *testing.T) {
-	m := on(1, func(s *pb.State) {
+// TestAddDisksNeedsAllNodesUp checks that a node that is down causes an immediate error with a remedy,
+// instead of a wait.
+func TestAddDisksNeedsAllNodesUp(t *testing.T) {
+	m := newTestMember(1, func(s *pb.State) {
 		s.Nodes = map[uint64]*pb.Node{1: {Id: 1, Name: "s1", State: pb.NodeState_NODE_STATE_UP}, 2: {Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_DOWN}}
 	})
 	_, _, err := m.AddDisks(t.Context(), "")
 	if connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "s2 is not up") {
-		t.Error(err)
+		t.Errorf("AddDisks with s2 down = %v, want FailedPrecondition that s2 is not up", err)
 	}
 }
 
-// TestSavedMachineOnAClosedVolumeIsNotToldToLoseItsMemory: it waits for the volume, and no
-// node is asked whether it suits.
-func TestSavedMachineOnAClosedVolumeIsNotToldToLoseItsMemory(t *testing.T) {
-	m := on(1, func(s *pb.State) {
+// TestSavedMachineWaitsForClosedVolume checks that for a saved VM on a closed volume no node is checked, and
+// discarding the state is not suggested.
+func TestSavedMachineWaitsForClosedVolume(t *testing.T) {
+	m := newTestMember(1, func(s *pb.State) {
 		s.Volumes = map[string]*pb.Volume{"Volume1": {Name: "Volume1", Maintenance: true}}
 		s.Groups = map[string]*pb.Group{"db": {Name: "db", Volume: "Volume1", Saved: &pb.SavedState{}}}
 	})

@@ -12,13 +12,11 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// moversAtOnce is of how many machines at once it is asked whether they suit the node
-// that they would move to.
+// moversAtOnce is how many VMs are checked concurrently against their target nodes.
 const moversAtOnce = 8
 
-// AskMovers has the node that is to be drained compare what it is with what the nodes are
-// to which its machines would move, and takes those out that could not run there. What
-// cannot be asked the move itself will find out.
+// AskMovers asks the node to be drained to check each planned migration against its target, and marks the VMs
+// that could not run there. If a check fails to run, the migration itself finds the problem.
 func (m *Member) AskMovers(ctx context.Context, from uint64, plan []*apipb.DrainItem) {
 	ask := m.Local.CheckMove
 	if from != m.ID.NodeID {

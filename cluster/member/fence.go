@@ -12,10 +12,10 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestPowerFrom has a node ask the agents of others. One that does not answer has failed for
-// each of them.
+// TestPowerFrom asks a node to query the fence agents of other nodes. If that node does not respond, the test
+// fails for each of them.
 func (m *Member) TestPowerFrom(ctx context.Context, s *pb.State, from uint64, req *apipb.TestPowerRequest) []*apipb.PowerState {
-	req = &apipb.TestPowerRequest{Nodes: slices.DeleteFunc(slices.Clone(req.Nodes), func(id uint64) bool { return id == from })} // nobody fences itself
+	req = &apipb.TestPowerRequest{Nodes: slices.DeleteFunc(slices.Clone(req.Nodes), func(id uint64) bool { return id == from })} // a node never fences itself
 	if len(req.Nodes) == 0 {
 		return nil
 	}
@@ -31,7 +31,7 @@ func (m *Member) TestPowerFrom(ctx context.Context, s *pb.State, from uint64, re
 	}
 	var out []*apipb.PowerState
 	for _, id := range req.Nodes {
-		out = append(out, &apipb.PowerState{Node: cluster.NodeName(s, id), From: cluster.NodeName(s, from), Error: fmt.Sprintf("%s did not answer: %v", cluster.NodeName(s, from), err)})
+		out = append(out, &apipb.PowerState{Node: cluster.NodeName(s, id), From: cluster.NodeName(s, from), Error: fmt.Sprintf("%s did not respond: %v", cluster.NodeName(s, from), err)})
 	}
 	return out
 }

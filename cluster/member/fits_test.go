@@ -7,8 +7,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestDiskFitsItsVolume: one that could never be made is refused before anything is, with the
-// limit.
+// TestDiskFitsItsVolume checks that an oversized disk is refused, naming the limit, before anything is
+// created.
 func TestDiskFitsItsVolume(t *testing.T) {
 	own, share := &pb.Volume{Name: "Volume1", Disk: "d"}, &pb.Volume{Name: "nfs", Directory: "/srv"}
 	if err := Fits(own, 8<<40); err != nil {

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Survivors are the other nodes that answer; newer names one whose copy of the
-// database goes further than this node's.
+// Survivors returns the other nodes that respond. newer names one whose copy of the database is ahead of this
+// node's.
 func (m *Member) Survivors(ctx context.Context) (reached map[uint64]bool, newer string) {
 	reached = map[uint64]bool{}
 	own := m.Raft.Status().Applied

@@ -20,8 +20,8 @@ import (
 	"quorate/quorum"
 )
 
-// furnish gives a new cluster its disks and its quorum.
-func (m *Member) furnish(ctx context.Context, r *apipb.CreateRequest, tell Teller) error {
+// setUpStorage gives a new cluster its disks and its quorum.
+func (m *Member) setUpStorage(ctx context.Context, r *apipb.CreateRequest, tell Teller) error {
 	if err := m.newDisks(ctx, r, tell); err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (m *Member) furnish(ctx context.Context, r *apipb.CreateRequest, tell Telle
 	return m.SetQuorum(ctx, WitnessWish{Mode: mode, Disk: disk, Share: r.Share, Force: r.Force}, why)
 }
 
-// witnessCandidates are the disks that might be the witness.
+// witnessCandidates returns the disks that could be the witness.
 func witnessCandidates(s *pb.State) []quorum.Candidate {
 	var out []quorum.Candidate
 	for _, d := range s.Disks {
@@ -57,7 +57,7 @@ func witnessCandidates(s *pb.State) []quorum.Candidate {
 	return out
 }
 
-// DiskNamed finds a disk by its name, identity, serial or URL.
+// DiskNamed finds a disk by its name, ID, serial number or URL.
 func DiskNamed(s *pb.State, name string) (*pb.Disk, error) {
 	for _, d := range s.Disks {
 		if strings.EqualFold(d.Name, name) || IsLUN(name, d.Id, d.Serial, d.Url) {
@@ -67,7 +67,7 @@ func DiskNamed(s *pb.State, name string) (*pb.Disk, error) {
 	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no disk %q in the cluster: see `clusterctl disk list`, and `clusterctl disk add`", name))
 }
 
-// AddDisks takes LUNs that every node sees into the cluster: one, or all.
+// AddDisks adds one or all of the LUNs that every node sees to the cluster.
 func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, skipped []string, err error) {
 	var nodes []uint64
 	names, down := map[uint64]string{}, ""
@@ -86,7 +86,7 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 	if strings.HasPrefix(which, "/dev/") {
 		device = which
 	}
-	found, holds, skipped, err := m.sighted(ctx, nodes, names, device)
+	found, holds, skipped, err := m.discoverLUNs(ctx, nodes, names, device)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -105,12 +105,12 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 			continue
 		}
 		if which == "" {
-			if why := m.unnamed(d, holds[id]); why != "" {
+			if why := m.checkUnnamedLUN(d, holds[id]); why != "" {
 				skipped = append(skipped, why)
 				continue
 			}
 		}
-		if holds[id] != "" && !m.uses(id) {
+		if holds[id] != "" && !m.diskInUse(id) {
 			skipped = append(skipped, fmt.Sprintf("%s was added, but it contains %s: to use it for anything else, use --force", d.Url, holds[id]))
 		}
 		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: d}}}); err != nil {
@@ -119,13 +119,14 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 		added = append(added, d)
 	}
 	if which != "" && len(added) == 0 {
-		return nil, skipped, connect.NewError(connect.CodeNotFound, fmt.Errorf("no LUN %q that every node sees: log in to its portal on every node with `clusterctl san login`", which))
+		return nil, skipped, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no LUN %q that every node sees: log in to its portal on every node with `clusterctl san login`", which))
 	}
 	return added, skipped, nil
 }
 
-// sighted asks the nodes for their LUNs, or for one device, and returns them and their contents by identity.
-func (m *Member) sighted(ctx context.Context, nodes []uint64, names map[uint64]string, device string) (found map[string]*pb.Disk, holds map[string]string, skipped []string, err error) {
+// discoverLUNs asks the nodes for their LUNs, or for one device, and returns the LUNs and their contents by
+// ID.
+func (m *Member) discoverLUNs(ctx context.Context, nodes []uint64, names map[uint64]string, device string) (found map[string]*pb.Disk, holds map[string]string, skipped []string, err error) {
 	found, holds = map[string]*pb.Disk{}, map[string]string{}
 	hosts := distinctHosts{}
 	for _, id := range nodes {
@@ -154,8 +155,8 @@ func (m *Member) sighted(ctx context.Context, nodes []uint64, names map[uint64]s
 	return found, holds, skipped, nil
 }
 
-// uses tells whether a disk is in use by the cluster already, which then knows what is on it.
-func (m *Member) uses(disk string) (is bool) {
+// diskInUse reports whether the cluster already uses a disk, and thus knows its contents.
+func (m *Member) diskInUse(disk string) (is bool) {
 	m.DB.View(func(s *pb.State) {
 		d := s.Disks[disk]
 		is = d != nil && d.Role != pb.DiskRole_DISK_ROLE_AVAILABLE
@@ -163,8 +164,7 @@ func (m *Member) uses(disk string) (is bool) {
 	return is
 }
 
-// lunsOf asks a node, which may be this one, for the LUNs that it sees, or for a device of its
-// kernel's.
+// lunsOf asks a node, which may be this one, for the LUNs that it sees, or for one kernel block device.
 func (m *Member) lunsOf(ctx context.Context, id uint64, device string) ([]*apipb.Lun, error) {
 	var targets []*apipb.SanTarget
 	if id == m.ID.NodeID {
@@ -199,16 +199,16 @@ func (m *Member) lunsOf(ctx context.Context, id uint64, device string) ([]*apipb
 	return out, nil
 }
 
-// WitnessWish is what an administrator wants of the quorum.
+// WitnessWish is the quorum configuration that an administrator requested.
 type WitnessWish struct {
 	Mode  string
-	Disk  string // the witness's, or empty: the present one, or the best
+	Disk  string // the witness disk; empty for the current or else the best one
 	Share string // a directory
 	Force bool
 }
 
-// ReadMode is the mode that is wished for. One that has no use for the witness that is
-// named is refused: it would be left out without a word.
+// ReadMode parses the requested quorum mode. It refuses a mode that does not use the named witness, which
+// would otherwise be ignored silently.
 func ReadMode(w WitnessWish) (quorum.Mode, error) {
 	var modes []string
 	for _, m := range quorum.Modes() {
@@ -216,7 +216,7 @@ func ReadMode(w WitnessWish) (quorum.Mode, error) {
 	}
 	name, err := choice.Of(w.Mode, modes)
 	if err != nil {
-		return "", fmt.Errorf("no quorum mode: %w", err)
+		return "", fmt.Errorf("invalid quorum mode: %w", err)
 	}
 	mode, err := quorum.ParseMode(name)
 	switch {
@@ -230,7 +230,7 @@ func ReadMode(w WitnessWish) (quorum.Mode, error) {
 	return mode, nil
 }
 
-// SetQuorum changes the mode, and waits until the votes are as it wants them.
+// SetQuorum changes the quorum mode, and waits until the votes match it.
 func (m *Member) SetQuorum(ctx context.Context, w WitnessWish, why string) error {
 	qm, err := ReadMode(w)
 	if err != nil {
@@ -260,8 +260,8 @@ func (m *Member) SetQuorum(ctx context.Context, w WitnessWish, why string) error
 	return m.waitVotes(ctx)
 }
 
-// prepareWitness claims and formats the disk that is to be the witness, unless it is
-// that already, and puts it into the command. end is that of the claim.
+// prepareWitness claims and formats the new witness disk, unless it already is the witness, and puts it into
+// the command. end ends the claim.
 func (m *Member) prepareWitness(ctx context.Context, w WitnessWish, cmd *pb.QuorumSet) (end func(used bool), err error) {
 	d, present, err := m.witnessDisk(w.Disk)
 	if err != nil {
@@ -271,7 +271,7 @@ func (m *Member) prepareWitness(ctx context.Context, w WitnessWish, cmd *pb.Quor
 	if d.Id == present {
 		return func(bool) {}, nil
 	}
-	// Before anything is written: what is in use is no witness, forced or not.
+	// Checked before any write: a disk in use cannot become the witness, even with force.
 	if d.Role != pb.DiskRole_DISK_ROLE_AVAILABLE {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is already in use, as %s: choose an available disk", d.Name, cluster.RoleOf(d.Role)))
 	}
@@ -292,8 +292,8 @@ func (m *Member) prepareWitness(ctx context.Context, w WitnessWish, cmd *pb.Quor
 	return end, nil
 }
 
-// witnessDisk finds the disk that is named, else the present witness, else the best;
-// present is the identity of the witness that there is.
+// witnessDisk returns the named disk, or else the current witness, or else the best candidate. present is the
+// ID of the current witness.
 func (m *Member) witnessDisk(name string) (d *pb.Disk, present string, err error) {
 	m.DB.View(func(s *pb.State) {
 		present = s.Quorum.WitnessDisk
@@ -314,8 +314,7 @@ func (m *Member) witnessDisk(name string) (d *pb.Disk, present string, err error
 	return d, present, err
 }
 
-// waitVotes waits until raft's voters are those that the mode wants. It asks any
-// node: what it sees is its own replica.
+// waitVotes waits until the raft voters match the quorum mode. It works on any node, using the local replica.
 func (m *Member) waitVotes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()

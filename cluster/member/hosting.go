@@ -18,7 +18,7 @@ import (
 	"quorate/quorum/witness"
 )
 
-// formatTimeout bounds the test and the formatting of a new witness.
+// formatTimeout limits testing and formatting a new witness.
 const formatTimeout = 60 * time.Second
 
 // formatWitness makes a LUN the witness of this cluster.
@@ -39,8 +39,7 @@ func (m *Member) formatWitness(ctx context.Context, d *pb.Disk, force bool) erro
 		return connect.NewError(connect.CodeFailedPrecondition, foreign)
 	}
 	if was {
-		// Its last host may not have let it go yet, and what asks about it would
-		// meet a conflict.
+		// The witness's last host may still hold the reservation, and queries would get a conflict.
 		if err := m.clearWitness(ctx, lun); err != nil {
 			return err
 		}
@@ -63,7 +62,7 @@ func (m *Member) formatWitness(ctx context.Context, d *pb.Disk, force bool) erro
 	return witness.Format(ctx, lun, m.ID.ClusterID, m.Incarnation, force)
 }
 
-// clearWitness removes keys and head from a LUN that is to be the witness.
+// clearWitness removes the keys and the header from a LUN that is to become the witness.
 func (m *Member) clearWitness(ctx context.Context, lun disk.LUN) error {
 	if err := witness.Clear(ctx, lun, witness.Key(m.ID.ClusterID, m.ID.NodeID, 0)); err != nil {
 		return fmt.Errorf("erase the old content of %s: %w", lun.Info().URL, err)
@@ -71,8 +70,8 @@ func (m *Member) clearWitness(ctx context.Context, lun disk.LUN) error {
 	return nil
 }
 
-// testWitness refuses a LUN whose reservations do not hold between the nodes that
-// are up. One node alone cannot find that out.
+// testWitness refuses a LUN whose reservations are not enforced between the nodes that are up. The test needs
+// two nodes.
 func (m *Member) testWitness(ctx context.Context, d *pb.Disk) error {
 	members, done, err := m.ToAsk()
 	if err != nil {

@@ -15,8 +15,7 @@ import (
 	"quorate/cluster/reach"
 )
 
-// Joinable refuses a server that could not take part once it is a node, before it is one: its
-// clusterd and this node's must reach one another.
+// Joinable checks, before a server is added, that its clusterd and this node's can reach each other.
 func (m *Member) Joinable(ctx context.Context, o *Enrollee) error {
 	var theirs, ours []string
 	var port uint64
@@ -34,7 +33,7 @@ func (m *Member) Joinable(ctx context.Context, o *Enrollee) error {
 	for _, a := range endpoints(theirs, uint64(o.About.ApiPort)) {
 		results = append(results, reach.Try(ctx, a))
 	}
-	if err := oneOf(results); err != nil {
+	if err := anyReached(results); err != nil {
 		return unreached(m.ID.NodeName, o.Name, uint64(o.About.ApiPort), err)
 	}
 	addrs := endpoints(ours, port)
@@ -45,13 +44,14 @@ func (m *Member) Joinable(ctx context.Context, o *Enrollee) error {
 	if err != nil {
 		return err
 	}
-	if err := oneOf(res.Msg.Results); err != nil {
+	if err := anyReached(res.Msg.Results); err != nil {
 		return unreached(o.Name, m.ID.NodeName, port, err)
 	}
 	return nil
 }
 
-// endpoints are the addresses of a port on some hosts; none where its version does not say the port.
+// endpoints joins each host with a port. It returns nil if port is 0, as for a version that does not report
+// its port.
 func endpoints(hosts []string, port uint64) (out []string) {
 	for _, host := range hosts[:min(len(hosts), reach.MaxAddresses)] {
 		if port != 0 {
@@ -61,8 +61,8 @@ func endpoints(hosts []string, port uint64) (out []string) {
 	return out
 }
 
-// oneOf is nil where one of the addresses was reached: a node may have networks that others lack.
-func oneOf(results []*apipb.Reached) error {
+// anyReached returns nil if any address was reached, because a node may have networks that others lack.
+func anyReached(results []*apipb.Reached) error {
 	var errs []error
 	for _, r := range results {
 		if r.Ok {

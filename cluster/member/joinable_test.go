@@ -14,7 +14,7 @@ import (
 	"quorate/cluster/peer"
 )
 
-// looking is a server that reaches what it is asked for, or nothing.
+// looking is a fake server that reaches either all addresses or none.
 type looking struct {
 	apipbconnect.NodeServiceClient
 	reaches bool
@@ -28,7 +28,7 @@ func (l looking) Reach(_ context.Context, r *connect.Request[apipb.ReachRequest]
 	return connect.NewResponse(res), nil
 }
 
-// port is one of 127.0.0.1 at which somebody listens, or nobody.
+// port returns an open or a closed port on 127.0.0.1.
 func port(t *testing.T, open bool) uint32 {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -43,9 +43,10 @@ func port(t *testing.T, open bool) uint32 {
 	return uint32(l.Addr().(*net.TCPAddr).Port)
 }
 
-// TestServerThatCouldNotTakePartIsRefused: it would be a node that is down.
-func TestServerThatCouldNotTakePartIsRefused(t *testing.T) {
-	m := on(1, func(s *pb.State) {
+// TestUnreachableServerIsRefused checks that a server is not added if it could only become a node that is
+// down.
+func TestUnreachableServerIsRefused(t *testing.T) {
+	m := newTestMember(1, func(s *pb.State) {
 		s.Nodes = map[uint64]*pb.Node{1: {Id: 1, Name: "s1", Addresses: []*pb.NodeAddress{{Host: "192.0.2.1"}}, ApiPort: 7400, KeeperPort: 7401}}
 	})
 	for _, c := range []struct {

@@ -15,8 +15,8 @@ import (
 	"quorate/disk/san"
 )
 
-// A server is shown LUNs of its kernel without having asked for them, and they may be meant for
-// something else. So one that is not empty becomes a disk of the cluster only if it is named.
+// A server's kernel may see LUNs that it never asked for, and that are meant for something else. A non-empty
+// kernel LUN therefore becomes a cluster disk only if it is named explicitly.
 
 // newDisks adds the disks of a cluster that is being created, and the LUN that is named as its witness.
 func (m *Member) newDisks(ctx context.Context, r *apipb.CreateRequest, tell Teller) error {
@@ -31,7 +31,7 @@ func (m *Member) newDisks(ctx context.Context, r *apipb.CreateRequest, tell Tell
 	m.DB.View(func(s *pb.State) { _, unknown = DiskNamed(s, r.Witness) })
 	if r.Witness != "" && unknown != nil {
 		named, _, err := m.AddDisks(ctx, r.Witness)
-		if err != nil && connect.CodeOf(err) != connect.CodeNotFound { // the choice of the witness reports that
+		if err != nil && connect.CodeOf(err) != connect.CodeNotFound { // reported later, when the witness is chosen
 			return err
 		}
 		for _, d := range named {
@@ -46,7 +46,7 @@ func (m *Member) newDisks(ctx context.Context, r *apipb.CreateRequest, tell Tell
 	return nil
 }
 
-// AddFormerDisks adds all disks, and by their names those of the kernel that the cluster had before.
+// AddFormerDisks adds all disks, and explicitly the kernel LUNs that the cluster had before.
 func (m *Member) AddFormerDisks(ctx context.Context, former map[string]*pb.Disk) error {
 	if _, _, err := m.AddDisks(ctx, ""); err != nil {
 		return err
@@ -61,7 +61,7 @@ func (m *Member) AddFormerDisks(ctx context.Context, former map[string]*pb.Disk)
 	return errors.Join(faults...)
 }
 
-// disk returns a disk of the cluster with its URLs alone, or nil if there is no such disk.
+// disk returns a cluster disk with only its URLs set, or nil if there is no such disk.
 func (m *Member) disk(id string) (d *pb.Disk) {
 	m.DB.View(func(s *pb.State) {
 		if have := s.Disks[id]; have != nil {
@@ -71,9 +71,9 @@ func (m *Member) disk(id string) (d *pb.Disk) {
 	return d
 }
 
-// unnamed treats a LUN that was found without being named. It returns why one of the kernel is not added,
-// or nothing. A disk that the cluster has keeps its names: it may be in use by them.
-func (m *Member) unnamed(d *pb.Disk, holds string) (why string) {
+// checkUnnamedLUN handles a LUN that was discovered rather than named. It returns why a kernel LUN is not
+// added, or "". A disk that the cluster already has keeps its URLs, which may be in use.
+func (m *Member) checkUnnamedLUN(d *pb.Disk, holds string) (why string) {
 	if !slices.ContainsFunc(slices.Collect(maps.Values(d.NodeUrls)), san.OfKernel) {
 		return ""
 	}
@@ -92,8 +92,8 @@ func (m *Member) unnamed(d *pb.Disk, holds string) (why string) {
 	return ""
 }
 
-// distinctHosts refuses a namespace of NVMe that two nodes reach with the same host ID. They would be one
-// registrant, and neither could keep the other from writing.
+// distinctHosts refuses an NVMe namespace that two nodes reach with the same host ID. They would be one
+// registrant, and neither could stop the other from writing.
 type distinctHosts map[[2]string]string
 
 func (h distinctHosts) add(l *apipb.Lun, node string) error {

@@ -9,23 +9,24 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestLUNOfTheKernelWithDataMustBeNamed, and one that the cluster has keeps its names.
+// TestLUNOfTheKernelWithDataMustBeNamed checks that a non-empty kernel LUN is added only by name, and that a
+// known disk keeps its URLs.
 func TestLUNOfTheKernelWithDataMustBeNamed(t *testing.T) {
-	m := on(1, func(s *pb.State) {
+	m := newTestMember(1, func(s *pb.State) {
 		s.Disks = map[string]*pb.Disk{"known": {Id: "known", Url: "/dev/old", NodeUrls: map[uint64]string{1: "/dev/old"}}}
 	})
 	found := func(id, url string) *pb.Disk {
 		return &pb.Disk{Id: id, Url: url, NodeUrls: map[uint64]string{1: url, 2: url}}
 	}
-	if why := m.unnamed(found("new", "/dev/x"), "swap space"); !strings.Contains(why, "clusterctl disk add /dev/x") {
+	if why := m.checkUnnamedLUN(found("new", "/dev/x"), "swap space"); !strings.Contains(why, "clusterctl disk add /dev/x") {
 		t.Errorf("with data: %q", why)
 	}
 	known := found("known", "/dev/x")
-	if why := m.unnamed(found("new", "/dev/x"), "") + m.unnamed(found("new", "iscsi://a/b/1"), "swap space") + m.unnamed(known, "a shared volume"); why != "" {
-		t.Error(why)
+	if why := m.checkUnnamedLUN(found("new", "/dev/x"), "") + m.checkUnnamedLUN(found("new", "iscsi://a/b/1"), "swap space") + m.checkUnnamedLUN(known, "a shared volume"); why != "" {
+		t.Errorf("an empty, an iSCSI or a known LUN was skipped: %s", why)
 	}
 	if known.Url != "/dev/old" || !maps.Equal(known.NodeUrls, map[uint64]string{1: "/dev/old", 2: "/dev/x"}) {
-		t.Errorf("%v", known)
+		t.Errorf("known disk = %v, want it to keep the URL /dev/old", known)
 	}
 }
 
@@ -36,7 +37,7 @@ func TestNodesNeedHostIDsOfTheirOwn(t *testing.T) {
 		refused         bool
 	}{{"s1", "a", "1", false}, {"s1", "b", "1", false}, {"s2", "a", "2", false}, {"s1", "c", "", false}, {"s2", "c", "", false}, {"s3", "a", "1", true}} {
 		if err := h.add(&apipb.Lun{Id: c.lun, HostId: c.host}, c.node); (err != nil) != c.refused {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("add(%+v) = %v, want refused: %v", c, err, c.refused)
 		}
 	}
 }

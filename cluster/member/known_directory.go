@@ -15,7 +15,8 @@ import (
 	"quorate/internal/knowndir"
 )
 
-// directoryRecordTimeout is how long a check of a directory waits for the database to record it. The next check tries again.
+// directoryRecordTimeout is how long a directory check waits for the database to record the directory. The
+// next check retries.
 const directoryRecordTimeout = 2 * time.Second
 
 // CheckDirectory returns an error if a directory of this node's configuration is a mount point whose share is not mounted. It hangs

@@ -14,7 +14,7 @@ import (
 	"quorate/resources/media"
 )
 
-// MediaError gives errors of the store their codes.
+// MediaError adds RPC codes to the errors of the media store.
 func MediaError(err error) error {
 	switch {
 	case errors.Is(err, media.ErrBadName):
@@ -27,8 +27,8 @@ func MediaError(err error) error {
 	return err
 }
 
-// placeFor is where a new medium is to lie: on the volume that is named, in the node's own folder, or
-// on the only volume.
+// placeFor returns where a new image is stored: on the named volume, in the node's local directory, or on the
+// only volume.
 func (m *Member) placeFor(volume string) (agent.MediaPlace, error) {
 	if own, is := m.Server.OwnMedia(); is && volume == "" {
 		if err := m.CheckDirectory(m.Server.Opt.MediaDir); err != nil {
@@ -49,10 +49,10 @@ func (m *Member) placeFor(volume string) (agent.MediaPlace, error) {
 	return place, place.Make()
 }
 
-// BeginMedium prepares for what a caller is about to send.
+// BeginMedium starts the upload of an image.
 func (m *Member) BeginMedium(start *apipb.MediumStart) (agent.MediaPlace, *media.Upload, error) {
 	if start == nil || start.Size < 0 {
-		return agent.MediaPlace{}, nil, connect.NewError(connect.CodeInvalidArgument, errors.New("the first request must describe the medium"))
+		return agent.MediaPlace{}, nil, connect.NewError(connect.CodeInvalidArgument, errors.New("the first request must describe the image"))
 	}
 	var err error
 	if start.Name, err = media.NameOf(start.Name); err != nil {
@@ -70,15 +70,15 @@ func (m *Member) BeginMedium(start *apipb.MediumStart) (agent.MediaPlace, *media
 	return place, up, MediaError(err)
 }
 
-// Clean removes what uploads have left that a crash has cut off.
+// Clean removes the remains of uploads that a crash interrupted.
 func (m *Member) Clean(p agent.MediaPlace) {
 	m.ReportJob("removing unfinished uploads from "+p.Folder, "", p.Clean())
 }
 
-// Replaceable refuses to replace what a machine has in its drive.
+// Replaceable refuses to replace an image that a VM uses.
 func (m *Member) Replaceable(place agent.MediaPlace, start *apipb.MediumStart) error {
 	if _, err := place.Stat(start.Name); errors.Is(err, fs.ErrNotExist) || !start.Replace {
-		return nil // or Begin refuses it
+		return nil // Begin refuses an existing file
 	}
 	return m.Unused(filepath.Join(place.Folder, start.Name))
 }

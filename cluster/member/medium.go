@@ -10,9 +10,9 @@ import (
 	"quorate/resources/vm"
 )
 
-// ChangeMedium changes what is in the drive of a machine of this node: first in its settings,
-// so that it never starts again with what was taken out, then where it runs. Nothing else is
-// done with the machine meanwhile: one that moves would take the former medium along.
+// ChangeMedium changes the ISO image in the CD drive of a VM on this node. It changes the settings first, so
+// that the VM never restarts with the ejected image, and then the running VM. Other actions on the VM are
+// excluded meanwhile, because a migration would carry the old image along.
 func (m *Member) ChangeMedium(ctx context.Context, name, folder, iso string, force bool) (running bool, err error) {
 	release, err := m.takeLanes(ctx, name)
 	if err != nil {
@@ -30,14 +30,14 @@ func (m *Member) ChangeMedium(ctx context.Context, name, folder, iso string, for
 		return false, nil
 	}
 	if err := mc.ChangeMedium(ctx, iso, force); err != nil {
-		return true, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the change applies from the next start of %s, and not yet: %w", name, err))
+		return true, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the change takes effect only at the next start of %s: %w", name, err))
 	}
-	m.Log.Info("medium changed", zap.String("machine", name), zap.String("medium", iso))
+	m.Log.Info("ISO image changed", zap.String("machine", name), zap.String("medium", iso))
 	return true, nil
 }
 
-// RunningMachine is the handle of a machine that has a process here, or nil. A clusterd that
-// has just started may not have looked yet.
+// RunningMachine returns the handle of a VM that has a process on this node, or nil. It also finds VMs that a
+// freshly started clusterd has not scanned yet.
 func (m *Member) RunningMachine(ctx context.Context, name string) (*vm.Machine, error) {
 	if mc, is := m.Machine(name).(*vm.Machine); is && !mc.Gone() {
 		return mc, nil

@@ -1,11 +1,14 @@
-// Package member is this node's part in its cluster as administrators use it: what takes
-// several commands and waits, like adding a node or changing the quorum.
+// Package member has the operations and queries that clusterd's RPC handlers share, such as adding a node or
+// changing the quorum. Many of them propose several commands and wait for their effect.
 //
-// It is called by cluster/api, which checks who asks and turns answers into messages, and by
-// cluster/node. It decides nothing that package cluster decides: the database may refuse each
-// command, and whatever was begun by then is undone or told.
+// The rule for what belongs where: cluster/api has the RPC handlers, that is, everything that handles a
+// connect request, response or stream. member has the operations and queries that handlers share, and knows
+// no RPC envelope.
 //
-// Traps: what is read from the replica may be of yesterday. Who has to know calls Barrier first.
+// cluster/api and cluster/node call this package. It decides nothing that package cluster decides: the
+// database may refuse any command, and the steps done until then are undone or reported.
+//
+// Caveats: the local replica may be stale. Call Barrier before a read that must be current.
 package member
 
 import (
@@ -22,43 +25,43 @@ import (
 	"quorate/cluster/replica"
 )
 
-// Cluster is what a member needs of consensus beside what its agent needs.
+// Cluster is the member's interface to consensus, in addition to agent.Cluster.
 type Cluster interface {
-	// LeaderNode is the node that leads, or 0.
+	// LeaderNode returns the leader's node ID, or 0.
 	LeaderNode() uint64
-	// Votes and Standing are how the votes stand, as this node sees it.
+	// Votes and Standing return the status of the votes as this node sees it.
 	Votes() replica.Votes
 	Standing() quorum.Standing
-	// WitnessHost is the node that hosts a witness, or 0.
+	// WitnessHost returns the node that hosts a witness, or 0.
 	WitnessHost(voter uint64) uint64
-	// Gossips tells whether a node answers at an address, host:port, over UDP.
+	// Gossips returns nil if a node responds over UDP at an address, host:port.
 	Gossips(ctx context.Context, address string) error
-	// HTTPTo is the way to another node, for what is no single request.
+	// HTTPTo returns an HTTP client and the base URL for another node, for streams and other services.
 	HTTPTo(node uint64) (*http.Client, string, error)
-	// Locate has this node look for another one at an address, once that has answered there.
+	// Locate makes this node use a new address for another node, once that node has responded there.
 	Locate(ctx context.Context, node uint64, name, address string) error
 }
 
-// Witnesses are the witnesses that this node hosts, or could.
+// Witnesses reports on the witnesses that this node hosts or could host.
 type Witnesses interface {
 	Status(voter uint64) witness.Status
 }
 
-// Keys are those that were made on this node and that others are still to get.
+// Keys holds the keys that were created on this node and that other nodes have yet to fetch.
 type Keys interface {
-	// Hold keeps the key of a new authority until the nodes that sign have got it.
+	// Hold keeps the key of a new CA until the signing nodes have fetched it.
 	Hold(a *trust.Authority)
-	// Held is the authority of a certificate, or nil.
+	// Held returns the CA with this certificate, or nil.
 	Held(cert []byte) *trust.Authority
-	// MadeGossip is the key for gossip with this hash, or nil.
+	// MadeGossip returns the gossip key with this hash, or nil.
 	MadeGossip(hash []byte) []byte
 }
 
-// Member is a node's part in its cluster.
+// Member is a node's running membership in its cluster.
 type Member struct {
 	Cluster
 	*agent.Agent
-	// Incarnation is the cluster's, which is another where quorum was forced.
+	// Incarnation is the cluster's incarnation, which grows when quorum is forced.
 	Incarnation uint64
 	Raft        *consensus.Replica
 	Witness     Witnesses
@@ -66,5 +69,5 @@ type Member struct {
 	// Local is this node's own API.
 	Local apipbconnect.NodeServiceHandler
 
-	claiming agent.Lanes // of disks that this node makes ready
+	claiming agent.Lanes // the disks that this node is preparing
 }

@@ -17,20 +17,21 @@ import (
 )
 
 const (
-	// unheardFor is how long the source of a move that is under way may fail to
-	// answer before its word is no longer waited for.
-	unheardFor = 10 * time.Second
-	// unheardOver is how often it may fail where the database has the move no
-	// more: its source was lost and the machine failed over, or it did not begin.
-	unheardOver = 2
+	// sourceSilenceLimit is how long the source of a migration in progress may be unresponsive before the
+	// caller stops waiting for its report.
+	sourceSilenceLimit = 10 * time.Second
+	// endedPollFailures is how many polls may fail once the database no longer has the migration, because its
+	// source was lost and the VM failed over, or because it never started.
+	endedPollFailures = 2
 )
 
-// MoveTarget is the node that was named, or the best by placement.
+// MoveTarget returns the target and the source of a migration. The target is the named node, or the best one
+// by placement.
 func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 	s := m.DB.Clone()
 	g := s.Groups[name]
 	if g == nil {
-		return 0, 0, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is not a highly available machine: see `clusterctl vm list`", name))
+		return 0, 0, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is not a highly available VM: see `clusterctl vm list`", name))
 	}
 	if node != "" {
 		for id, n := range s.Nodes {
@@ -43,11 +44,11 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 	candidates := cluster.Candidates(s)
 	for i := range candidates {
 		if candidates[i].ID == g.Owner {
-			candidates[i].Unfit = "it is already there"
+			candidates[i].Unfit = "the VM is already there"
 		} else if candidates[i].Unfit != "" {
 			continue
 		} else if lacks := cluster.CannotRun(g, s.Nodes[candidates[i].ID]); lacks != "" {
-			candidates[i].Unfit = fmt.Sprintf("it runs with the processor model %s, and %s", g.Status.CpuModel, lacks)
+			candidates[i].Unfit = fmt.Sprintf("the VM runs with the CPU model %s, and %s", g.Status.CpuModel, lacks)
 		} else {
 			candidates[i].Unfit = cluster.DevicesLacking(s, g, s.Nodes[candidates[i].ID])
 		}
@@ -60,7 +61,7 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 	return p.Node, g.Owner, nil
 }
 
-// movesAt asks a node for the moves that it drives or drove: one, or all with id 0.
+// movesAt asks a node for its current and past outgoing migrations: one, or all if id is 0.
 func (m *Member) movesAt(ctx context.Context, node, id uint64) ([]*apipb.MigrationUpdate, error) {
 	if node == m.ID.NodeID {
 		return m.Moves.List(id), nil
@@ -79,11 +80,11 @@ func (m *Member) movesAt(ctx context.Context, node, id uint64) ([]*apipb.Migrati
 	return res.Msg.Moves, nil
 }
 
-// MovesOf asks a node for a move that it drives.
+// MovesOf asks a node for the status of one of its outgoing migrations.
 func (m *Member) MovesOf(ctx context.Context, node, id uint64) (*apipb.MigrationUpdate, error) {
 	list, err := m.movesAt(ctx, node, id)
 	if err == nil && len(list) == 0 {
-		err = errors.New("it has not started")
+		err = errors.New("the migration has not started")
 	}
 	if err != nil {
 		return nil, err
@@ -91,7 +92,7 @@ func (m *Member) MovesOf(ctx context.Context, node, id uint64) (*apipb.Migration
 	return list[0], nil
 }
 
-// FollowMove sends how a move stands until it has ended.
+// FollowMove sends the status of a migration until it has ended.
 func (m *Member) FollowMove(ctx context.Context, id, from uint64, name string, out *connect.ServerStream[apipb.MigrationUpdate]) error {
 	tick := time.NewTicker(agent.ProgressInterval)
 	defer tick.Stop()
@@ -114,8 +115,8 @@ func (m *Member) FollowMove(ctx context.Context, id, from uint64, name string, o
 			if unheard++; unheard == 1 {
 				since = time.Now()
 			}
-			if time.Since(since) >= unheardFor || unheard >= unheardOver && !m.underWay(id, name) {
-				return out.Send(m.unheardMove(id, name, err))
+			if time.Since(since) >= sourceSilenceLimit || unheard >= endedPollFailures && !m.migrationInProgress(id, name) {
+				return out.Send(m.unknownOutcome(id, name, err))
 			}
 		}
 		select {
@@ -126,18 +127,18 @@ func (m *Member) FollowMove(ctx context.Context, id, from uint64, name string, o
 	}
 }
 
-// underWay says whether the database has a move.
-func (m *Member) underWay(id uint64, name string) (is bool) {
+// migrationInProgress reports whether the database has a migration.
+func (m *Member) migrationInProgress(id uint64, name string) (is bool) {
 	m.DB.View(func(s *pb.State) { is = s.Groups[name].GetMigration().GetId() == id })
 	return is
 }
 
-// unheardMove says what the database knows of a move whose source is silent.
-func (m *Member) unheardMove(id uint64, name string, err error) *apipb.MigrationUpdate {
-	up := &apipb.MigrationUpdate{Id: id, Vm: name, Done: true, Result: "unknown", Reason: fmt.Sprintf("its source does not answer (%v): see `clusterctl events`", err)}
+// unknownOutcome returns the final status, from the database, of a migration whose source does not respond.
+func (m *Member) unknownOutcome(id uint64, name string, err error) *apipb.MigrationUpdate {
+	up := &apipb.MigrationUpdate{Id: id, Vm: name, Done: true, Result: "unknown", Reason: fmt.Sprintf("the source node does not respond (%v): see `clusterctl events`", err)}
 	m.DB.View(func(s *pb.State) {
 		if g := s.Groups[name]; g != nil && g.Migration == nil {
-			up.Reason = fmt.Sprintf("its source does not answer; the machine now belongs to %s: see `clusterctl events`", cluster.NodeName(s, g.Owner))
+			up.Reason = fmt.Sprintf("the source node does not respond; the VM now belongs to %s: see `clusterctl events`", cluster.NodeName(s, g.Owner))
 		}
 	})
 	return up

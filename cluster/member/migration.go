@@ -10,7 +10,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// queuedMove is how a migration stands that waits for others, nil if it does not.
+// queuedMove returns the status of a queued migration, or nil if the migration is not queued.
 func (m *Member) queuedMove(id uint64, name string) (up *apipb.MigrationUpdate) {
 	m.DB.View(func(s *pb.State) {
 		if mig := s.Groups[name].GetMigration(); mig.GetId() != id {
@@ -25,7 +25,7 @@ func (m *Member) queuedMove(id uint64, name string) (up *apipb.MigrationUpdate) 
 	return up
 }
 
-// Waiting says for what a move waits.
+// Waiting returns the status of a queued migration, including what it waits for.
 func Waiting(s *pb.State, q cluster.Queued) *apipb.MigrationUpdate {
 	mig := q.Migration
 	return &apipb.MigrationUpdate{
@@ -34,8 +34,8 @@ func Waiting(s *pb.State, q cluster.Queued) *apipb.MigrationUpdate {
 	}
 }
 
-// AllMoves asks all nodes for the moves that they drive or drove. silent says of the
-// others why they did not answer.
+// AllMoves asks all nodes for their current and past outgoing migrations. silent holds the error of each node
+// that did not respond.
 func (m *Member) AllMoves(ctx context.Context) (ups map[uint64]*apipb.MigrationUpdate, silent map[uint64]string) {
 	var nodes []*pb.Node
 	m.DB.View(func(s *pb.State) { nodes = cluster.SortedNodes(s) })

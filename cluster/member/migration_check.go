@@ -17,7 +17,7 @@ import (
 	"quorate/migration"
 )
 
-// Compare fills in whether another node is what a machine needs.
+// Compare adds findings on whether another node meets a VM's requirements.
 func (m *Member) Compare(ctx context.Context, mc agent.Machine, to uint64, res *apipb.MigrationCheckResponse) error {
 	var volume string
 	m.DB.View(func(s *pb.State) { volume = s.Groups[mc.Name()].GetVolume() })
@@ -32,7 +32,7 @@ func (m *Member) Compare(ctx context.Context, mc agent.Machine, to uint64, res *
 	return err
 }
 
-// Finding is something that a check of a move has found.
+// Finding builds one finding of a migration check.
 func Finding(s migration.Severity, what, text string) *apipb.MigrationFinding {
 	word := "warning"
 	if s == migration.Fault {
@@ -41,7 +41,7 @@ func Finding(s migration.Severity, what, text string) *apipb.MigrationFinding {
 	return &apipb.MigrationFinding{Severity: word, What: what, Text: text}
 }
 
-// Check fills in what stands against a move, and a forecast.
+// Check fills in the obstacles to a migration, and a forecast.
 func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *apipb.MigrationCheckResponse) error {
 	var volume string
 	var ways []agent.Route
@@ -52,7 +52,7 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 		volume, port = g.GetVolume(), dst.GetApiPort()
 		ways, opts = agent.MigrationRoutes(s, s.Nodes[m.ID.NodeID], dst), agent.OptionsOf(s, nil)
 		if st := g.GetStatus().GetState(); st != pb.GroupState_GROUP_STATE_ONLINE {
-			res.Findings = append(res.Findings, Finding(migration.Fault, "machine", fmt.Sprintf("%s does not run (it is %s): only a running machine can be moved live", mc.Name(), cluster.GroupStateOf(st))))
+			res.Findings = append(res.Findings, Finding(migration.Fault, "machine", fmt.Sprintf("%s is not running (it is %s): only a running VM can be migrated live", mc.Name(), cluster.GroupStateOf(st))))
 		}
 		if why := cluster.Barred(s, g, to); why != "" {
 			res.Findings = append(res.Findings, Finding(migration.Fault, "policy", fmt.Sprintf("%s must not run on %s: %s", mc.Name(), dst.GetName(), why)))
@@ -91,8 +91,8 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 	return m.forecast(ctx, mc, seen, opts, res)
 }
 
-// forecast is how long a move would take, by what the machine changes now. QEMU is only
-// asked with KVM: without it, finding out how much a machine changes can end it.
+// forecast estimates the duration of a migration from the VM's current dirty rate. The rate is measured only
+// with KVM, because without KVM the measurement can crash QEMU.
 func (m *Member) forecast(ctx context.Context, mc agent.Machine, seen migration.Measured, opts *pb.MigrationOptions, res *apipb.MigrationCheckResponse) error {
 	bytes, err := agent.Resident(mc.PID())
 	if err != nil {
@@ -109,7 +109,7 @@ func (m *Member) forecast(ctx context.Context, mc agent.Machine, seen migration.
 	}
 	still := mon.Version().LosesChanges(kvm)
 	if kvm.Enabled {
-		if res.DirtyRate, err = mon.DirtyRate(ctx, dirtyFor); errors.Is(err, qmp.ErrNoDirtyRate) {
+		if res.DirtyRate, err = mon.DirtyRate(ctx, dirtyRatePeriod); errors.Is(err, qmp.ErrNoDirtyRate) {
 			res.Findings = append(res.Findings, Finding(migration.Warning, "machine",
 				fmt.Sprintf("QEMU could not measure how fast %s changes its memory, so the migration may take longer than forecast", mc.Name())))
 		} else if err != nil {
@@ -126,9 +126,9 @@ func (m *Member) forecast(ctx context.Context, mc agent.Machine, seen migration.
 	}
 	pause := cmp.Or(limits.PauseLimit, agent.DefaultPause)
 	expected := migration.Expected(bytes, rate, res.DirtyRate, pause)
-	if still { // it stands still for all of it
+	if still { // the VM is paused for the whole copy
 		pause = expected
-		res.Findings = append(res.Findings, Finding(migration.Warning, "qemu", fmt.Sprintf("%s is paused while it is copied, because QEMU %v without KVM misses changes of a running machine; use KVM, or QEMU 9.0 or later", mc.Name(), mon.Version())))
+		res.Findings = append(res.Findings, Finding(migration.Warning, "qemu", fmt.Sprintf("%s is paused while it is copied, because QEMU %v without KVM misses memory changes of a running VM; use KVM, or QEMU 9.0 or later", mc.Name(), mon.Version())))
 	}
 	if seen.Link <= 0 {
 		res.Findings = append(res.Findings, Finding(migration.Warning, "path",
@@ -136,12 +136,12 @@ func (m *Member) forecast(ctx context.Context, mc agent.Machine, seen migration.
 		return nil
 	}
 	if expected < 0 {
-		res.Findings = append(res.Findings, Finding(migration.Warning, "machine", fmt.Sprintf("%s changes %d MiB/s of its memory, and the network path carries %d: the copy cannot finish while the machine runs at full speed", mc.Name(), res.DirtyRate>>20, rate>>20)))
+		res.Findings = append(res.Findings, Finding(migration.Warning, "machine", fmt.Sprintf("%s changes %d MiB/s of its memory, and the network path carries %d: the copy cannot finish while the VM runs at full speed", mc.Name(), res.DirtyRate>>20, rate>>20)))
 		return nil
 	}
 	res.ExpectedMs, res.ExpectedPauseMs = expected.Milliseconds(), pause.Milliseconds()
 	return nil
 }
 
-// dirtyFor is for how long it is counted what a machine changes.
-const dirtyFor = time.Second
+// dirtyRatePeriod is how long a VM's dirty rate is measured.
+const dirtyRatePeriod = time.Second

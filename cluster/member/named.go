@@ -7,7 +7,7 @@ import (
 	"quorate/cluster/peer"
 )
 
-// MemberNamed finds the member of the cluster that a --node names, or 0.
+// MemberNamed returns the ID of the member that a --node value names, or 0.
 func (m *Member) MemberNamed(ctx context.Context, spec string) (id uint64) {
 	w := peer.LookUp(ctx, spec)
 	m.DB.View(func(s *pb.State) {

@@ -11,8 +11,8 @@ import (
 	"quorate/resources"
 )
 
-// MachineNamed finds a machine that the database does not have, by its folder on a volume. One that
-// does not answer is passed over.
+// MachineNamed returns the exact spelling of a VM's name, searching the volumes for VMs that are not in the
+// database. Unresponsive volumes are skipped.
 func (m *Member) MachineNamed(ctx context.Context, name string) string {
 	if m.Known(name) {
 		return name
@@ -30,7 +30,7 @@ func (m *Member) MachineNamed(ctx context.Context, name string) string {
 	found := make(chan string, len(volumes))
 	for _, v := range volumes {
 		go func() {
-			same, _ := agent.Awaited(ctx, func() (string, error) { return folderNamed(filepath.Join(m.Server.Opt.StorageDir, v), name) }) // the handler says what is wrong with it
+			same, _ := agent.Awaited(ctx, func() (string, error) { return folderNamed(filepath.Join(m.Server.Opt.StorageDir, v), name) }) // the handler reports problems with the volume
 			found <- same
 		}()
 	}
@@ -47,8 +47,8 @@ func (m *Member) MachineNamed(ctx context.Context, name string) string {
 	return cmp.Or(same, name)
 }
 
-// folderNamed is the folder in another that has a name, or one that differs from it in case alone; empty
-// where there is none.
+// folderNamed returns the subdirectory with this name, or one that differs only in case, or "" if there is
+// none.
 func folderNamed(in, name string) (same string, err error) {
 	entries, err := os.ReadDir(in)
 	for _, e := range entries {

@@ -14,7 +14,7 @@ import (
 	"quorate/cluster/options"
 )
 
-// silentMount is a mount at a directory on which nobody answers, until the test ends.
+// silentMount creates a FUSE mount that does not respond until the test ends.
 func silentMount(t *testing.T, at string) {
 	t.Helper()
 	fuse, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
@@ -26,15 +26,16 @@ func silentMount(t *testing.T, at string) {
 		t.Skip("needs root, to mount: ", err)
 	}
 	t.Cleanup(func() {
-		fuse.Close() // whoever waits has an error now
+		fuse.Close() // fails all pending requests
 		if err := unix.Unmount(at, unix.MNT_DETACH); err != nil {
 			t.Error(err)
 		}
 	})
 }
 
-// TestVolumeThatHangsKeepsNoNameFromBeingFound: machines on the others are made and shown as ever.
-func TestVolumeThatHangsKeepsNoNameFromBeingFound(t *testing.T) {
+// TestHungVolumeDoesNotBlockNameLookup checks that VMs on other volumes are still found while one volume
+// hangs.
+func TestHungVolumeDoesNotBlockNameLookup(t *testing.T) {
 	root := t.TempDir()
 	volumes := map[string]*pb.Volume{}
 	for _, v := range []string{"Volume1", "Volume2"} {
@@ -43,7 +44,7 @@ func TestVolumeThatHangsKeepsNoNameFromBeingFound(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m := on(1, func(s *pb.State) { s.Volumes = volumes })
+	m := newTestMember(1, func(s *pb.State) { s.Volumes = volumes })
 	m.Server = &agent.Server{Opt: options.Node{StorageDir: root}}
 	if err := os.Mkdir(filepath.Join(root, "Volume2", "Web"), 0o700); err != nil {
 		t.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"quorate/disk/san"
 )
 
-// TargetsOf are targets as messages.
+// TargetsOf converts SAN targets into API messages.
 func TargetsOf(list []san.Target) []*apipb.SanTarget {
 	var out []*apipb.SanTarget
 	for _, t := range list {

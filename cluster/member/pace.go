@@ -9,12 +9,11 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// settleTimeout is for how long nodes may take to live by another sensitivity: the
-// longest lease must run out, and the longest elections.
+// settleTimeout is the timeout for all nodes to adopt a new sensitivity. The longest lease and the longest
+// election timeout must expire first.
 const settleTimeout = time.Minute
 
-// SetSensitivity changes the cluster's timings, and waits until every node that is
-// up lives by them.
+// SetSensitivity changes the cluster's timings, and waits until every node that is up uses them.
 func (m *Member) SetSensitivity(ctx context.Context, name string) error {
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{Sensitivity: &name}}}); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// PolicySet is the command that a request comes to.
+// PolicySet converts a request into the command that sets a group's policy.
 func (m *Member) PolicySet(r *apipb.GroupSetRequest) (*pb.GroupPolicySet, error) {
 	set := &pb.GroupPolicySet{Name: r.Name, Policy: &pb.GroupPolicy{}}
 	names := func(field string, of *apipb.NodeNames, to *[]uint64) error {
@@ -62,7 +62,7 @@ func (m *Member) PolicySet(r *apipb.GroupSetRequest) (*pb.GroupPolicySet, error)
 	return set, nil
 }
 
-// afterSet fills in after which groups one starts: what the request does not name stays.
+// afterSet fills in the groups after which a group starts. Values that the request omits are kept.
 func (m *Member) afterSet(r *apipb.GroupSetRequest, p *pb.GroupPolicy) {
 	m.DB.View(func(s *pb.State) {
 		was := s.Groups[r.Name].GetPolicy()
@@ -79,7 +79,7 @@ func (m *Member) afterSet(r *apipb.GroupSetRequest, p *pb.GroupPolicy) {
 	}
 }
 
-// failoversSet fills in the limit of failovers: what the request does not name stays.
+// failoversSet fills in the failover limit. Values that the request omits are kept.
 func (m *Member) failoversSet(r *apipb.GroupSetRequest, p *pb.GroupPolicy) {
 	if r.FailoversDefault {
 		return
@@ -96,7 +96,7 @@ func (m *Member) failoversSet(r *apipb.GroupSetRequest, p *pb.GroupPolicy) {
 	}
 }
 
-// QuorumWithout says that the loss of nodes at once would end the quorum, or nothing.
+// QuorumWithout returns a warning if losing these nodes at once would lose the quorum, and "" otherwise.
 func (m *Member) QuorumWithout(s *pb.State, lost []uint64) string {
 	now := m.Standing()
 	had := now.Stands()
@@ -110,5 +110,5 @@ func (m *Member) QuorumWithout(s *pb.State, lost []uint64) string {
 	for _, id := range lost {
 		names = append(names, cluster.NodeName(s, id))
 	}
-	return fmt.Sprintf("lost if %s were lost at the same time: no machine would start until nodes are back, or until `clusterctl quorum force`", strings.Join(names, " and "))
+	return fmt.Sprintf("lost if %s were lost at the same time: no VM would start until nodes are back, or until `clusterctl quorum force`", strings.Join(names, " and "))
 }

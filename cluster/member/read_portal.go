@@ -6,7 +6,7 @@ import (
 	"quorate/disk/iscsi"
 )
 
-// IsLUN tells whether a word names a LUN by its identity, its serial number or its URL.
+// IsLUN reports whether a word names a LUN by its ID, serial number or URL.
 func IsLUN(word, id, serial, url string) bool {
 	if word == "" {
 		return false

@@ -7,7 +7,7 @@ import (
 	"quorate/resources"
 )
 
-// ReadType puts the type of a resource into the form that the database takes.
+// ReadType normalizes the resource type in a request.
 func ReadType(r *apipb.ResourceSetRequest) {
 	var names []string
 	for _, t := range resources.Types {
@@ -18,8 +18,8 @@ func ReadType(r *apipb.ResourceSetRequest) {
 	}
 }
 
-// ReadResource puts the type and the settings of a request into the form that the database
-// takes. What is unknown stays as it is, for the database to refuse.
+// ReadResource normalizes the type and the settings in a request. Unknown values are left for the database to
+// refuse.
 func (m *Member) ReadResource(r *apipb.ResourceSetRequest) error {
 	ReadType(r)
 	is := r.Type

@@ -11,8 +11,8 @@ import (
 	"quorate/cluster/trust"
 )
 
-// RenewAuthority replaces the authority before it expires, and with it the certificates of all nodes.
-// The leader calls it now and then.
+// RenewAuthority replaces the CA before it expires, and with it the certificates of all nodes. The leader
+// calls it periodically.
 func (m *Member) RenewAuthority(ctx context.Context, now time.Time) error {
 	due, needed, err := authorityEnds(m.DB.Trust(), now)
 	if err != nil || !due {
@@ -21,8 +21,8 @@ func (m *Member) RenewAuthority(ctx context.Context, now time.Time) error {
 	return m.Rotate(ctx, needed, func(*apipb.Progress) error { return nil })
 }
 
-// authorityEnds tells whether a third of the time of the oldest authority is left at most, and whether a
-// user needs it still: certificates of users are valid for a year, and the newest authority renews them.
+// authorityEnds reports whether at most a third of the oldest CA's lifetime is left, and whether a user still
+// needs that CA. User certificates are valid for a year, and the newest CA renews them.
 func authorityEnds(t *pb.Trust, now time.Time) (due, needed bool, err error) {
 	if len(t.GetAuthorities()) == 0 {
 		return false, false, nil

@@ -8,7 +8,8 @@ import (
 	"quorate/cluster/trust"
 )
 
-// TestAuthorityIsReplacedBeforeItExpires: the one before stays valid for as long as a user needs it.
+// TestAuthorityIsReplacedBeforeItExpires checks when the CA is due for replacement, and that the old CA stays
+// valid while a user needs it.
 func TestAuthorityIsReplacedBeforeItExpires(t *testing.T) {
 	a, err := trust.NewAuthority("c1")
 	if err != nil {

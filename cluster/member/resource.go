@@ -13,21 +13,21 @@ import (
 	"quorate/resources"
 )
 
-// RoleWait is for how long a group of resources may take to start, or to move. A single one
-// may take less by default, and more where it is told so.
+// RoleWait is the timeout for a resource group to start or move. A single resource's timeout is shorter by
+// default, but can be set longer.
 const RoleWait = 200 * time.Second
 
-// agentTimeout is for how long an OCF agent may take to say which parameters it has.
+// agentTimeout is the timeout for an OCF agent to list its parameters.
 const agentTimeout = 10 * time.Second
 
-// NodeName is the name of a node.
+// NodeName returns the name of a node.
 func (m *Member) NodeName(id uint64) (name string) {
 	m.DB.View(func(s *pb.State) { name = cluster.NodeName(s, id) })
 	return name
 }
 
-// resourceAfter is a resource with the settings that a command gives it, and nil where the
-// database refuses them.
+// resourceAfter returns a resource as it will be after a command, or nil if the database would refuse the
+// settings.
 func (m *Member) resourceAfter(set *pb.ResourceSet) *pb.Resource {
 	next := &pb.Resource{Name: set.Resource.Name, Type: set.Resource.Type, Settings: map[string]string{}}
 	m.DB.View(func(s *pb.State) {
@@ -46,8 +46,8 @@ func (m *Member) resourceAfter(set *pb.ResourceSet) *pb.Resource {
 	return next
 }
 
-// CheckAgent refuses parameters that an OCF agent does not have, where this node has it. What
-// else is wrong the database says.
+// CheckAgent refuses parameters that an OCF agent does not have, if the agent is installed on this node.
+// Other errors are left to the database.
 func (m *Member) CheckAgent(ctx context.Context, set *pb.ResourceSet) error {
 	next := m.resourceAfter(set)
 	if next == nil || next.Type != resources.TypeOCF || m.Roles.Err != nil {
@@ -58,7 +58,7 @@ func (m *Member) CheckAgent(ctx context.Context, set *pb.ResourceSet) error {
 	return agent.OcfAgent(m.Roles.Host, set.Group, next).Validate(ctx)
 }
 
-// ResourcesOf are the resources of a group: the one of that name, or all.
+// ResourcesOf returns the named resource of a group, or all of them if name is empty.
 func (m *Member) ResourcesOf(group, name string) (out []*pb.Resource) {
 	m.DB.View(func(s *pb.State) {
 		for _, r := range s.Groups[group].GetResources() {

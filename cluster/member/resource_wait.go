@@ -16,7 +16,7 @@ import (
 	"quorate/resources"
 )
 
-// AwaitResource waits until a resource runs that is about to start.
+// AwaitResource waits until a resource that is about to start is running.
 func (m *Member) AwaitResource(ctx context.Context, group, name string) error {
 	var epoch uint64
 	limit := RoleWait
@@ -34,13 +34,13 @@ func (m *Member) AwaitResource(ctx context.Context, group, name string) error {
 	})
 	if fault != "" && connect.CodeOf(err) == connect.CodeDeadlineExceeded {
 		return connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf(
-			"%s of %s does not run after %v. Its last start failed: %s. See `clusterctl resource show %s %s`", name, group, limit, fault, shell.Quote(group), shell.Quote(name)))
+			"%s of %s is not running after %v. Its last start failed: %s. See `clusterctl resource show %s %s`", name, group, limit, fault, shell.Quote(group), shell.Quote(name)))
 	}
 	return err
 }
 
-// resourceRuns tells whether a resource runs; an error says that it does not start, as far as was
-// seen since the group's epoch.
+// resourceRuns reports whether a resource is running. An error means that it will not start, judging by the
+// status since the given group epoch.
 func resourceRuns(s *pb.State, group, name string, epoch uint64, now time.Time) (bool, error) {
 	g := s.Groups[group]
 	r, st := ResourceOf(g, name), StatusOf(g, name)
@@ -55,19 +55,19 @@ func resourceRuns(s *pb.State, group, name string, epoch uint64, now time.Time) 
 		return false, fmt.Errorf("%s of %s failed on %s: %s. See `clusterctl resource show %s %s`, and correct it while the group is off",
 			name, group, cluster.NodeName(s, g.Status.Node), st.Fault, shell.Quote(group), shell.Quote(name))
 	}
-	if lacks := neverServed(g, r, now); lacks != "" {
+	if lacks := failedDependency(g, r, now); lacks != "" {
 		return false, fmt.Errorf("%s of %s waits for %s: see `clusterctl resource list %s`", name, group, lacks, shell.Quote(group))
 	}
 	return g.Status.Epoch == g.Epoch && st.GetState() == string(resources.Online), nil
 }
 
-// neverServed names what a resource needs and what has failed for good; nothing where it may still
-// get all that it needs.
-func neverServed(g *pb.Group, r *pb.Resource, now time.Time) string {
+// failedDependency names a dependency of a resource that has failed permanently. It returns "" if all
+// dependencies can still be met.
+func failedDependency(g *pb.Group, r *pb.Resource, now time.Time) string {
 	for _, any := range r.Needs {
 		if !slices.ContainsFunc(any.Resources, func(name string) bool {
 			need := ResourceOf(g, name)
-			return need != nil && !Exhausted(need, StatusOf(g, name), now) && neverServed(g, need, now) == ""
+			return need != nil && !Exhausted(need, StatusOf(g, name), now) && failedDependency(g, need, now) == ""
 		}) {
 			return strings.Join(any.Resources, " or ") + ", which has failed"
 		}
@@ -75,7 +75,7 @@ func neverServed(g *pb.Group, r *pb.Resource, now time.Time) string {
 	return ""
 }
 
-// Exhausted tells whether a resource has failed more often than it may start again.
+// Exhausted reports whether a resource has exceeded its restart limit.
 func Exhausted(r *pb.Resource, st *pb.ResourceStatus, now time.Time) bool {
 	as, failures := cluster.ResourceOf(r), 0
 	for _, at := range st.GetFailedMs() {
@@ -86,7 +86,7 @@ func Exhausted(r *pb.Resource, st *pb.ResourceStatus, now time.Time) bool {
 	return failures > as.Restarts
 }
 
-// ResourceOf is a resource of a group, or nil.
+// ResourceOf returns the named resource of a group, or nil.
 func ResourceOf(g *pb.Group, name string) *pb.Resource {
 	for _, r := range g.GetResources() {
 		if r.Name == name {
@@ -96,7 +96,7 @@ func ResourceOf(g *pb.Group, name string) *pb.Resource {
 	return nil
 }
 
-// StatusOf is how a resource of a group stands, or nil.
+// StatusOf returns the status of a group's resource, or nil.
 func StatusOf(g *pb.Group, name string) *pb.ResourceStatus {
 	for _, st := range g.GetStatus().GetResources() {
 		if st.Name == name {
@@ -106,8 +106,8 @@ func StatusOf(g *pb.Group, name string) *pb.ResourceStatus {
 	return nil
 }
 
-// AboutToStart tells whether a resource of a group is about to start, since it was added or may start
-// again: before is the resource as it was, nil where there was none.
+// AboutToStart reports whether a resource is about to start because it was added or may restart again. before
+// is the resource before the change, or nil if it is new.
 func AboutToStart(g *pb.Group, before *pb.Resource, name string, now time.Time) bool {
 	if g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetEpoch() != g.Epoch {
 		return false

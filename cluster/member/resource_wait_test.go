@@ -12,7 +12,7 @@ import (
 	"quorate/cluster/replica"
 )
 
-// shop is a group that runs on s1 with an address, and with what is added.
+// shop returns a state with a group that runs on s1, with an address and the added resource.
 func shop(added *pb.Resource, st *pb.ResourceStatus) *pb.State {
 	g := &pb.Group{
 		Name: "shop", Type: cluster.TypeRole, Owner: 1, Epoch: 3, Desire: pb.Desire_DESIRE_STARTED,
@@ -36,9 +36,9 @@ func failures(n int) *pb.ResourceStatus {
 	return st
 }
 
-// TestResourceIsWaitedForWhereItStarts: in a group that is off, and where nothing starts by what was
-// set, nothing is waited for.
-func TestResourceIsWaitedForWhereItStarts(t *testing.T) {
+// TestAboutToStart checks that a resource is waited for only if the change starts it, and not in a stopped
+// group.
+func TestAboutToStart(t *testing.T) {
 	off, gone := shop(web, nil), shop(web, nil)
 	off.Groups["shop"].Desire = pb.Desire_DESIRE_STOPPED
 	gone.Groups["shop"].Status.State = pb.GroupState_GROUP_STATE_FAILED
@@ -56,12 +56,12 @@ func TestResourceIsWaitedForWhereItStarts(t *testing.T) {
 		"it had failed, and may not start again": {shop(web, failures(2)), web, false},
 	} {
 		if got := AboutToStart(c.s.Groups["shop"], c.before, "web", at); got != c.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: AboutToStart = %v, want %v", name, got, c.want)
 		}
 	}
 }
 
-func TestResourceThatDoesNotStartSaysWhy(t *testing.T) {
+func TestFailedResourceReportsReason(t *testing.T) {
 	needs := &pb.Resource{Name: "web", Type: "service", Needs: []*pb.AnyOf{{Resources: []string{"ip"}}}}
 	broken := shop(needs, nil)
 	broken.Groups["shop"].Status.Resources[0] = &pb.ResourceStatus{Name: "ip", State: "failed", FailedMs: []int64{at.UnixMilli(), at.UnixMilli()}}
@@ -71,7 +71,7 @@ func TestResourceThatDoesNotStartSaysWhy(t *testing.T) {
 	for name, c := range map[string]struct {
 		s    *pb.State
 		runs bool
-		says string // empty: it is waited for
+		says string // empty if there is no error
 	}{
 		"nothing was seen yet":     {shop(web, nil), false, ""},
 		"it is started again":      {shop(web, failures(1)), false, ""},
@@ -84,14 +84,14 @@ func TestResourceThatDoesNotStartSaysWhy(t *testing.T) {
 	} {
 		runs, err := resourceRuns(c.s, "shop", "web", 3, at)
 		if runs != c.runs || (err != nil) != (c.says != "") || err != nil && !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v, %v", name, runs, err)
+			t.Errorf("%s: resourceRuns = %v, %v; want %v and the error %q", name, runs, err, c.runs, c.says)
 		}
 	}
 }
 
-// TestResourceThatNeverStartsSaysWhyAtTheEnd: some agents answer so slowly that the wait is over
-// before a resource has failed too often.
-func TestResourceThatNeverStartsSaysWhyAtTheEnd(t *testing.T) {
+// TestStartTimeoutReportsLastFault checks that the timeout error has the last fault. Some agents respond so
+// slowly that the wait ends before the restart limit is reached.
+func TestStartTimeoutReportsLastFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &Member{Agent: &agent.Agent{Config: agent.Config{DB: replica.New()}, Ctx: t.Context()}}
 		m.DB.View(func(s *pb.State) { s.Groups = shop(web, failures(1)).Groups })

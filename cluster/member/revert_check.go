@@ -30,7 +30,7 @@ func refusal(format string, args ...any) error {
 	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, args...))
 }
 
-// CheckRevert refuses what RevertCheckpoint would refuse, and tells what would be lost.
+// CheckRevert refuses what RevertCheckpoint would refuse, and reports what would be lost.
 func (m *Member) CheckRevert(ctx context.Context, r *apipb.CheckpointRevertRequest) (*apipb.CheckpointRevertCheckResponse, error) {
 	g, err := m.withCheckpoints(ctx, r.Name)
 	if err != nil {
@@ -52,7 +52,7 @@ func (m *Member) CheckRevert(ctx context.Context, r *apipb.CheckpointRevertReque
 	return out, nil
 }
 
-// checkRevert refuses a revert that would cut a machine's power and discard its state, and then fail.
+// checkRevert refuses a revert that would power a VM off, discard its state, and then fail.
 func (m *Member) checkRevert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, k *pb.CheckpointRevert) error {
 	folder := m.Folder(g.Volume, g.Folder)
 	var problems []string
@@ -67,10 +67,10 @@ func (m *Member) checkRevert(ctx context.Context, g *pb.Group, to *pb.Checkpoint
 			shell.Quote(g.Name), shell.Quote(to.Name))
 	case g.Desire == pb.Desire_DESIRE_STARTED && !k.StayOff:
 		problems = m.bootProblems(ctx, g, folder)
-		remedy += ". Solve that, or stop the machine first"
+		remedy += ". Solve that, or stop the VM first"
 	}
 	if len(problems) > 0 {
-		return refusal("%s could not run after a return to the checkpoint %s: %s. %s", g.Name, to.Name, strings.Join(problems, "; "), remedy)
+		return refusal("%s could not run after a revert to the checkpoint %s: %s. %s", g.Name, to.Name, strings.Join(problems, "; "), remedy)
 	}
 	return err
 }
@@ -80,7 +80,7 @@ func (m *Member) checkRevertFiles(g *pb.Group, to *pb.Checkpoint, folder string)
 	disks := checkpoint.DisksOf(folder, g.Checkpoints)
 	for _, path := range disks.Paths(cluster.LayersOf(g.Checkpoints, to.Id)) {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			// A merge may just have removed it.
+			// A merge may just have removed the file.
 			if now, _ := m.machineNamed(g.Name); now.GetCheckpoints().GetRevision() == g.Checkpoints.Revision {
 				return refusal("the checkpoint %s of %s needs %s, which does not exist. Nothing was changed: put the file back, "+
 					"or restore the machine from a backup", to.Name, g.Name, path)
@@ -99,7 +99,7 @@ func (m *Member) checkRevertFiles(g *pb.Group, to *pb.Checkpoint, folder string)
 	return nil
 }
 
-// resumeProblems lists why the owner of a machine cannot continue from the memory of a checkpoint.
+// resumeProblems lists why a VM's owner cannot resume from the memory of a checkpoint.
 func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpoint, folder string) ([]string, error) {
 	path := overlay.StatePath(folder, to.Id)
 	then, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.StateSettings(path) })
@@ -112,7 +112,7 @@ func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpo
 	place := vm.Place{Settings: then, Folder: folder}
 	problems, err := m.StartProblems(ctx, place, to.Memory.By, g.Owner)
 	if err != nil {
-		return nil, fmt.Errorf("nothing was changed, because it is unknown whether the node of %s can continue from the checkpoint: %w", g.Name, err)
+		return nil, fmt.Errorf("nothing was changed, because it is unknown whether the node of %s can resume from the checkpoint: %w", g.Name, err)
 	}
 	if other, shared := m.SharedWithOthers(place, g.Name); other != "" {
 		problems = append(problems, fmt.Sprintf("the checkpoint's memory has %s, which %s has now", shared, other))
@@ -128,7 +128,7 @@ func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpo
 	return problems, err
 }
 
-// bootProblems lists why the owner of a machine cannot start it with its present settings, as far as that is known.
+// bootProblems lists the known reasons why a VM's owner cannot start it with its current settings.
 func (m *Member) bootProblems(ctx context.Context, g *pb.Group, folder string) (problems []string) {
 	s, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.Load(folder) })
 	if err != nil {
@@ -139,14 +139,14 @@ func (m *Member) bootProblems(ctx context.Context, g *pb.Group, folder string) (
 			problems = append(problems, "its settings do not name the disk "+had.Path+" any more")
 		}
 	}
-	s.ISO = "" // a machine with checkpoints starts without a missing one
+	s.ISO = "" // a VM with checkpoints starts without a missing ISO image
 	place := vm.Place{Settings: s, Folder: folder}
-	more, _ := m.StartProblems(ctx, place, nil, g.Owner) // without a response, the revert itself says what is wrong with the node
+	more, _ := m.StartProblems(ctx, place, nil, g.Owner) // if the node does not respond, the revert itself reports that
 	return append(problems, more...)
 }
 
-// SharedWithOthers returns a highly available machine that has the UUID, a MAC address or a disk of place,
-// and which of these. The machine named self is left out.
+// SharedWithOthers returns a highly available VM other than self that has the UUID, a MAC address or a disk
+// of place, and the shared value.
 func (m *Member) SharedWithOthers(place vm.Place, self string) (other, shared string) {
 	all := m.Machines()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -154,5 +154,5 @@ func (m *Member) SharedWithOthers(place vm.Place, self string) (other, shared st
 			return name, shared
 		}
 	}
-	return m.RunsWithIdentityOf(self, place.Settings) // its process may have other settings than its file
+	return m.RunsWithIdentityOf(self, place.Settings) // a running process may have different settings than its file
 }

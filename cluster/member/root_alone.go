@@ -12,20 +12,20 @@ import (
 	"quorate/resources"
 )
 
-// An administrator's certificate opens the API, and not the servers: what names a program or a folder
-// of theirs in a request over the network would make root of whoever has it.
+// An administrator's certificate grants access to the API, not to the servers. A remote request that could
+// name a program or a directory on a server would give root access to the certificate's holder.
 
-// RootAlone refuses what only root on a node may ask for.
+// RootAlone returns the error for a request that only root on a node may make.
 func RootAlone(format string, args ...any) error {
 	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf(format+": run this command as root on a node", args...))
 }
 
-// mountPlaces are where a group's disk can be mounted by who asks over the network: nothing of a
-// server's own lies there (Filesystem Hierarchy Standard 3.0).
+// mountPlaces are the directories below which a remote caller may mount a group's disk. They contain no
+// system files (Filesystem Hierarchy Standard 3.0).
 var mountPlaces = []string{"/srv", "/mnt", "/media"}
 
-// placesOverNetwork refuses settings of a resource by which a server shows or hides a folder of its
-// own. next is the resource as it will be, set what changes in it; beside it the group has others.
+// placesOverNetwork refuses resource settings that would expose or hide a server's own directory. next is the
+// resource after the change, set holds the changed settings, and others are the group's resources.
 func placesOverNetwork(next *pb.Resource, set map[string]string, others []*pb.Resource) error {
 	sets := func(use resources.Use) bool { return resources.ValueOf(next.Type, set, use) != "" }
 	mount := resources.ValueOf(next.Type, next.Settings, resources.UseMount)
@@ -37,12 +37,12 @@ func placesOverNetwork(next *pb.Resource, set map[string]string, others []*pb.Re
 		mount := resources.ValueOf(o.Type, o.Settings, resources.UseMount)
 		return mount != "" && (path == mount || agent.IsBelow(mount, path))
 	}) {
-		return RootAlone("%s is on no disk of the group, and a request over the network can share nothing else", path)
+		return RootAlone("%s is not on a disk of the group, and a request over the network cannot share other paths", path)
 	}
 	return nil
 }
 
-// PlacesAllowed is placesOverNetwork for a command. What the database refuses is left to it.
+// PlacesAllowed applies placesOverNetwork to a command. Invalid commands are left for the database to refuse.
 func (m *Member) PlacesAllowed(set *pb.ResourceSet) error {
 	next := m.resourceAfter(set)
 	if next == nil {

@@ -9,9 +9,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestAdministratorsShowNoFolderOfServers: what is asked for over the network neither shows nor hides
-// one.
-func TestAdministratorsShowNoFolderOfServers(t *testing.T) {
+// TestRemoteRequestsCannotExposeServerDirectories checks that a remote request can neither expose nor hide a
+// server's directory.
+func TestRemoteRequestsCannotExposeServerDirectories(t *testing.T) {
 	disk := &pb.Resource{Name: "data", Type: "disk", Settings: map[string]string{"mount": "/srv/files"}}
 	for _, c := range []struct {
 		typ, set string

@@ -18,34 +18,33 @@ import (
 	"quorate/cluster/trust"
 )
 
-// newestAuthorityCounts refuses to give certificates away while there is a node that would not
-// take them.
-func newestAuthorityCounts(s *pb.State) error {
+// checkNewestCATrusted refuses to issue certificates while some node would not accept them.
+func checkNewestCATrusted(s *pb.State) error {
 	step, waits := cluster.TrustStep(s), cluster.TrustWaits(s)
 	if step == nil || step.Retire || len(waits) == 0 {
 		return nil
 	}
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the authority for certificates is being replaced, and %s: continue with `clusterctl trust rotate`, and then try again", waits[0]))
+	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the CA is being replaced, and %s: continue with `clusterctl trust rotate`, and then retry", waits[0]))
 }
 
-// CertificatesCount waits for newestAuthorityCounts: most changes of the authority take seconds.
+// CertificatesCount waits until all nodes accept certificates of the newest CA. Most CA changes take only
+// seconds.
 func (m *Member) CertificatesCount(ctx context.Context) error {
 	var not error
 	err := m.Until(ctx, certificatesTimeout, "new certificates are valid", func(s *pb.State) (bool, error) {
-		not = newestAuthorityCounts(s)
+		not = checkNewestCATrusted(s)
 		return not == nil, nil
 	})
 	return cmp.Or(not, err)
 }
 
-// rotateTimeout is for how long nodes may take for one step to a new authority.
+// rotateTimeout is the timeout for the nodes to complete one step of a CA rotation.
 const rotateTimeout = 2 * time.Minute
 
-// certificatesTimeout is for how long somebody who needs a certificate waits for such a step.
+// certificatesTimeout is how long a request for a certificate waits for a step of a CA rotation.
 const certificatesTimeout = 10 * time.Second
 
-// Rotate replaces the authority, from where that stands. A step that is interrupted is gone on
-// with by the next call.
+// Rotate replaces the CA. It continues an interrupted rotation from its current step.
 func (m *Member) Rotate(ctx context.Context, prepare bool, tell Teller) error {
 	if err := m.beginRotation(ctx, tell); err != nil {
 		return err
@@ -54,29 +53,29 @@ func (m *Member) Rotate(ctx context.Context, prepare bool, tell Teller) error {
 		var step *pb.AuthorityAdvance
 		m.DB.View(func(s *pb.State) { step = cluster.TrustStep(s) })
 		if step == nil {
-			return tell(&apipb.Progress{Step: "done", Done: true, Detail: "only certificates of the new authority are valid: administrators need `clusterctl config export` again"})
+			return tell(&apipb.Progress{Step: "done", Done: true, Detail: "only certificates of the new CA are valid: administrators need `clusterctl config export` again"})
 		}
 		if step.Retire {
 			tell.Say("certificates", "every node starts to use its new certificate")
 		} else {
-			tell.Say("certificates", "every node gets a certificate of the new authority, and trusts both")
+			tell.Say("certificates", "every node gets a certificate of the new CA, and trusts both CAs")
 		}
-		if err := m.nodesFollow(ctx, tell); err != nil {
+		if err := m.awaitRotationStep(ctx, tell); err != nil {
 			return err
 		}
 		if prepare && !step.Retire {
-			return tell(&apipb.Progress{Step: "done", Done: true, Detail: "old and new certificates are valid. Now run `clusterctl config export` for each administrator, and then `clusterctl trust rotate`, which ends the old ones"})
+			return tell(&apipb.Progress{Step: "done", Done: true, Detail: "old and new certificates are valid. Now run `clusterctl config export` for each administrator, and then `clusterctl trust rotate`, which invalidates the old ones"})
 		}
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_AuthorityAdvance{AuthorityAdvance: step}})
-		if err != nil && !m.movedOn(err, step) {
+		if err != nil && !m.rotationMovedOn(err, step) {
 			return err
 		}
 	}
 }
 
-// movedOn tells whether a step was refused for something that came meanwhile: a node was added, or
-// another call has taken the step.
-func (m *Member) movedOn(err error, step *pb.AuthorityAdvance) (moved bool) {
+// rotationMovedOn reports whether a step was refused because of a concurrent change: a node was added, or
+// another call took the step.
+func (m *Member) rotationMovedOn(err error, step *pb.AuthorityAdvance) (moved bool) {
 	var refused *replica.RefusedError
 	if !errors.As(err, &refused) {
 		return false
@@ -85,7 +84,7 @@ func (m *Member) movedOn(err error, step *pb.AuthorityAdvance) (moved bool) {
 	return moved
 }
 
-// beginRotation makes a new authority, unless there is one on the way whose key somebody has.
+// beginRotation creates a new CA, unless a rotation is in progress and some node has the new CA's key.
 func (m *Member) beginRotation(ctx context.Context, tell Teller) error {
 	var under, lost bool
 	var down []string
@@ -102,7 +101,7 @@ func (m *Member) beginRotation(ctx context.Context, tell Teller) error {
 	})
 	switch {
 	case under && !lost:
-		tell.Say("authority", "a new authority exists from an earlier run, which continues now")
+		tell.Say("authority", "a new CA exists from an earlier run, which continues now")
 		return nil
 	case len(down) > 0:
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("every node gets a new certificate, and must be up for that. These are not up: %s. Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", ")))
@@ -116,12 +115,12 @@ func (m *Member) beginRotation(ctx context.Context, tell Teller) error {
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_AuthorityAdd{AuthorityAdd: add}}); err != nil {
 		return err
 	}
-	tell.Say("authority", "there is a new authority for certificates")
+	tell.Say("authority", "created a new CA")
 	return nil
 }
 
-// nodesFollow waits until no node lacks anything for the next step.
-func (m *Member) nodesFollow(ctx context.Context, tell Teller) error {
+// awaitRotationStep waits until all nodes are ready for the next step.
+func (m *Member) awaitRotationStep(ctx context.Context, tell Teller) error {
 	var waits []string
 	err := m.Until(ctx, rotateTimeout, "all nodes use the new certificates", func(s *pb.State) (bool, error) {
 		waits = cluster.TrustWaits(s)

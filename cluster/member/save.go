@@ -20,8 +20,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// RemoveStates removes the files of states that were given up. What cannot be removed now
-// is, by its owner, when the machine starts or is saved.
+// RemoveStates removes the files of discarded saved states. The VM's owner removes any remaining files when
+// the VM is next started or saved.
 func (m *Member) RemoveStates(name string) {
 	volume, err := m.Find(name, "")
 	if err == nil {
@@ -30,13 +30,13 @@ func (m *Member) RemoveStates(name string) {
 	m.ReportJob("removing the discarded saved state of "+name, name, err)
 }
 
-// MoveOff gives a machine that is off to another node.
+// MoveOff assigns a stopped VM to another node.
 func (m *Member) MoveOff(ctx context.Context, name string, to uint64) error {
 	_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: name, To: to}}})
 	return err
 }
 
-// SuitsOff refuses a node on which a machine that is off, or saved, cannot run.
+// SuitsOff returns an error if a stopped or saved VM cannot run on a node.
 func (m *Member) SuitsOff(ctx context.Context, name string, to uint64) error {
 	var volume, folder, there string
 	var by *pb.SavedBy
@@ -51,10 +51,10 @@ func (m *Member) SuitsOff(ctx context.Context, name string, to uint64) error {
 	} else {
 		var settings vm.Settings
 		if settings, err = vm.Load(filepath.Join(m.Server.Opt.StorageDir, volume, folder)); errors.Is(err, os.ErrNotExist) {
-			return nil // not mounted here: its start will say what is wrong
+			return nil // not mounted on this node: the start will report any problem
 		}
 		if err == nil {
-			bad, err = m.lacks(ctx, settings, volume, to)
+			bad, err = m.missingForStart(ctx, settings, volume, to)
 		}
 	}
 	switch {
@@ -66,9 +66,9 @@ func (m *Member) SuitsOff(ctx context.Context, name string, to uint64) error {
 	return nil
 }
 
-// lacks says what a node lacks for a machine to start there.
-func (m *Member) lacks(ctx context.Context, s vm.Settings, volume string, to uint64) (bad []string, err error) {
-	by := &pb.SavedBy{MachineType: s.MachineType} // what it starts on anew need not be like what it ran on
+// missingForStart lists what a node lacks to boot a VM.
+func (m *Member) missingForStart(ctx context.Context, s vm.Settings, volume string, to uint64) (bad []string, err error) {
+	by := &pb.SavedBy{MachineType: s.MachineType} // a fresh boot does not need hardware like the previous node's
 	for _, n := range s.Networks {
 		by.Networks = append(by.Networks, n.Name)
 	}
@@ -80,8 +80,8 @@ func (m *Member) lacks(ctx context.Context, s vm.Settings, volume string, to uin
 	return m.Unsuited(ctx, s.Name, volume, by, to)
 }
 
-// Settle gives a saved machine that is to start to a node that suits it, where its owner
-// does not. The error says why no node does.
+// Settle moves a saved VM that is about to start to a suitable node, if its owner cannot resume it. The error
+// explains why no node is suitable.
 func (m *Member) Settle(ctx context.Context, name string) error {
 	s := m.DB.Clone()
 	g := s.Groups[name]
@@ -89,7 +89,7 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 		return nil
 	}
 	if v := s.Volumes[g.Volume]; v.GetMaintenance() || v.GetRemoving() {
-		return nil // its start is refused for that, and not for the nodes
+		return nil // the start is refused because of the volume, not the nodes
 	}
 	var why []string
 	candidates := cluster.Candidates(s)
@@ -117,7 +117,7 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 		p := resources.Place(cluster.NeedOf(g), candidates)
 		if id = p.Node; id == 0 {
 			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-				"%s is saved, and no node can restore its state now: %s. The state is kept: solve the problem, and start the machine again. If that is impossible, discard the state with `clusterctl vm discard-state %s`: the contents of the machine's memory are then lost", name, strings.Join(why, "; "), shell.Quote(name)))
+				"%s is saved, and no node can restore its state now: %s. The state is kept: solve the problem, and start the VM again. If that is impossible, discard the state with `clusterctl vm discard-state %s`: the contents of the VM's memory are then lost", name, strings.Join(why, "; "), shell.Quote(name)))
 		}
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"quorate/quorum/witness"
 )
 
-// prepareShare makes a witness in a directory of a share, unless the present one is
-// there, and puts it into the command. end removes it where it is not used.
+// prepareShare creates a witness in a directory of a share, unless the current witness is there, and puts it
+// into the command. end removes the witness if it was not used.
 func (m *Member) prepareShare(ctx context.Context, dir string, cmd *pb.QuorumSet) (end func(used bool), err error) {
 	var present string
 	var early error
@@ -41,7 +41,7 @@ func (m *Member) prepareShare(ctx context.Context, dir string, cmd *pb.QuorumSet
 	cmd.WitnessShare = witness.NewFolder(dir, m.ID.ClusterID, uuid.NewString()[:8])
 	share := m.Server.Share(cmd.WitnessShare, m.ID.ClusterID)
 	if err := share.Format(ctx, m.Incarnation); err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("make the witness on the share: %w", err))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("create the witness on the share: %w", err))
 	}
 	end = func(used bool) {
 		if used {
@@ -50,7 +50,7 @@ func (m *Member) prepareShare(ctx context.Context, dir string, cmd *pb.QuorumSet
 		ctx, cancel := context.WithTimeout(m.Ctx, agent.OpenTimeout)
 		defer cancel()
 		if err := share.Remove(ctx); err != nil {
-			m.Log.Warn("a witness that is not used remains on the share: remove it", zap.String("folder", cmd.WitnessShare), zap.Error(err))
+			m.Log.Warn("an unused witness remains on the share: remove it", zap.String("folder", cmd.WitnessShare), zap.Error(err))
 		}
 	}
 	if err := m.testShare(ctx, share, cmd.WitnessShare); err != nil {
@@ -60,8 +60,8 @@ func (m *Member) prepareShare(ctx context.Context, dir string, cmd *pb.QuorumSet
 	return end, nil
 }
 
-// testShare refuses a share that a node that is up does not see, or whose lock does not
-// hold between the nodes. One node alone cannot find that out.
+// testShare refuses a share that some running node cannot see, or whose lock is not enforced between nodes.
+// The test needs two nodes.
 func (m *Member) testShare(ctx context.Context, share *witness.Share, folder string) error {
 	place, err := share.Open(ctx)
 	if err != nil {
@@ -92,7 +92,7 @@ func (m *Member) testShare(ctx context.Context, share *witness.Share, folder str
 	return errors.Join(append(faults, held.Release(ctx))...)
 }
 
-// probeShare has another node look at the folder, whose lock this one has.
+// probeShare asks another node to check the directory while this node holds its lock.
 func (m *Member) probeShare(ctx context.Context, id uint64, folder string) error {
 	r, done, err := m.RemoteTo(id)
 	if err != nil {

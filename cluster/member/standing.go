@@ -9,8 +9,7 @@ import (
 	"quorate/cluster/peer"
 )
 
-// StandingOf asks another node whether this one is a member, and how far it is
-// itself.
+// StandingOf asks another node whether this node is a member, and for that node's own log position.
 func (m *Member) StandingOf(ctx context.Context, id uint64) (*apipb.StandingResponse, error) {
 	r, done, err := m.RemoteTo(id)
 	if err != nil {

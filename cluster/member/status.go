@@ -12,7 +12,7 @@ import (
 	"quorate/quorum"
 )
 
-// Status is the whole cluster, as this node sees it.
+// Status returns the status of the whole cluster as this node sees it.
 func (m *Member) Status() *apipb.StatusResponse {
 	s := m.DB.Clone()
 	if s.Cluster == nil {
@@ -63,7 +63,7 @@ func (m *Member) Status() *apipb.StatusResponse {
 	return res
 }
 
-// QuorumInfo is how the votes stand.
+// QuorumInfo returns the status of the quorum and the votes.
 func (m *Member) QuorumInfo(s *pb.State) *apipb.QuorumInfo {
 	v, standing := m.Votes(), m.Standing()
 	q := &apipb.QuorumInfo{
@@ -88,7 +88,7 @@ func (m *Member) QuorumInfo(s *pb.State) *apipb.QuorumInfo {
 	return q
 }
 
-// witnessInfo is where the witness lies, and who hosts it.
+// witnessInfo returns the location and the host of the witness.
 func (m *Member) witnessInfo(s *pb.State) *apipb.Witness {
 	host := m.WitnessHost(s.Quorum.WitnessVoter)
 	w := &apipb.Witness{Disk: s.Disks[s.Quorum.WitnessDisk].GetName(), Share: s.Quorum.WitnessShare, State: "offline", Host: cluster.NodeName(s, host)}
@@ -98,7 +98,7 @@ func (m *Member) witnessInfo(s *pb.State) *apipb.Witness {
 	return w
 }
 
-// voteInfo tells of every member whether it has a vote, and why.
+// voteInfo reports for every member whether it has a vote, and why.
 func (m *Member) voteInfo(s *pb.State, standing quorum.Standing) []*apipb.Vote {
 	e := cluster.ElectorateOf(s, standing.Now, func(id uint64) bool { return standing.Here[id] })
 	e.Leader = m.LeaderNode()
@@ -111,7 +111,7 @@ func (m *Member) voteInfo(s *pb.State, standing quorum.Standing) []*apipb.Vote {
 		}
 		switch wanted := slices.Contains(want.Voters, id); {
 		case !standing.Stands():
-			v.Why = "votes do not move without a majority"
+			v.Why = "votes cannot be reassigned without a majority"
 		case wanted && !v.Vote:
 			v.Why = "it gets its vote once it has caught up"
 		case !wanted && v.Vote:

@@ -14,7 +14,7 @@ import (
 	"quorate/cluster/replica"
 )
 
-// CancelStorage gives the move of a machine up, and tells how it ends.
+// CancelStorage cancels a VM's storage move, and reports its progress until it has ended.
 func (m *Member) CancelStorage(ctx context.Context, name string, out *connect.ServerStream[apipb.StorageUpdate]) error {
 	g, err := m.GroupNow(ctx, name)
 	if err != nil {
@@ -29,7 +29,7 @@ func (m *Member) CancelStorage(ctx context.Context, name string, out *connect.Se
 	return m.FollowStorage(ctx, name, g.StorageMove.Id, out)
 }
 
-// FollowStorage sends how a move stands until it has ended.
+// FollowStorage sends the status of a storage move until it has ended.
 func (m *Member) FollowStorage(ctx context.Context, name string, move uint64, out *connect.ServerStream[apipb.StorageUpdate]) error {
 	tick := time.NewTicker(agent.ProgressInterval)
 	defer tick.Stop()
@@ -65,7 +65,7 @@ func endedStorageMove(s *pb.State, name string, move uint64, last *apipb.Storage
 	return nil
 }
 
-// storageUpdate is how a move stands, with what the machine's owner says of it.
+// storageUpdate returns the status of a storage move, with the progress reported by the VM's owner.
 func (m *Member) storageUpdate(ctx context.Context, name string, move uint64) (up *apipb.StorageUpdate, err error) {
 	var owner uint64
 	m.DB.View(func(s *pb.State) {
@@ -96,8 +96,7 @@ func (m *Member) storageUpdate(ctx context.Context, name string, move uint64) (u
 	return up, err
 }
 
-// storageProgress asks a node how far it has copied; it tells nothing where that does
-// not answer.
+// storageProgress asks a node how much it has copied. It returns zeros if the node does not respond.
 func (m *Member) storageProgress(ctx context.Context, node uint64, name string, move uint64) (done, total int64) {
 	if node == m.ID.NodeID {
 		return m.Storage.Progress(name, move)

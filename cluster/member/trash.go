@@ -43,8 +43,8 @@ func (t Trashed) Info(keep time.Duration) *apipb.TrashEntry {
 	}
 }
 
-// ListTrash returns the entries on one volume, or on all for an empty name, the oldest first. unreadable has
-// a sentence for each volume that is left out.
+// ListTrash returns the entries on one volume, or on all for an empty name, oldest first. unreadable has a
+// message for each volume that is omitted.
 func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unreadable []string, err error) {
 	states := map[string]string{}
 	m.DB.View(func(s *pb.State) {
@@ -75,7 +75,7 @@ func (m *Member) ListTrash(ctx context.Context, only string) (all []Trashed, unr
 	return all, unreadable, err
 }
 
-// FindTrashed returns the entry with an ID, or the only entry of a machine.
+// FindTrashed returns the entry with an ID, or the only entry of a VM.
 func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed, error) {
 	all, unreadable, err := m.ListTrash(ctx, volume)
 	if err != nil {
@@ -114,9 +114,9 @@ func (m *Member) NoteTrash(ctx context.Context, kind, subject, format string, ar
 	}
 }
 
-// MachineEntry describes a machine that is about to go to the trash, with its policy and its rules.
+// MachineEntry describes a VM that is about to go to the trash, with its policy and its rules.
 func (m *Member) MachineEntry(kind, name, folder string) trash.Entry {
-	settings, _ := vm.Load(folder) // a machine with damaged settings goes there too
+	settings, _ := vm.Load(folder) // a VM with damaged settings goes to the trash too
 	e := trash.Entry{Kind: kind, Machine: name, UUID: settings.UUID}
 	m.DB.View(func(s *pb.State) {
 		if s.Groups[name] == nil {
@@ -133,17 +133,17 @@ func (m *Member) MachineEntry(kind, name, folder string) trash.Entry {
 				kept.Affinities[a.Name] = a
 			}
 		}
-		e.Group, _ = protojson.Marshal(kept) // it fails only for invalid UTF-8, which no command can contain
+		e.Group, _ = protojson.Marshal(kept) // fails only for invalid UTF-8, which no command can contain
 	})
 	return e
 }
 
-// DeleteMachine moves the directory of a machine that has left the cluster to the trash, or deletes it. It
-// returns the entry that has the machine, if there is one.
+// DeleteMachine moves the directory of a VM that has left the cluster to the trash, or deletes it. It returns
+// the ID of the trash entry, if any.
 func (m *Member) DeleteMachine(folder string, e trash.Entry) (id string, err error) {
 	volume := filepath.Base(filepath.Dir(folder))
 	if info, err := os.Lstat(folder); err != nil || !info.IsDir() {
-		return "", vm.Delete(folder) // which says what is wrong
+		return "", vm.Delete(folder) // Delete reports the problem
 	}
 	if id, err = m.Discard(volume, e, trash.Move(folder)); id == "" && err == nil {
 		return "", vm.Delete(folder)
@@ -151,7 +151,7 @@ func (m *Member) DeleteMachine(folder string, e trash.Entry) (id string, err err
 	return m.KeptInTrash(volume, id), err
 }
 
-// ReplaceVia returns a function for vm.FromPoint.Discard, which sets id to the entry that it makes.
+// ReplaceVia returns a function for vm.FromPoint.Discard, which stores the ID of the new trash entry in id.
 func (m *Member) ReplaceVia(volume, name string, id *string) func(folder string) (string, error) {
 	return func(folder string) (movedTo string, err error) {
 		if *id, err = m.Discard(volume, m.MachineEntry(trash.Replaced, name, folder), trash.Move(folder)); *id == "" {
@@ -161,8 +161,8 @@ func (m *Member) ReplaceVia(volume, name string, id *string) func(folder string)
 	}
 }
 
-// TrashDisk makes a change that deletes a disk move its file to the trash of a volume instead. Afterwards,
-// entry returns the entry that has the disk, if there is one.
+// TrashDisk makes a change that deletes a disk move the file to a volume's trash instead. Afterwards entry
+// returns the ID of the trash entry, if any.
 func (m *Member) TrashDisk(volume string, c changes.Change) (_ changes.Change, entry func() string, err error) {
 	d := &diskDiscarder{m: m, volume: volume}
 	if k, is := c.(changes.RemoveDisk); is && k.Delete {
@@ -179,7 +179,7 @@ func (m *Member) TrashDisk(volume string, c changes.Change) (_ changes.Change, e
 type diskDiscarder struct {
 	m      *Member
 	volume string
-	id     string // of the entry that was made
+	id     string // ID of the new trash entry
 }
 
 // Discard implements changes.Discarder.
@@ -189,14 +189,14 @@ func (d *diskDiscarder) Discard(s vm.Settings, disk vm.Disk, path string) (kept 
 	return d.id != "", err
 }
 
-// CheckpointsNow returns the checkpoints of a machine, or nil.
+// CheckpointsNow returns the checkpoints of a VM, or nil.
 func (m *Member) CheckpointsNow(ctx context.Context, name string) *pb.Checkpoints {
 	g, _ := m.withCheckpoints(ctx, name)
 	return g.GetCheckpoints()
 }
 
-// DropReverted deletes the entries that are based on checkpoints of a machine which were just deleted: their
-// merge changes the layers below these entries. had are the checkpoints as they were before.
+// DropReverted deletes the trash entries that are based on just-deleted checkpoints of a VM, because the
+// merge changes the layers below those entries. had holds the checkpoints before the deletion.
 func (m *Member) DropReverted(ctx context.Context, name string, had *pb.Checkpoints) (ids []string) {
 	g, err := m.machineNamed(name)
 	if err != nil {
@@ -211,7 +211,7 @@ func (m *Member) DropReverted(ctx context.Context, name string, had *pb.Checkpoi
 	}
 	settings, _ := vm.Load(m.Folder(g.Volume, g.Folder))
 	for _, t := range all {
-		// A copy of the machine's directory has the same checkpoints.
+		// A copy of the VM's directory has the same checkpoints.
 		if strings.EqualFold(t.UUID, settings.UUID) && m.Bin(t.Volume).Delete(t.ID) == nil {
 			ids = append(ids, t.ID)
 			m.NoteTrash(ctx, "trash-emptied", t.Volume, "%s is deleted from the trash of %s with the checkpoint %s, on which it is based (%s)",
@@ -221,8 +221,8 @@ func (m *Member) DropReverted(ctx context.Context, name string, had *pb.Checkpoi
 	return ids
 }
 
-// RestoreReverted gives a machine the state that a revert has discarded, by another revert. With check it
-// changes nothing. It returns the entry that has the state which is discarded now, or why there would be none.
+// RestoreReverted restores the state that a revert discarded, by another revert. With check it changes
+// nothing. It returns the trash entry for the state that is discarded now, or why there would be none.
 func (m *Member) RestoreReverted(ctx context.Context, t Trashed, name string, check bool) (id, notKept string, err error) {
 	g, err := m.withCheckpoints(ctx, name)
 	if err != nil {
@@ -230,7 +230,7 @@ func (m *Member) RestoreReverted(ctx context.Context, t Trashed, name string, ch
 	}
 	base := checkpoint.BaseOf(g.Checkpoints, t.Entry)
 	if base == nil {
-		return "", "", refusal("%s is based on the checkpoint %s, which %s does not have any more", t.Entry, t.Checkpoint.Name, name)
+		return "", "", refusal("%s is based on the checkpoint %s, which %s no longer has", t.Entry, t.Checkpoint.Name, name)
 	}
 	m.DB.View(func(s *pb.State) { notKept = cluster.RevertNotKept(s, g.Checkpoints) })
 	revert := &pb.CheckpointRevert{Group: name, Id: base.Id, WithoutMemory: true, Trash: t.Volume + "/" + t.ID}
@@ -240,7 +240,7 @@ func (m *Member) RestoreReverted(ctx context.Context, t Trashed, name string, ch
 	if id, err = m.revert(ctx, g, base, revert); err != nil {
 		return id, notKept, err
 	}
-	if err := m.Bin(t.Volume).Delete(t.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) { // it is still there if it was copied
+	if err := m.Bin(t.Volume).Delete(t.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) { // the entry still exists if it was copied
 		m.Log.Warn("a restored entry stays in the trash", zap.String("entry", t.ID), zap.Error(err))
 	}
 	return id, notKept, nil

@@ -9,7 +9,7 @@ import (
 	"quorate/cluster/trust"
 )
 
-// AskInTurn asks members until one answers. Otherwise it returns what each of them said.
+// AskInTurn tries members in order until one responds. If none does, it returns all their errors.
 func AskInTurn[T any](ctx context.Context, m *Member, ids []uint64, ask func(context.Context, *peer.Node) (*T, error)) (res *T, errs []error) {
 	for _, id := range ids {
 		other, done, err := m.RemoteTo(id)
@@ -29,7 +29,7 @@ func AskInTurn[T any](ctx context.Context, m *Member, ids []uint64, ask func(con
 	return nil, errs
 }
 
-// AdmitsNode is Admits of membersOf, for whoever asks often.
+// AdmitsNode is trust.Members.Admits for a single node, without building the whole member list.
 func AdmitsNode(s *pb.State, node uint64, key []byte) error {
 	m := trust.Members{Next: s.NextNode}
 	if n := s.Nodes[node]; n != nil {

@@ -15,8 +15,8 @@ import (
 	"quorate/resources"
 )
 
-// CheckUnit refuses a unit that a possible owner of the group does not have, or that it starts
-// by itself. The notes name the nodes that could not be asked.
+// CheckUnit refuses a systemd unit that a possible owner of the group lacks or starts by itself. The notes
+// name the nodes that could not be checked.
 func (m *Member) CheckUnit(ctx context.Context, set *pb.ResourceSet) (notes []string, err error) {
 	next := m.resourceAfter(set)
 	if next == nil || next.Type != resources.TypeService || set.Resource.Settings["unit"] == "" {

@@ -8,8 +8,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// ToUpdate are the nodes that are named, or all: the one that leads late, so that the lead
-// changes but once, and the one that is asked last, so that it shows how it goes.
+// ToUpdate returns the named nodes, or all nodes in update order. The leader comes late, so that leadership
+// changes only once, and the node serving the request comes last, so that it can keep reporting progress.
 func (m *Member) ToUpdate(names []string) (out []*pb.UpdateNode, err error) {
 	ids := make([]uint64, 0, len(names))
 	for _, name := range names {

@@ -14,7 +14,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// AddUser makes a certificate (PEM) for a user from a signing request (PKCS #10, DER), and lists it.
+// AddUser issues a certificate (PEM) for a user from a signing request (PKCS #10, DER), and records it in the
+// database.
 func (m *Member) AddUser(ctx context.Context, csr []byte, user string, role pb.UserRole) ([]byte, error) {
 	var err error
 	m.DB.View(func(s *pb.State) { err = cluster.CanHaveRole(s, role) })
@@ -24,7 +25,7 @@ func (m *Member) AddUser(ctx context.Context, csr []byte, user string, role pb.U
 	return m.certifyUser(ctx, csr, &pb.AdministratorAdd{Administrator: &pb.Administrator{User: user, Role: role}})
 }
 
-// RenewUser is AddUser for a user who has a certificate, and keeps his role.
+// RenewUser is like AddUser for a user who already has a certificate. The user's role is kept.
 func (m *Member) RenewUser(ctx context.Context, csr []byte, user string, has *x509.Certificate) ([]byte, error) {
 	hash := sha256.Sum256(has.Raw)
 	return m.certifyUser(ctx, csr, &pb.AdministratorAdd{Administrator: &pb.Administrator{User: user}, Renews: hash[:]})
@@ -39,7 +40,7 @@ func (m *Member) certifyUser(ctx context.Context, csr []byte, add *pb.Administra
 	if err != nil {
 		return nil, err
 	}
-	if signed.Authority == 0 { // the database does not list those that count
+	if signed.Authority == 0 { // the database does not track valid certificates
 		return signed.Certificate, nil
 	}
 	block, _ := pem.Decode(signed.Certificate)

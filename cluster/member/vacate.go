@@ -10,8 +10,7 @@ import (
 	"quorate/quorum/witness"
 )
 
-// vacate makes a disk of the cluster free for another use, and records what it removed.
-// The disk must be claimed.
+// vacate frees a cluster disk for another use, and records what it removed. The disk must be claimed.
 func (m *Member) vacate(ctx context.Context, d *pb.Disk, force bool, c vacate.Content) error {
 	ctx, cancel := context.WithTimeout(ctx, vacate.Timeout)
 	defer cancel()

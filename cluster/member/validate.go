@@ -17,7 +17,7 @@ import (
 	"quorate/cluster/validate"
 )
 
-// ToAsk are the nodes of the cluster. This one asks itself without a detour.
+// ToAsk returns validation clients for all nodes of the cluster. This node is called directly.
 func (m *Member) ToAsk() (members []validate.Member, done func(), err error) {
 	var closers []func()
 	done = func() {
@@ -38,7 +38,7 @@ func (m *Member) ToAsk() (members []validate.Member, done func(), err error) {
 	return members, done, nil
 }
 
-// ToAskOne is a node of the cluster to ask, this one without a detour.
+// ToAskOne returns a validation client for one node. This node is called directly.
 func (m *Member) ToAskOne(id uint64) (one validate.Member, done func(), err error) {
 	if id == m.ID.NodeID {
 		return validate.Member{Name: m.Server.Opt.Name, Node: Asked{Service: LocalNode{m.Local}}}, func() {}, nil
@@ -50,7 +50,7 @@ func (m *Member) ToAskOne(id uint64) (one validate.Member, done func(), err erro
 	return validate.Member{Name: r.Name, Node: Asked{Service: r}}, done, nil
 }
 
-// DescribeOthers asks the other members what they are; one that does not answer is left out.
+// DescribeOthers returns the descriptions of the other members. Members that do not respond are omitted.
 func (m *Member) DescribeOthers(ctx context.Context) (out []*apipb.NodeDescription) {
 	var ids []uint64
 	m.DB.View(func(s *pb.State) {
@@ -84,15 +84,15 @@ func (m *Member) DescribeOthers(ctx context.Context) (out []*apipb.NodeDescripti
 	return slices.DeleteFunc(found, func(d *apipb.NodeDescription) bool { return d == nil })
 }
 
-// LocalNode is this node as its own client.
+// LocalNode lets this node call its own handlers as a client.
 type LocalNode struct {
 	apipbconnect.NodeServiceHandler
 }
 
-// Asked is a node as validation sees it.
+// Asked adapts a node's service to validate.Node.
 type Asked struct{ Service nodeService }
 
-// nodeService is what clients and handlers of a node have in common.
+// nodeService holds the methods that a node's clients and handlers have in common.
 type nodeService interface {
 	Describe(context.Context, *connect.Request[apipb.DescribeRequest]) (*connect.Response[apipb.NodeDescription], error)
 	SanDiscover(context.Context, *connect.Request[apipb.SanDiscoverRequest]) (*connect.Response[apipb.SanDiscoverResponse], error)

@@ -15,7 +15,8 @@ import (
 	"quorate/cluster/names"
 )
 
-// NetworkFor is the network that a new machine's card is plugged into, by its own name.
+// NetworkFor returns the canonical name of the network for a new NIC, or an error if this node lacks the
+// network.
 func (m *Member) NetworkFor(name string) (string, error) {
 	var known []string
 	m.DB.View(func(s *pb.State) {
@@ -31,15 +32,15 @@ func (m *Member) NetworkFor(name string) (string, error) {
 	}
 	if !there {
 		if len(known) > 0 {
-			why += fmt.Sprintf("; there are the virtual networks %s", strings.Join(known, ", "))
+			why += fmt.Sprintf("; the virtual networks are %s", strings.Join(known, ", "))
 		}
 		return "", connect.NewError(connect.CodeFailedPrecondition, errors.New(why))
 	}
 	return name, nil
 }
 
-// networksLack says what a node that was just added lacks of the virtual networks.
-func (m *Member) networksLack(name string) (out []string) {
+// missingNetworks describes the virtual networks that a newly added node lacks.
+func (m *Member) missingNetworks(name string) (out []string) {
 	m.DB.View(func(s *pb.State) {
 		for _, v := range answer.VirtualNetworks(s) {
 			for _, n := range v.Nodes {

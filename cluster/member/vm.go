@@ -24,7 +24,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// VolumeFor is the volume that was named, or the only one.
+// VolumeFor returns the named volume, or the only volume if name is empty.
 func VolumeFor(s *pb.State, name string) (string, error) {
 	if name != "" {
 		if s.Volumes[name] == nil {
@@ -42,7 +42,7 @@ func VolumeFor(s *pb.State, name string) (string, error) {
 	}
 }
 
-// Find says on which volume a machine's folder lies.
+// Find returns the volume that contains a VM's directory.
 func (m *Member) Find(name, volume string) (string, error) {
 	if err := vm.CheckName(name); err != nil {
 		return "", connect.NewError(connect.CodeInvalidArgument, err)
@@ -51,7 +51,7 @@ func (m *Member) Find(name, volume string) (string, error) {
 	states := map[string]string{}
 	m.DB.View(func(s *pb.State) {
 		volumes = slices.Sorted(maps.Keys(s.Volumes))
-		if g := s.Groups[name]; g != nil { // on another may lie what is being copied
+		if g := s.Groups[name]; g != nil { // another volume may hold a copy in progress
 			volumes = []string{g.Volume}
 		}
 		for _, v := range volumes {
@@ -71,10 +71,10 @@ func (m *Member) Find(name, volume string) (string, error) {
 			return "", fmt.Errorf("look for %s on %s: %w", name, v, err)
 		}
 	}
-	return "", connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no machine %q on the volumes: %s. Make it with `clusterctl vm create`", name, strings.Join(volumes, ", ")))
+	return "", connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no VM %q on the volumes: %s. Create it with `clusterctl vm create`", name, strings.Join(volumes, ", ")))
 }
 
-// OwnerOfNew is the node that is to have a new machine: this one, unless it is drained or quarantined, or lacks KVM.
+// OwnerOfNew returns the owner for a new VM: this node, unless it is drained, quarantined or lacks KVM.
 func (m *Member) OwnerOfNew(volume string) (owner uint64) {
 	m.DB.View(func(s *pb.State) {
 		owner = m.ID.NodeID
@@ -90,16 +90,16 @@ func (m *Member) OwnerOfNew(volume string) (owner uint64) {
 	return owner
 }
 
-// GroupInfo is a machine or group, or an error where there is none of this name.
+// GroupInfo returns the status of a VM or group, or an error if there is none with this name.
 func (m *Member) GroupInfo(name string) (*apipb.GroupInfo, error) {
 	s := m.DB.Clone()
 	if s.Groups[name] == nil {
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is no highly available machine: see `clusterctl vm list`, and `clusterctl vm add`", name))
+		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is not a highly available VM: see `clusterctl vm list`, and `clusterctl vm add`", name))
 	}
 	return answer.Group(s, s.Groups[name]), nil
 }
 
-// WantStarted has a machine, or a group of resources, run.
+// WantStarted sets the desired state of a VM or resource group to started.
 func (m *Member) WantStarted(ctx context.Context, name string) error {
 	cmd := &pb.GroupDesire{Name: name, Desire: pb.Desire_DESIRE_STARTED}
 	sized := false
@@ -113,8 +113,8 @@ func (m *Member) WantStarted(ctx context.Context, name string) error {
 	return err
 }
 
-// BarredEverywhere refuses the start of a machine that by its policy must not run where it
-// is, where no other node can take it: it would wait and nobody would know for what.
+// BarredEverywhere refuses to start a VM whose policy bars its current node if no other node can take it.
+// Otherwise the start would wait without a visible reason.
 func (m *Member) BarredEverywhere(name string) (err error) {
 	m.DB.View(func(s *pb.State) {
 		g := s.Groups[name]
@@ -128,7 +128,7 @@ func (m *Member) BarredEverywhere(name string) (err error) {
 	return err
 }
 
-// ShowThere asks the machine's node.
+// ShowThere forwards a VmShow request to the VM's node.
 func (m *Member) ShowThere(ctx context.Context, owner uint64, r *apipb.VmShowRequest) (*connect.Response[apipb.VmShowResponse], error) {
 	c, done, err := m.ClusterOf(owner)
 	if err != nil {
@@ -138,7 +138,7 @@ func (m *Member) ShowThere(ctx context.Context, owner uint64, r *apipb.VmShowReq
 	return c.VmShow(ctx, connect.NewRequest(r))
 }
 
-// ClusterOf is the cluster service of another member.
+// ClusterOf returns a client for the cluster service of another member.
 func (m *Member) ClusterOf(id uint64) (apipbconnect.ClusterServiceClient, func(), error) {
 	hc, url, err := m.HTTPTo(id)
 	if err != nil {
@@ -147,10 +147,10 @@ func (m *Member) ClusterOf(id uint64) (apipbconnect.ClusterServiceClient, func()
 	return apipbconnect.NewClusterServiceClient(hc, url), hc.CloseIdleConnections, nil
 }
 
-// BidiClient is a stream to another node that passes data both ways.
+// BidiClient is a bidirectional stream to another node.
 type BidiClient = connect.BidiStreamForClient[apipb.Chunk, apipb.Chunk]
 
-// PipeThrough passes the data of a console between a caller and the node that has the machine.
+// PipeThrough relays a console between a caller and the node that runs the VM.
 func (m *Member) PipeThrough(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb.Chunk], owner uint64, first *apipb.Chunk,
 	there func(apipbconnect.ClusterServiceClient, context.Context) *BidiClient,
 ) error {

@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// watchSet fills in what is watched in a machine: what the request does not name stays.
+// watchSet fills in a VM's health monitoring settings. Values that the request omits are kept.
 func (m *Member) watchSet(r *apipb.GroupSetRequest, set *pb.GroupPolicySet) error {
 	if r.Watch == nil && r.WatchService == nil && r.WatchAfterMs == nil && r.WatchAction == nil && r.WatchLimit == nil && r.WatchPeriodMs == nil {
 		return nil
@@ -37,7 +37,7 @@ func (m *Member) watchSet(r *apipb.GroupSetRequest, set *pb.GroupPolicySet) erro
 	if r.WatchAction != nil {
 		act, known := answer.WatchActs[*r.WatchAction]
 		if !known {
-			return fmt.Errorf("the action for a machine cannot be %q: choose event, reset or move", *r.WatchAction)
+			return fmt.Errorf("the action for a VM cannot be %q: choose event, reset or move", *r.WatchAction)
 		}
 		w.Act = act
 	}
@@ -47,7 +47,7 @@ func (m *Member) watchSet(r *apipb.GroupSetRequest, set *pb.GroupPolicySet) erro
 	answer.Over(&w.PeriodMs, r.WatchPeriodMs)
 	set.Fields = append(set.Fields, "watch")
 	if w.Agent || w.Disk || w.Qemu || w.Service != "" || r.Watch == nil && r.WatchService == nil {
-		set.Policy.Watch = &w // and refused where nothing is watched
+		set.Policy.Watch = &w // the database refuses it if nothing is monitored
 	}
 	return nil
 }
