@@ -1,18 +1,17 @@
-// Package block accesses a LUN through a SCSI block device of the kernel, such as
-// /dev/disk/by-id/... of a Fibre Channel or SAS adapter, or of the kernel's own iSCSI initiator. It
-// sends SCSI commands with SG_IO, including reads and writes.
+// Package block accesses a LUN through a kernel SCSI block device, such as /dev/disk/by-id/... of a Fibre
+// Channel or SAS adapter, or of the kernel's iSCSI initiator. It sends all SCSI commands, including reads and
+// writes, with SG_IO.
 //
-// disk/open calls it. The kernel has the sessions with the target. A session here (disk.Sessioned)
-// is one opening of one path: if a path does not answer, it is given up, and the same one, or the
-// next one of a dm-multipath device, is opened instead. So this package switches between paths,
-// each time through the gate, and not dm-multipath, because a key is registered for a single path.
+// disk/open calls it. The kernel owns the sessions with the target. Here a session (disk.Sessioned) is one
+// open descriptor of one path. If a path does not respond, it is abandoned, and either the same path or the
+// next path of a dm-multipath device is opened. This package switches paths itself, each time through the
+// gate, instead of leaving that to dm-multipath, because a key is registered for a single path.
 //
-// Traps: data is sent with READ and WRITE (16) through SG_IO and not with pread and pwrite, because
-// the kernel hides UNIT ATTENTION on its own reads and writes, and the gate (disk.Guard) would not
-// notice a restart of the target. The page cache of the device is not coherent with these commands:
-// nothing else may use the device. A command in the kernel cannot be cancelled: after it is given
-// up, it continues, and a write may still be sent when the path returns; see queue for how this is
-// handled.
+// Caveats: data is sent with READ and WRITE (16) through SG_IO and not with pread and pwrite, because the
+// kernel hides UNIT ATTENTION on its own reads and writes, and the gate (disk.Guard) would miss a target
+// restart. The device's page cache is not coherent with these commands, so nothing else may use the device. A
+// command in the kernel cannot be cancelled: an abandoned write may still be sent when the path returns. See
+// queue for how this is handled.
 package block
 
 import (
@@ -28,7 +27,7 @@ import (
 
 // Options tell how to use a device.
 type Options struct {
-	// Timeout is how long a command may remain unanswered before the path counts as lost; 0 means 5 s.
+	// Timeout is how long a command may be outstanding before the path is considered lost; 0 means 5 s.
 	Timeout time.Duration
 }
 
@@ -45,7 +44,7 @@ const (
 	// kernelTimeout is the time after which the kernel begins to abort a command, which disturbs
 	// others on the same adapter.
 	kernelTimeout = 30 * time.Second
-	// resetLimit is how long to wait for the answer to a reset.
+	// resetLimit is the timeout for a reset.
 	resetLimit  = 60 * time.Second
 	maxInFlight = 128
 )
@@ -79,7 +78,7 @@ func newDevice(path string, o Options, k kernel, q *queue) *device {
 
 // first finds the first path.
 func (d *device) first() error {
-	o, limit, err := d.look()
+	o, limit, err := d.findPath()
 	if err != nil {
 		return err
 	}
@@ -99,17 +98,17 @@ type device struct {
 	queue  *queue
 	limit  int64 // bytes in one transfer
 	slots  chan struct{}
-	// looking is held while looking for a path; trying has the paths that hang meanwhile.
+	// looking is held during a search for a path; trying holds the paths whose test still hangs.
 	looking chan struct{}
 	trying  sync.Map
 
 	mu sync.Mutex
-	// All below is guarded by mu.
+	// The fields below are guarded by mu.
 	now     *opened // nil while there is no path
 	last    string  // the path that was used last
 	session uint64
 	looked  time.Time // when the last search found no path,
-	none    error     // and why
+	none    error     // the error of that search
 	unit    *disk.Info
 	closed  bool
 }
@@ -123,14 +122,14 @@ var (
 // MaxTransfer is the kernel's limit for one transfer, in bytes.
 func (d *device) MaxTransfer() int64 { return d.limit }
 
-// Session is the number of the present or latest opening.
+// Session returns the number of the current or last opened path.
 func (d *device) Session() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.session
 }
 
-// Lingers tells whether the kernel still has commands that were given up.
+// Lingers reports whether the kernel still has abandoned commands.
 func (d *device) Lingers() bool { return d.queue.lingers() }
 
 // Do executes one command. The kernel uses a separate buffer, so that the caller can return before
@@ -142,7 +141,7 @@ func (d *device) Do(ctx context.Context, c scsi.Command) (scsi.Result, error) {
 	}
 	cdb := append([]byte(nil), c.CDB...)
 	limit := max(d.o.Timeout, c.Patience)
-	r, err := d.carry(ctx, kindOf(cdb), limit, func(fd int) (scsi.Result, error) {
+	r, err := d.execute(ctx, kindOf(cdb), limit, func(fd int) (scsi.Result, error) {
 		return d.kernel.command(fd, cdb, c.Direction, data, max(kernelTimeout, limit))
 	})
 	if err == nil && c.Direction == scsi.In {
@@ -151,15 +150,15 @@ func (d *device) Do(ctx context.Context, c scsi.Command) (scsi.Result, error) {
 	return r, err
 }
 
-// ResetUnit is SG_SCSI_RESET of the device, without escalation to the bus. Writes that were given
-// up have left the kernel by then.
+// ResetUnit sends SG_SCSI_RESET for the device, without escalation to the bus. It first waits for abandoned
+// writes to leave the kernel.
 func (d *device) ResetUnit(ctx context.Context) error {
-	_, err := d.carry(ctx, reset, resetLimit, func(fd int) (scsi.Result, error) { return scsi.Result{}, d.kernel.reset(fd) })
+	_, err := d.execute(ctx, reset, resetLimit, func(fd int) (scsi.Result, error) { return scsi.Result{}, d.kernel.reset(fd) })
 	return err
 }
 
-// carry runs do on the present path, and waits for it up to limit.
-func (d *device) carry(ctx context.Context, k kind, limit time.Duration, do func(fd int) (scsi.Result, error)) (scsi.Result, error) {
+// execute runs do on the current path, and waits for at most limit.
+func (d *device) execute(ctx context.Context, k kind, limit time.Duration, do func(fd int) (scsi.Result, error)) (scsi.Result, error) {
 	select {
 	case d.slots <- struct{}{}:
 	case <-ctx.Done():
@@ -202,11 +201,11 @@ func (d *device) carry(ctx context.Context, k kind, limit time.Duration, do func
 			return scsi.Result{}, ctx.Err()
 		}
 		d.queue.giveUp(t)
-		return scsi.Result{}, fmt.Errorf("%s: no answer in %v: %w", d.path, limit, disk.ErrPathLost)
+		return scsi.Result{}, fmt.Errorf("%s: no response within %v: %w", d.path, limit, disk.ErrPathLost)
 	}
 }
 
-// send passes a command to the kernel, and monitors its path, whether or not somebody still waits for it.
+// send passes a command to the kernel and monitors its path, even if the caller has stopped waiting.
 func (d *device) send(o *opened, c *call, do func(fd int) (scsi.Result, error)) (scsi.Result, error) {
 	first := c.limit
 	if d.patient(c) {
@@ -214,11 +213,11 @@ func (d *device) send(o *opened, c *call, do func(fd int) (scsi.Result, error)) 
 		d.flushing(o, 1)
 		defer d.flushing(o, -1)
 	}
-	watch := time.AfterFunc(first-askLimit-time.Since(c.began), func() { d.mind(o, c) })
+	watch := time.AfterFunc(first-askLimit-time.Since(c.began), func() { d.monitor(o, c) })
 	defer watch.Stop()
 	defer close(c.ended)
 	r, err := do(o.fd)
-	d.learn(o, r, err)
+	d.noteReset(o, r, err)
 	err = d.outcome(o, c, err)
 	if errors.Is(err, disk.ErrPathLost) || err == nil && unreachable(r) {
 		d.lose(o)
@@ -244,10 +243,10 @@ func (d *device) enter(session uint64) (*opened, error) {
 	if o, err := d.current(session); o != nil || err != nil {
 		return o, err
 	}
-	o, _, err := d.look()
+	o, _, err := d.findPath()
 	d.mu.Lock()
 	if err != nil {
-		d.looked, d.none = time.Now(), fmt.Errorf("%s: no path answers: %w: %w", d.path, disk.ErrPathLost, err)
+		d.looked, d.none = time.Now(), fmt.Errorf("%s: no path responds: %w: %w", d.path, disk.ErrPathLost, err)
 		defer d.mu.Unlock()
 		return nil, d.none
 	}
@@ -256,7 +255,8 @@ func (d *device) enter(session uint64) (*opened, error) {
 	return d.current(session)
 }
 
-// current returns neither if a new path is needed.
+// current returns the current path and counts a command on it. It returns nil, nil if a new path must be
+// found.
 func (d *device) current(session uint64) (*opened, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -288,7 +288,7 @@ func (d *device) useLocked(o *opened) {
 	}
 }
 
-// lose gives up a path.
+// lose abandons a path.
 func (d *device) lose(o *opened) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -22,7 +22,7 @@ func TestParseSense(t *testing.T) {
 	fixed[0], fixed[2], fixed[12], fixed[13] = 0x70, 6, 0x29, 0x01
 	for name, b := range map[string][]byte{"fixed": fixed, "descriptor": {0x72, 6, 0x29, 0x01, 0, 0, 0, 0}} {
 		if k, a, q := parseSense(b); k != 6 || a != 0x29 || q != 1 {
-			t.Errorf("%s: %x %x %x", name, k, a, q)
+			t.Errorf("parseSense(%s) = %x %x %x, want 6 29 1", name, k, a, q)
 		}
 	}
 	for n := range 18 {
@@ -34,11 +34,11 @@ func TestParseSense(t *testing.T) {
 func TestResult(t *testing.T) {
 	h := sgHeader{hostStatus: 1}
 	if _, err := h.result(nil, 0); !errors.Is(err, disk.ErrPathLost) {
-		t.Error(err)
+		t.Errorf("result with a host error = %v, want ErrPathLost", err)
 	}
 	h = sgHeader{status: 2, senseLen: 200, residual: 5}
 	if r, err := h.result(make([]byte, 64), 10); err != nil || r.Moved != 5 {
-		t.Errorf("%+v %v", r, err)
+		t.Errorf("result = %+v, %v; want 5 bytes moved", r, err)
 	}
 }
 

@@ -55,7 +55,7 @@ func TestInGuest(t *testing.T) {
 	}
 }
 
-// named is a name for one path, as udev gives it: it stays, whatever the kernel's is.
+// named returns a stable, udev-like name for one path, independent of the kernel's device name.
 func named(t *testing.T) string {
 	const name = "/dev/path-b"
 	_ = os.Remove(name)
@@ -67,12 +67,12 @@ func basics(t *testing.T, a, b disk.LUN, ga, gb *disk.Guard) {
 	ctx := t.Context()
 	t.Logf("%+v", a.Info())
 	if i := a.Info(); i.ID == "" || i.ID != b.Info().ID || i.Serial != "B0001" || i.Size != 64<<20 || i.BlockSize != 512 {
-		t.Fatalf("%+v", i)
+		t.Fatalf("Info() = %+v, want the same ID on both paths, serial B0001, 64 MiB and 512-byte blocks", i)
 	}
 	c, err := a.Capabilities(ctx)
 	must(t, err)
 	if !c.Reservations || c.Persist || c.PreemptAbort {
-		t.Errorf("%+v", c)
+		t.Errorf("Capabilities = %+v, want reservations without Persist and PreemptAbort", c)
 	}
 	want := bytes.Repeat([]byte("quorate!"), (3<<20)/8)
 	must(t, ga.WriteAt(ctx, want, 512))
@@ -98,8 +98,8 @@ func basics(t *testing.T, a, b disk.LUN, ga, gb *disk.Guard) {
 	must(t, gb.WriteAt(ctx, want[:4096], 4096))
 }
 
-// heldBack: a write under way when the path was lost lands when that is back, over what was
-// written since; not so where the key was removed.
+// heldBack checks that a write in flight when the path was lost overwrites newer data when the path returns,
+// unless the key was removed.
 func heldBack(t *testing.T, ga, gb *disk.Guard) {
 	ctx := t.Context()
 	old, young := bytes.Repeat([]byte{'o'}, 512), bytes.Repeat([]byte{'y'}, 512)
@@ -109,7 +109,7 @@ func heldBack(t *testing.T, ga, gb *disk.Guard) {
 		for { // it is cut soon
 			if err := gb.WriteAt(ctx, old, 0); err != nil {
 				if !errors.Is(err, disk.ErrPathLost) {
-					t.Fatal(err)
+					t.Fatalf("write on the cut path = %v, want ErrPathLost", err)
 				}
 				break
 			}
@@ -149,7 +149,7 @@ func again(t *testing.T, g *disk.Guard) {
 			break
 		}
 		if !errors.Is(err, disk.ErrPathLost) || time.Since(began) > time.Minute {
-			t.Fatal(err)
+			t.Fatalf("write = %v, want success within a minute", err)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -177,12 +177,12 @@ func multipath(t *testing.T, ga *disk.Guard) {
 	table := fmt.Sprintf("0 131072 multipath 1 queue_if_no_path 0 1 1 service-time 0 2 2 %s 1 1 %s 1 1", scsivm.Path(t, pathB), scsivm.Path(t, pathC))
 	out, err := exec.Command("dmsetup", "--noudevsync", "create", "m", "--uuid", "mpath-m", "--table", table).CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("dmsetup create failed: %v: %s", err, out)
 	}
 	nodes, err := filepath.Glob("/dev/dm-*")
 	must(t, err)
 	if len(nodes) != 1 {
-		t.Fatal(nodes)
+		t.Fatalf("device mapper nodes = %v, want one", nodes)
 	}
 	m, err := Open(ctx, nodes[0], Options{})
 	must(t, err)
@@ -199,7 +199,7 @@ func multipath(t *testing.T, ga *disk.Guard) {
 			err = gm.ReadAt(ctx, make([]byte, 4096), 8192)
 		}
 		if !errors.Is(err, disk.ErrPathLost) {
-			t.Fatal(err)
+			t.Fatalf("read on the cut path = %v, want ErrPathLost", err)
 		}
 		again(t, gm)
 		scsivm.Cut(path, false)
@@ -210,7 +210,7 @@ func multipath(t *testing.T, ga *disk.Guard) {
 		r, err = ga.LUN().Reservations(ctx)
 	}
 	if !r.Has(0xa) || !r.Has(0xc) {
-		t.Fatalf("%+v", r)
+		t.Fatalf("reservations = %+v, want keys 0xa and 0xc", r)
 	}
 }
 

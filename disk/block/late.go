@@ -8,32 +8,32 @@ import (
 	"quorate/disk/scsi"
 )
 
-// askLimit is how long a path may take to answer a test before a command on it counts as lost.
+// askLimit is how long a path may take to respond to a probe before a command on it is considered lost.
 const askLimit = time.Second
 
 // call is a command in the kernel.
 type call struct {
 	began time.Time
-	limit time.Duration // after which it is late
+	limit time.Duration // the command's timeout
 	kind  kind
 	ended chan struct{} // closed when the kernel has finished it
-	late  chan struct{} // closed when its path was given up because of it
+	late  chan struct{} // closed when the path was abandoned because this command timed out
 }
 
-// patient tells whether it may take longer than others, like a flush.
+// patient reports whether a command may take longer than others, like a flush.
 func (d *device) patient(c *call) bool { return c.kind == other && c.limit > d.o.Timeout }
 
-// mind monitors the path of a command that has had no answer for most of its time. It gives up the
-// path if the command is late for no reason that spare knows.
-func (d *device) mind(o *opened, c *call) {
+// monitor watches the path of a command that is close to its timeout. It abandons the path if the command is
+// overdue and shouldKeepWaiting finds no reason for the delay.
+func (d *device) monitor(o *opened, c *call) {
 	for {
-		answer := d.ask(o)
+		answer := d.probe(o)
 		select {
 		case <-c.ended:
 			return
 		case <-time.After(askLimit):
 		}
-		if !d.spare(o, c, answer) {
+		if !d.shouldKeepWaiting(o, c, answer) {
 			d.lose(o)
 			close(c.late)
 			return
@@ -46,11 +46,11 @@ func (d *device) mind(o *opened, c *call) {
 	}
 }
 
-// spare tells whether to wait longer for a command. If the path answers, there are two reasons for
-// a delay: the unit flushes its cache, or another node has reset it. In the second case a target
-// may have dropped the command without an answer (disk.Unanswered), and the kernel notices that
-// when it aborts the command.
-func (d *device) spare(o *opened, c *call, answer <-chan struct{}) bool {
+// shouldKeepWaiting reports whether to wait longer for a command. On a responsive path there are two
+// legitimate reasons for a delay: the unit is flushing its cache, or another node has reset it. After a reset
+// the target may have dropped the command silently (disk.Unanswered), which the kernel detects when it aborts
+// the command.
+func (d *device) shouldKeepWaiting(o *opened, c *call, answer <-chan struct{}) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
@@ -74,9 +74,9 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// ask sends a TEST UNIT READY on a path; the returned channel is closed when it is answered. There
-// is only one at a time.
-func (d *device) ask(o *opened) <-chan struct{} {
+// probe sends a TEST UNIT READY on a path, and returns a channel that is closed on the response. Only one
+// probe is in flight at a time.
+func (d *device) probe(o *opened) <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if o.asked != nil {
@@ -84,14 +84,14 @@ func (d *device) ask(o *opened) <-chan struct{} {
 	}
 	answer := make(chan struct{})
 	if o.over && o.inside == 0 {
-		return answer // it is closed
+		return answer // the path is closed
 	}
 	o.asked = answer
 	o.inside++
 	go func() {
 		defer d.leave(o)
 		r, err := d.kernel.command(o.fd, make([]byte, 6), scsi.None, nil, kernelTimeout)
-		d.learn(o, r, err)
+		d.noteReset(o, r, err)
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		o.asked = nil
@@ -103,8 +103,8 @@ func (d *device) ask(o *opened) <-chan struct{} {
 	return answer
 }
 
-// learn evaluates what an answer says about the unit.
-func (d *device) learn(o *opened, r scsi.Result, err error) {
+// noteReset records the time if a response reports a unit reset.
+func (d *device) noteReset(o *opened, r scsi.Result, err error) {
 	if err == nil && r.Status == 0x02 && r.Key == 6 && r.ASC == 0x29 {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -112,8 +112,8 @@ func (d *device) learn(o *opened, r scsi.Result, err error) {
 	}
 }
 
-// outcome is the result for a command's sender. If the kernel has aborted an unanswered command
-// after another node's reset, and the path works, the command ended with the reset.
+// outcome returns the error to report for a command. If the kernel aborted the command after another node's
+// reset and the path works, the reset is what terminated the command.
 func (d *device) outcome(o *opened, c *call, err error) error {
 	if !errors.Is(err, errTimedOut) {
 		return err
@@ -125,7 +125,7 @@ func (d *device) outcome(o *opened, c *call, err error) error {
 		return err
 	}
 	select {
-	case <-d.ask(o):
+	case <-d.probe(o):
 		return &disk.AttentionError{ASC: 0x29, ASCQ: 0x03}
 	case <-time.After(askLimit):
 		return err

@@ -12,7 +12,8 @@ import (
 	"quorate/disk/scsi"
 )
 
-// busy is a kernel whose one path answers questions at once, and other commands as told.
+// busy is a fake kernel whose only path responds to probes immediately, and to other commands as the test
+// specifies.
 type busy struct {
 	*hanging
 	do func(cdb []byte) (scsi.Result, error)
@@ -44,8 +45,8 @@ func (d *device) run(cdb byte, patience time.Duration) error {
 
 const opFlush, opWrite = 0x91, 0x8a
 
-// TestLongFlush: a flush takes long and holds up a write. The path is given up for neither, while
-// it answers; and both learn soon when it does not.
+// TestLongFlush checks that a long flush that delays a write does not drop a responsive path, and that both
+// commands fail quickly once the path stops responding.
 func TestLongFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := make(chan struct{})
@@ -79,7 +80,7 @@ func TestLongFlush(t *testing.T) {
 		cut := time.Now()
 		for range 2 {
 			if err := <-done; !errors.Is(err, disk.ErrPathLost) {
-				t.Error(err)
+				t.Errorf("command on the cut path = %v, want ErrPathLost", err)
 			}
 		}
 		if took := time.Since(cut); took > 3*defaultTimeout {
@@ -91,8 +92,8 @@ func TestLongFlush(t *testing.T) {
 	})
 }
 
-// TestWriteThatAResetDropped: another node's reset takes a write away, and the target says nothing.
-// It has ended when the kernel has aborted it.
+// TestWriteThatAResetDropped has the target silently drop a write at another node's reset. The write is
+// finished once the kernel has aborted it.
 func TestWriteThatAResetDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var told atomic.Bool
@@ -111,7 +112,7 @@ func TestWriteThatAResetDropped(t *testing.T) {
 		err := d.run(opWrite, 0)
 		var ua *disk.AttentionError
 		if !errors.As(err, &ua) || !ua.Reservation() || disk.Uncertain(err) {
-			t.Fatal(err)
+			t.Fatalf("dropped write = %v, want a unit attention for the reset", err)
 		}
 		if err := d.run(opWrite, 0); !errors.As(err, &ua) {
 			t.Errorf("nobody was told of the reset: %v", err)

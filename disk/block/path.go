@@ -114,16 +114,17 @@ func below(sys, path string) ([]string, error) {
 	return out, nil
 }
 
-// opened is one opening of one path. Guarded fields are guarded by the device's mu.
+// opened is an open descriptor of one path. Fields marked as guarded are guarded by the device's mu.
 type opened struct {
 	path    string
 	fd      int
 	session uint64
-	fresh   bool // nobody was informed yet that the opening has changed; guarded
+	fresh   bool // the session change has not been reported to a caller yet; guarded
 	inside  int  // commands in the kernel; the last one to finish closes fd; guarded
 	over    bool // guarded
-	// flushes are in progress, flushed is when one last began or ended, reset is when the unit last reported
-	// a reset, and asked is closed when the path has answered a test. All four are guarded.
+	// flushes counts the flushes in progress, flushed is when a flush last began or ended, reset is when the
+	// unit last reported a reset, and asked is closed when the path responds to a probe. All four are
+	// guarded.
 	flushes int
 	flushed time.Time
 	reset   time.Time
@@ -132,13 +133,13 @@ type opened struct {
 
 // Limits of looking for a path.
 const (
-	pathLimit = 2 * time.Second // for a path that does not answer
+	pathLimit = 2 * time.Second // timeout for testing one path
 	pathPause = 500 * time.Millisecond
 )
 
-// look finds a path that answers and leads to the same unit as before, starting after the last one.
-// It needs at most pathLimit for each.
-func (d *device) look() (*opened, int64, error) {
+// findPath finds a responsive path to the same unit as before, starting after the last used path. It spends
+// at most pathLimit per path.
+func (d *device) findPath() (*opened, int64, error) {
 	paths, err := d.kernel.paths(d.path)
 	if err == nil && len(paths) == 0 {
 		err = errors.New("dm-multipath has no path to it")
@@ -161,7 +162,7 @@ func (d *device) look() (*opened, int64, error) {
 	for i := range paths {
 		path := paths[(first+i)%len(paths)]
 		if _, hangs := d.trying.LoadOrStore(path, true); hangs {
-			errs = append(errs, fmt.Errorf("%s: still no answer", path))
+			errs = append(errs, fmt.Errorf("%s: still no response", path))
 			continue
 		}
 		done := make(chan found)
@@ -184,16 +185,16 @@ func (d *device) look() (*opened, int64, error) {
 			}
 			errs = append(errs, f.err)
 		case <-time.After(pathLimit):
-			errs = append(errs, fmt.Errorf("%s: no answer in %v", path, pathLimit))
+			errs = append(errs, fmt.Errorf("%s: no response within %v", path, pathLimit))
 		}
 		close(left)
 	}
-	return nil, 0, onNone(errs)
+	return nil, 0, joinPathErrors(errs)
 }
 
-// onNone joins the errors of all paths. A missing unit counts only if every path reports it,
-// because a path that does not answer may still lead to it.
-func onNone(errs []error) error {
+// joinPathErrors joins the errors of all paths. The unit is reported as missing only if every path says so,
+// because an unresponsive path may still lead to it.
+func joinPathErrors(errs []error) error {
 	every := !slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, disk.ErrNoUnit) })
 	for i, err := range errs {
 		if !every && errors.Is(err, disk.ErrNoUnit) {
@@ -210,14 +211,14 @@ func (d *device) try(path string) (*opened, int64, error) {
 	if err != nil {
 		return nil, 0, fmt.Errorf("open %s: %w", path, err)
 	}
-	if err := d.leads(path, fd); err != nil {
+	if err := d.checkSameUnit(path, fd); err != nil {
 		d.kernel.close(fd)
 		return nil, 0, err
 	}
 	return &opened{path: path, fd: fd}, limit, nil
 }
 
-func (d *device) leads(path string, fd int) error {
+func (d *device) checkSameUnit(path string, fd int) error {
 	ctx, t := context.Background(), onPath{d.kernel, fd}
 	if err := scsi.Ready(ctx, t); err != nil {
 		return fmt.Errorf("%s: %w", path, err)

@@ -28,20 +28,20 @@ func kindOf(cdb []byte) kind {
 	return other
 }
 
-// queue has the commands of this process that are in the kernel for one device, whether somebody
-// still waits for them or not. If a kernel has lost its path, it holds commands back and sends them
-// when the path returns, long after their callers have given them up.
+// queue tracks this process's commands that are in the kernel for one device, including abandoned ones. When
+// the kernel loses a path, it holds commands back and sends them when the path returns, long after their
+// callers have abandoned them.
 //
-// So a key is registered only when no write is in the kernel, and nothing is written before the
-// registration has ended. Otherwise a write could succeed that was given up when the key was
-// removed. And the unit is reset only when no abandoned write is in the kernel: a reset ends the
-// commands that the target has, not those that it gets later.
+// So a key is registered only when no write is in the kernel, and no write starts until the registration has
+// finished. Otherwise a write that was abandoned when the key was removed could succeed. Likewise the unit is
+// reset only when no abandoned write is in the kernel: a reset aborts the commands that the target has
+// received, not those that arrive later.
 type queue struct {
 	mu   sync.Mutex
 	cond *sync.Cond // signalled whenever something below changed
-	// All below is guarded by mu.
+	// The fields below are guarded by mu.
 	inside    [reset + 1]int // of each kind
-	abandoned [reset + 1]int // those of them for which nobody waits
+	abandoned [reset + 1]int // commands in the kernel that their callers have abandoned, by kind
 }
 
 // ticket is one command in the queue.
@@ -96,14 +96,14 @@ func (q *queue) end(t *ticket) {
 	q.cond.Broadcast()
 }
 
-// has tells whether the command is in the kernel.
+// has reports whether the command is in the kernel.
 func (q *queue) has(t *ticket) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return t.inside
 }
 
-// giveUp is called when nobody waits for the command any more.
+// giveUp is called when the caller abandons the command.
 func (q *queue) giveUp(t *ticket) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -114,7 +114,7 @@ func (q *queue) giveUp(t *ticket) {
 	q.cond.Broadcast()
 }
 
-// lingers tells whether an abandoned command may still change the unit.
+// lingers reports whether an abandoned command may still change the unit.
 func (q *queue) lingers() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -139,9 +139,9 @@ func queueOf(path string) *queue {
 	return q
 }
 
-// unreachable tells whether a path answers but does not lead to the unit: its port is in standby or
-// unavailable (SPC-4 5.15.2), or has no such unit for this initiator (LOGICAL UNIT NOT SUPPORTED;
-// SAM-5, "Incorrect logical unit selection").
+// unreachable reports whether a path responds but does not lead to the unit: its port is in standby or
+// unavailable (SPC-4 5.15.2), or has no such unit for this initiator (LOGICAL UNIT NOT SUPPORTED; SAM-5,
+// "Incorrect logical unit selection").
 func unreachable(r scsi.Result) bool {
 	standby := r.Key == 2 && r.ASC == 0x04 && r.ASCQ >= 0x0b && r.ASCQ <= 0x0c
 	return r.Status == 0x02 && (standby || r.Key == 5 && r.ASC == 0x25)

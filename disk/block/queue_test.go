@@ -13,8 +13,7 @@ import (
 	"quorate/disk/scsi"
 )
 
-// hanging is a kernel whose paths can be cut: then commands stay in it, and go on when the
-// path is there again.
+// hanging is a fake kernel whose paths can be cut. Commands then block, and continue when the path returns.
 type hanging struct {
 	mu    sync.Mutex
 	cond  *sync.Cond
@@ -115,14 +114,14 @@ func (d *device) attempt(k kind) error {
 	return err
 }
 
-// TestKeyWaitsForWhatWasGivenUp: a write that the kernel holds back is not let in by a key
-// that is registered after it, and does not land after a reset.
-func TestKeyWaitsForWhatWasGivenUp(t *testing.T) {
+// TestKeyWaitsForAbandonedWrites checks that a write held by the kernel takes effect neither under a later
+// registration nor after a reset.
+func TestKeyWaitsForAbandonedWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, d := hangingDevice(t)
 		h.set("sda", true)
 		if err := d.attempt(write); !errors.Is(err, disk.ErrPathLost) {
-			t.Fatal(err)
+			t.Fatalf("write on the cut path = %v, want ErrPathLost", err)
 		}
 		if !d.Lingers() {
 			t.Fatal("the kernel has nothing")
@@ -141,7 +140,7 @@ func TestKeyWaitsForWhatWasGivenUp(t *testing.T) {
 		}
 		must(t, d.attempt(write)) // by the other path
 		if got := h.reached(); !slices.Equal(got, []string{"write by sdb"}) {
-			t.Fatal(got)
+			t.Fatalf("the unit received %q, want only the write by sdb", got)
 		}
 		h.set("sda", false)
 		synctest.Wait()
@@ -151,13 +150,13 @@ func TestKeyWaitsForWhatWasGivenUp(t *testing.T) {
 		must(t, d.attempt(registration))
 		must(t, d.ResetUnit(context.Background()))
 		if got := h.reached(); !slices.Equal(got, []string{"write by sdb", "write by sda", "register by sdb", "reset by sdb"}) {
-			t.Fatal(got)
+			t.Fatalf("the unit received %q, want both writes, then the registration and the reset", got)
 		}
 	})
 }
 
-// TestNextPath: a path that does not answer is given up for the next one, which is another
-// session, so that the gate looks after the key; what was bound to the old one is not done.
+// TestNextPath checks that an unresponsive path is replaced by the next path under a new session, so that the
+// gate verifies the key, and that commands bound to the old session are not executed.
 func TestNextPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, d := hangingDevice(t)
@@ -165,7 +164,7 @@ func TestNextPath(t *testing.T) {
 		must(t, d.attempt(write))
 		h.set("sda", true)
 		if err := d.attempt(other); !errors.Is(err, disk.ErrPathLost) {
-			t.Fatal(err)
+			t.Fatalf("command on the cut path = %v, want ErrPathLost", err)
 		}
 		must(t, d.attempt(write))
 		if d.Session() == old {
@@ -193,8 +192,8 @@ func TestNextPath(t *testing.T) {
 	})
 }
 
-// TestUnitIsGone: a unit is taken for deleted when every path says that there is none, and
-// is used on whichever path has it.
+// TestUnitIsGone checks that a unit is considered deleted only if every path reports it missing, and is
+// otherwise used on a path that has it.
 func TestUnitIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, d := hangingDevice(t)

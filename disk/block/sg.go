@@ -101,7 +101,7 @@ const hostTimeOut = 0x03
 
 // errTimedOut means that the kernel got no answer in time, and has aborted the command
 // (scmd_eh_abort_handler in Linux's drivers/scsi/scsi_error.c).
-var errTimedOut = fmt.Errorf("SG_IO: the kernel aborted the command because there was no answer: %w", disk.ErrPathLost)
+var errTimedOut = fmt.Errorf("SG_IO: the kernel aborted the command after a timeout: %w", disk.ErrPathLost)
 
 func (h *sgHeader) result(sense []byte, n int) (scsi.Result, error) {
 	r := scsi.Result{Status: h.status, Moved: n - int(h.residual)}
@@ -110,10 +110,10 @@ func (h *sgHeader) result(sense []byte, n int) (scsi.Result, error) {
 	}
 	if h.hostStatus != 0 {
 		// The adapter's result: no connection, timeout, reset.
-		return r, fmt.Errorf("SG_IO: the host adapter gave up the command (host status %#x): %w", h.hostStatus, disk.ErrPathLost)
+		return r, fmt.Errorf("SG_IO: the host adapter abandoned the command (host status %#x): %w", h.hostStatus, disk.ErrPathLost)
 	}
 	if h.driverStatus&0xf == 0x6 { // DRIVER_TIMEOUT
-		return r, fmt.Errorf("SG_IO: no answer in time: %w", disk.ErrPathLost)
+		return r, fmt.Errorf("SG_IO: timed out: %w", disk.ErrPathLost)
 	}
 	r.Key, r.ASC, r.ASCQ = parseSense(sense[:min(int(h.senseLen), len(sense))])
 	return r, nil

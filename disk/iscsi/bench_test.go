@@ -32,7 +32,7 @@ func benchLUN(b *testing.B) disk.LUN {
 	return l
 }
 
-// processorTime is what this process has had.
+// processorTime returns the CPU time that this process has used.
 func processorTime() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)

@@ -10,8 +10,8 @@ import (
 	"quorate/test/lab/tgt/tgttest"
 )
 
-// breakSession has the target's end stop answering until this end has given the
-// session up, and lets it go on: a new session to a target that did not restart.
+// breakSession pauses the target until the initiator abandons the session, and then resumes it. The result is
+// a new session to a target that did not restart.
 func breakSession(t *testing.T, ctx context.Context, target tgttest.Target, l disk.LUN) {
 	t.Helper()
 	old := l.(disk.Sessioned).Session()

@@ -148,9 +148,9 @@ func choose(used *health, all []*health, now, heard, moved time.Time) move {
 	return move{}
 }
 
-// Alternatives returns those portals that a discovery at asked has named for one target and that
-// are worth trying as paths. A single portal is the one that was asked, under whatever address the
-// target knows itself.
+// Alternatives filters the portals that a discovery at asked returned for one target, keeping those worth
+// trying as paths. If only one remains, it returns nil: that portal is the one that was asked, under the
+// target's own name for it.
 func Alternatives(asked string, named []string) []string {
 	here, _ := netip.ParseAddrPort(asked)
 	named = slices.DeleteFunc(slices.Clone(named), func(portal string) bool {

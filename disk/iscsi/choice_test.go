@@ -10,8 +10,8 @@ import (
 	"quorate/disk/scsi"
 )
 
-// wire tells when a probe that was sent at some time is answered, and with which state. Times count
-// from the start.
+// wire returns when a probe sent at a given time completes, and with which access state. Times are relative
+// to the start.
 type wire func(sent time.Duration) (time.Duration, scsi.Access)
 
 func steady(trip time.Duration, a scsi.Access) wire {
@@ -35,7 +35,7 @@ func stalls(pause time.Duration) wire {
 	}
 }
 
-// firstMove probes two paths for a minute, and returns when the first is left, or 0.
+// firstMove probes two paths for a minute, and returns when the first path is abandoned, or 0.
 func firstMove(busy bool, wires ...wire) time.Duration {
 	zero := time.Unix(1e9, 0)
 	all, next := []*health{{portal: "a"}, {portal: "b"}}, []time.Duration{0, 70 * time.Millisecond}
@@ -66,7 +66,7 @@ func TestWhenAPathIsLeft(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		used, other wire
-		busy        bool // commands are answered on the path that is used
+		busy        bool // commands complete on the active path
 		from, to    time.Duration
 	}{
 		{"both are well", well, well, false, 0, 0},
@@ -96,14 +96,14 @@ func TestPathWithoutTheLUNIsLeftThoughItAnswers(t *testing.T) {
 	used.fail(disk.ErrNoUnit)
 	other.recordResponse(now, scsi.Symmetric)
 	if m := choose(used, []*health{used, other}, now, now, now); m.to != other || !m.urgent {
-		t.Errorf("%+v", m)
+		t.Errorf("choose = %+v, want an urgent switch to the other path", m)
 	}
 }
 
 func TestAlternatives(t *testing.T) {
 	two := []string{"10.0.0.1:3260", "10.0.1.1:3260"}
 	if got := Alternatives("192.0.2.1:3260", append([]string{"0.0.0.0:3260", "127.0.0.1:3260", "[fe80::1]:3260"}, two...)); !slices.Equal(got, two) {
-		t.Errorf("%v", got)
+		t.Errorf("Alternatives = %v, want %v", got, two)
 	}
 	if got := Alternatives("192.0.2.1:3260", []string{"10.0.0.1:3260", "[::]:3260"}); got != nil {
 		t.Errorf("one portal behind address translation: %v", got)
@@ -117,12 +117,12 @@ func TestBookOutlivesDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := b.read("iqn.2026-11.test:san").Portals; len(got) != 1 || got["10.0.0.1:3260"] {
-		t.Errorf("%v", got)
+		t.Errorf("portals = %v, want only the valid one, not yet reached", got)
 	}
 	if err := os.WriteFile(b.file(target), []byte(`{"portals": 3`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.Add(target, "10.0.1.1"); err != nil || len(b.read(target).Portals) != 1 {
-		t.Errorf("%v, %v", b.read(target), err)
+		t.Errorf("Add to a damaged file gave %v, %v; want one portal", b.read(target), err)
 	}
 }

@@ -51,7 +51,7 @@ func dial(o Options, addr string) (*C.struct_q_conn, error) {
 	c := C.q_new(str(o.InitiatorName), str(o.Target), C.uint32_t(random), C.uint32_t(qualifier),
 		str(o.CHAP.User), str(o.CHAP.Password), str(o.CHAP.PeerUser), str(o.CHAP.PeerPassword), C.int(o.Timeout.Milliseconds()))
 	if c == nil {
-		return nil, errors.New("libiscsi gave no context: out of memory")
+		return nil, errors.New("cannot create a libiscsi context: out of memory")
 	}
 	if C.q_connect(c, str(addr)) < 0 {
 		err := lost(c)
@@ -70,7 +70,8 @@ func hangUp(c *C.struct_q_conn) {
 	C.q_free(c)
 }
 
-// login creates a session, as long as goOn allows it; without a target it is a discovery session.
+// login creates a session, and aborts when goOn returns false. Without a target it creates a discovery
+// session.
 func login(o Options, goOn func() bool) (*C.struct_q_conn, error) {
 	limit := time.Now().Add(o.Timeout)
 	addr, err := resolve(o.Portal, o.Timeout)
@@ -113,7 +114,7 @@ func discover(ctx context.Context, o Options) ([]Target, error) {
 	C.q_discover(c)
 	for C.q_discovered(c) == nil {
 		if err := ctx.Err(); err != nil {
-			return nil, fmt.Errorf("no answer: %w: %w", err, disk.ErrPathLost)
+			return nil, fmt.Errorf("no response: %w: %w", err, disk.ErrPathLost)
 		}
 		if C.q_state(c) == C.Q_LOST {
 			return nil, lost(c)

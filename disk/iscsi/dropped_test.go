@@ -14,9 +14,9 @@ import (
 	"quorate/test/lab/tgt"
 )
 
-// TestCommandsThatAResetDrops: at another node's reset the target drops what a node has under
-// way, and says nothing (TAS=0). The node finds that out on the session that it has, whether
-// it has one command at a time or many, and no write is uncertain.
+// TestCommandsThatAResetDrops has the target silently drop a node's outstanding commands at another node's
+// reset (TAS=0). The node must detect that on its existing session, at any queue depth, and no write's
+// outcome may be uncertain.
 func TestCommandsThatAResetDrops(t *testing.T) {
 	for name, depth := range map[string]int{"one at a time": 1, "many": 16} {
 		t.Run(name, func(t *testing.T) {
@@ -47,7 +47,7 @@ func TestCommandsThatAResetDrops(t *testing.T) {
 					}
 				})
 			}
-			more := func() { // writes than are under way now
+			more := func() { // waits for more writes than are in flight now
 				for want := done.Load() + int64(2*depth); done.Load() < want && !t.Failed(); {
 					time.Sleep(time.Millisecond)
 				}

@@ -25,28 +25,27 @@ import (
 	"quorate/test/lab/tgt/tgttest"
 )
 
-// The late write trial: a victim in a process of its own keeps 64 writes in
-// flight on a slow LUN, without any gate; it is left alive, killed or stopped,
-// and fenced, or the target restarts in the middle of the fence. Whatever it
-// writes after the proof is a failure. `make soak-fences` makes a hundred of each.
+// In the late write test, a victim process keeps 64 writes in flight on a slow LUN, without a gate. It is
+// left running, killed or stopped, and then fenced, or the target restarts during the fence. Any write that
+// takes effect after the proof is a failure. `make soak-fences` runs each case a hundred times.
 const (
 	lateSlots = 64
 	lateSize  = 4 << 10
-	lateDelay = 20 * time.Millisecond // each write takes on the LUN
+	lateDelay = 20 * time.Millisecond // latency of each write
 	victimEnv = "QUORATE_TEST_VICTIM" // the URL of the LUN; makes the test binary a victim
 	sizeEnv   = "QUORATE_TEST_WRITES" // bytes of each of the victim's writes instead of lateSize
 	urlEnv    = "QUORATE_TEST_LUN"    // the URL of a LUN that may be overwritten, for TestBystander
 	runsEnv   = "QUORATE_FENCE_RUNS"  // runs of each kind instead of 20
 )
 
-// noReset is a LUN whose resets are claimed and not made: the control, which
-// shows that the trial would see a late write.
+// noReset is a LUN that only pretends to reset. It is the control, which shows that the test would detect a
+// late write.
 type noReset struct{ disk.LUN }
 
 func (noReset) ResetUnit(context.Context) error { return nil }
 
-// restarting is a LUN whose target restarts once in the middle of a fence: after the
-// answer to PREEMPT, while the reset is under way, or after the answer to that.
+// restarting is a LUN whose target restarts once during a fence: after the PREEMPT, during the reset, or
+// after the reset.
 type restarting struct {
 	disk.LUN
 	point   int
@@ -79,9 +78,8 @@ func (r *restarting) ResetUnit(ctx context.Context) error {
 	return err
 }
 
-// victim writes until it is refused, and says so. It has no discipline at all: a
-// new session and a unit attention only make it write again. With several URLs it has a session at
-// each, and writes on all.
+// victim writes until it is rejected, and reports that. It has no gate, and simply retries after a new
+// session or a unit attention. With several URLs it writes on a session to each.
 func victim(urls string) int {
 	ctx := context.Background()
 	var luns []disk.LUN
@@ -164,7 +162,7 @@ func TestLateWrites(t *testing.T) {
 				runs = restartPoints // each takes seconds
 			}
 			if mode == "stopped" && tgttest.LIO() {
-				runs = 1 // it answers a reset only when it has given a silent initiator up
+				runs = 1 // LIO completes a reset only after it has timed out a silent initiator
 			}
 			var took []time.Duration
 			late := int64(0)
@@ -222,7 +220,7 @@ func lateTrial(t *testing.T, o Options, slow *slowFile, mode string, restarts fu
 	begin := time.Now()
 	_, err = disk.Fence(ctx, fencing, disk.FenceRequest{Own: 0xa, Victim: 0xb, Type: disk.WriteExclusiveRegistrantsOnly})
 	for mode == "restarted" && errors.Is(err, disk.ErrNotFenced) && ctx.Err() == nil {
-		// The target has forgotten the fencer too: its gate takes the key back.
+		// The target has lost the fencer's key too, so its gate registers the key again.
 		awaitWrite(t, ctx, g, make([]byte, lateSize))
 		_, err = disk.Fence(ctx, fencing, disk.FenceRequest{Own: 0xa, Victim: 0xb, Type: disk.WriteExclusiveRegistrantsOnly})
 	}
@@ -237,7 +235,7 @@ func lateTrial(t *testing.T, o Options, slow *slowFile, mode string, restarts fu
 			t.Fatalf("the victim says %q", says.Text())
 		}
 	}
-	// Several rounds through the target's queue behind whatever is in it.
+	// Do several round trips to drain the target's queue.
 	got := make([]byte, len(mine))
 	for range 5 {
 		must(t, g.WriteAt(ctx, mine[:lateSize], lateSlots*lateSize))
@@ -250,8 +248,8 @@ func lateTrial(t *testing.T, o Options, slow *slowFile, mode string, restarts fu
 	return took, late
 }
 
-// TestBystander: a third node that writes behind its gate goes on through a
-// fence of another, without an error and without a long stall.
+// TestBystander checks that a third node that writes through its gate sees neither an error nor a long stall
+// while another node is fenced.
 func TestBystander(t *testing.T) {
 	ctx := testContext(t)
 	o := Options{URL: os.Getenv(urlEnv)}
@@ -297,7 +295,7 @@ func TestBystander(t *testing.T) {
 				err = b.WriteAt(ctx, make([]byte, lateSize), int64((16+i)*lateSize))
 			}
 			if !errors.Is(err, disk.ErrFenced) {
-				t.Error(err)
+				t.Errorf("write of the fenced node = %v, want ErrFenced", err)
 			}
 		})
 	}
@@ -324,9 +322,8 @@ func longest(worst *atomic.Int64, d time.Duration) {
 	}
 }
 
-// TestGuardOnTgt: the gate rides out a restart of the target, which forgets
-// every key, and the loss of the session, which leaves a duplicate. On LIO, where it
-// may ask that the keys be kept, with and without that.
+// TestGuardOnTgt checks that the gate survives a target restart, which loses every key, and a lost session,
+// which leaves a duplicate key. On LIO it runs with and without APTPL.
 func TestGuardOnTgt(t *testing.T) {
 	target, o := startTarget(t)
 	guardRidesOut(t, target, o, false)
@@ -360,8 +357,7 @@ func guardRidesOut(t *testing.T, target tgttest.Target, o Options, persist bool)
 	}
 }
 
-// awaitWrite writes until the path is there again; anything but a lost path is
-// a failure.
+// awaitWrite retries a write until the path is back. Any error but a lost path fails the test.
 func awaitWrite(t *testing.T, ctx context.Context, d disk.Device, b []byte) {
 	t.Helper()
 	for {
@@ -370,7 +366,7 @@ func awaitWrite(t *testing.T, ctx context.Context, d disk.Device, b []byte) {
 			return
 		}
 		if !errors.Is(err, disk.ErrPathLost) {
-			t.Fatal(err)
+			t.Fatalf("WriteAt = %v, want nil or ErrPathLost", err)
 		}
 	}
 }

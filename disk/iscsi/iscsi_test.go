@@ -28,16 +28,16 @@ func TestDiscoverAndList(t *testing.T) {
 	targets, err := Discover(ctx, o.Portal, o)
 	must(t, err)
 	if len(targets) != 1 || targets[0].IQN != testIQN || len(targets[0].Portals) != 1 || targets[0].Portals[0] != o.Portal {
-		t.Fatalf("%+v", targets)
+		t.Fatalf("Discover = %+v, want %s at %s", targets, testIQN, o.Portal)
 	}
 	infos, err := List(ctx, o)
 	must(t, err)
 	if len(infos) != 2 {
-		t.Fatalf("%+v", infos)
+		t.Fatalf("List = %+v, want 2 LUNs", infos)
 	}
 	q := infos[0]
 	if q.Serial != "A0001" || q.Size != 64<<20 || q.BlockSize != 512 || q.URL != URL(o.Portal, testIQN, 1) || q.ID == "" || q.ID == infos[1].ID {
-		t.Fatalf("%+v", infos)
+		t.Fatalf("List = %+v, want LUN 1 first, with serial A0001, 64 MiB and its own ID", infos)
 	}
 	t.Logf("%+v", infos)
 }
@@ -109,8 +109,8 @@ func TestReadWriteAndSplit(t *testing.T) {
 	t.Logf("%+v", c)
 }
 
-// TestSlowFlush: a flush takes longer than any other command may, and holds up a write. Neither
-// costs the session. A target that answers nothing at all is noticed soon all the same.
+// TestSlowFlush checks that a flush that exceeds the command timeout and delays a write does not drop the
+// session, while a completely silent target is still detected quickly.
 func TestSlowFlush(t *testing.T) {
 	ctx := testContext(t)
 	target, o := startTarget(t, func(o *tgt.Options) {
@@ -147,8 +147,8 @@ func TestSlowFlush(t *testing.T) {
 	must(t, target.Resume())
 }
 
-// TestStuckReadAmongFlushes: a read that has no answer costs the session, however many short
-// flushes the unit does meanwhile.
+// TestStuckReadAmongFlushes checks that a stuck read drops the session, however many short flushes complete
+// meanwhile.
 func TestStuckReadAmongFlushes(t *testing.T) {
 	if tgttest.LIO() {
 		t.Skip("the machine of LIO reads the file when it starts, and would hang")
@@ -171,7 +171,7 @@ func TestStuckReadAmongFlushes(t *testing.T) {
 		select {
 		case err := <-read:
 			if !errors.Is(err, disk.ErrPathLost) {
-				t.Error(err)
+				t.Errorf("stuck read = %v, want ErrPathLost", err)
 			}
 			return
 		default:
@@ -184,8 +184,8 @@ func TestStuckReadAmongFlushes(t *testing.T) {
 	}
 }
 
-// TestDeletedLUN: the target's word that there is no such LUN is told apart from a path
-// that is lost, for who has it open and for who opens it.
+// TestDeletedLUN checks that a deleted LUN is distinguished from a lost path, both when it is open and in
+// Open.
 func TestDeletedLUN(t *testing.T) {
 	ctx := testContext(t)
 	target, o := startTarget(t)
@@ -203,7 +203,7 @@ func TestDeletedLUN(t *testing.T) {
 		t.Errorf("open: %v", err)
 	}
 	if infos, err := List(ctx, o); err != nil || len(infos) != 1 {
-		t.Errorf("%+v, %v", infos, err)
+		t.Errorf("List = %+v, %v; want the one remaining LUN", infos, err)
 	}
 }
 
@@ -235,7 +235,7 @@ func TestManyAtOnce(t *testing.T) {
 	wg.Wait()
 	close(errs)
 	for err := range errs {
-		t.Fatal(err)
+		t.Fatalf("concurrent I/O failed: %v", err)
 	}
 }
 
@@ -262,9 +262,9 @@ func TestChap(t *testing.T) {
 	}
 }
 
-// TestSessionIsMadeAgain: after the target's restart the first command says so,
-// and a command bound to the session before is not performed.
-func TestSessionIsMadeAgain(t *testing.T) {
+// TestSessionIsReestablished checks that the first command after a target restart reports it, and that a
+// command bound to the old session is not executed.
+func TestSessionIsReestablished(t *testing.T) {
 	ctx := testContext(t)
 	target, o := startTarget(t)
 	l, err := Open(ctx, o)
@@ -303,8 +303,8 @@ func TestSessionIsMadeAgain(t *testing.T) {
 	must(t, l.WriteAt(disk.OnSession(ctx, l.(disk.Sessioned).Session()), b, 0))
 }
 
-// TestDeadlines: a caller whose context ends leaves at once, and the session
-// lives; a target that answers nothing costs the session after the timeout.
+// TestDeadlines checks that a cancelled caller returns immediately without dropping the session, and that a
+// silent target drops the session after the timeout.
 func TestDeadlines(t *testing.T) {
 	ctx := testContext(t)
 	target, o := startTarget(t)
@@ -357,7 +357,7 @@ func TestReservationsOnTgt(t *testing.T) {
 	r, err := a.Reservations(ctx)
 	must(t, err)
 	if !r.Has(0xa) || !r.Has(0xb) || r.Type != 5 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("reservations = %+v, want type 5 with keys 0xa and 0xb", r)
 	}
 	must(t, a.Reserve(ctx, disk.ReserveOut{Action: disk.Preempt, Key: 0xa, ServiceKey: 0xb, Type: 5}))
 	must(t, a.ResetUnit(ctx))
@@ -373,7 +373,7 @@ func TestReservationsOnTgt(t *testing.T) {
 	}
 }
 
-// TestRubbish: a target that answers nonsense, or nothing, is an error.
+// TestRubbish checks that a garbage response, or none, causes an error.
 func TestRubbish(t *testing.T) {
 	ctx := testContext(t)
 	for name, serve := range map[string]func(net.Conn){
@@ -422,7 +422,7 @@ func TestOptions(t *testing.T) {
 	}
 	portal, target, lun, err := ParseURL("iscsi://san/iqn.2026-11.x:y/3")
 	if err != nil || portal != "san:3260" || target != "iqn.2026-11.x:y" || lun != 3 {
-		t.Errorf("%s %s %d %v", portal, target, lun, err)
+		t.Errorf("ParseURL = %s, %s, %d, %v; want san:3260, iqn.2026-11.x:y, 3", portal, target, lun, err)
 	}
 	a, b := Options{InitiatorName: "iqn.a", Target: "iqn.t", LUN: 1}, Options{InitiatorName: "iqn.a", Target: "iqn.t", LUN: 2}
 	ar, aq := a.isid()
@@ -434,11 +434,11 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// TestPortalGroups: a session is looked for once in each group but one's own.
+// TestPortalGroups checks that otherGroups returns one portal per group, except the caller's group.
 func TestPortalGroups(t *testing.T) {
 	found := parseTargets("iqn.2026-11.x:other\t10.0.0.9:3260,7\niqn.2026-11.x:y\t10.0.0.1:3260,1\t10.0.1.1:3260,1\t10.0.2.1:3260,2\t10.0.3.1:3260,2\t10.0.4.1,3\n")
 	if got := otherGroups(found, "iqn.2026-11.x:y", "10.0.1.1:3260"); !slices.Equal(got, []string{"10.0.2.1:3260", "10.0.4.1:3260"}) {
-		t.Error(got)
+		t.Errorf("otherGroups = %v, want the first portals of groups 2 and 3", got)
 	}
 	if got := otherGroups(found, "iqn.2026-11.x:y", "san:3260"); got != nil {
 		t.Errorf("the group of a portal by a name is not known: %v", got)

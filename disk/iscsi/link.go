@@ -19,17 +19,17 @@ import (
 	"quorate/disk"
 )
 
-// batch is how many outcomes are collected at once.
+// batch is the number of results that are collected at once.
 const batch = 64
 
 // link is a connection that has logged in. conn is used under the session's mu, and only
 // while the session has this link.
 type link struct {
 	conn *C.struct_q_conn
-	// socket is a descriptor of our own for the connection, by which its goroutines wait.
+	// socket is a duplicate of the connection's descriptor, on which the link's goroutines wait.
 	socket  *os.File
 	raw     syscall.RawConn
-	sending bool // a goroutine waits for room in the socket
+	sending bool // a goroutine is waiting for the socket to become writable
 }
 
 func newLink(conn *C.struct_q_conn) (*link, error) {
@@ -37,7 +37,7 @@ func newLink(conn *C.struct_q_conn) (*link, error) {
 	if err != nil {
 		return nil, fmt.Errorf("share the descriptor of a connection: %w", err)
 	}
-	socket := os.NewFile(uintptr(fd), "iscsi") // which does not block, as libiscsi has set it
+	socket := os.NewFile(uintptr(fd), "iscsi") // non-blocking, as libiscsi has set it
 	raw, err := socket.SyscallConn()
 	if err = errors.Join(err, socket.SetDeadline(time.Time{})); err != nil {
 		return nil, errors.Join(fmt.Errorf("wait for a connection: %w", err), socket.Close())
@@ -45,10 +45,10 @@ func newLink(conn *C.struct_q_conn) (*link, error) {
 	return &link{conn: conn, socket: socket, raw: raw}, nil
 }
 
-// receive takes in what the target sends, until the link is given up.
+// receive processes the target's responses until the link is closed.
 func (s *session) receive(l *link) {
-	var answered []answer
-	_ = l.raw.Read(func(uintptr) bool { // an error says that it was closed
+	var answered []completion
+	_ = l.raw.Read(func(uintptr) bool { // an error means that the socket was closed
 		over := s.serve(l, C.POLLIN, &answered)
 		for _, a := range answered {
 			a.r.then(a.o)
@@ -59,15 +59,15 @@ func (s *session) receive(l *link) {
 	})
 }
 
-// send goes on sending whenever there is room, until all is sent.
+// send writes whenever the socket is writable, until the queue is empty.
 func (s *session) send(l *link) {
 	_ = l.raw.Write(func(uintptr) bool { return s.serve(l, C.POLLOUT, nil) })
 }
 
-// serve lets libiscsi act upon an event. It returns whether there is nothing left to wait
-// for that event for. Unless answered is nil, the started requests that finish are added to it:
-// the caller ends them without the lock, and without another goroutine.
-func (s *session) serve(l *link, event C.int, answered *[]answer) bool {
+// serve passes a poll event to libiscsi, and reports whether the caller can stop waiting for that event. If
+// answered is not nil, the asynchronous requests that finish are appended to it, so that the caller can
+// complete them without the lock and without another goroutine.
+func (s *session) serve(l *link, event C.int, answered *[]completion) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.link != l {
@@ -78,13 +78,13 @@ func (s *session) serve(l *link, event C.int, answered *[]answer) bool {
 		l.sending = left&C.Q_ROOM != 0
 	}
 	s.answered = answered
-	s.after(left)
+	s.handleFlags(left)
 	s.answered = nil
 	return s.link != l || event == C.POLLOUT && !l.sending
 }
 
-// after does what a call of the connection has left to do.
-func (s *session) after(left C.int) {
+// handleFlags does the follow-up work that a call into the connection has returned as flags.
+func (s *session) handleFlags(left C.int) {
 	if l := s.link; left&C.Q_ROOM != 0 && !l.sending {
 		l.sending = true
 		s.parts.Go(func() { s.send(l) })
@@ -98,7 +98,7 @@ func (s *session) after(left C.int) {
 	}
 }
 
-// collect hands out what has finished.
+// collect delivers the results of finished requests.
 func (s *session) collect(conn *C.struct_q_conn) {
 	for {
 		n := int(C.q_collect(conn, &s.results[0], batch))
@@ -113,17 +113,17 @@ func (s *session) collect(conn *C.struct_q_conn) {
 			o.result.Status, o.result.Moved = byte(c.status), int(c.moved)
 			o.result.Key, o.result.ASC, o.result.ASCQ = byte(c.key), byte(c.ascq>>8), byte(c.ascq)
 			switch {
-			case r.over:
+			case r.dropped:
 				o.err = &disk.AttentionError{ASC: 0x29, ASCQ: 0x03}
 			case c.outcome != C.Q_ANSWERED:
 				o.err = fmt.Errorf("no answer: %w", disk.ErrPathLost)
 			default:
-				over = append(over, s.learn(id, r, o)...)
+				over = append(over, s.applyResponse(id, r, o)...)
 			}
 			if r.then == nil || s.answered == nil {
 				r.finish(o)
 			} else if r.state.CompareAndSwap(waiting, finished) {
-				*s.answered = append(*s.answered, answer{r, o})
+				*s.answered = append(*s.answered, completion{r, o})
 			}
 		}
 		for _, id := range over {
@@ -141,15 +141,15 @@ const (
 	taskDoesNotExist = 1
 )
 
-// learn looks at what an answer says about other requests, and returns those to which no
-// answer will come.
-func (s *session) learn(id uint64, r *request, o outcome) []uint64 {
+// applyResponse updates other requests based on a response, and returns the requests that will never get a
+// response.
+func (s *session) applyResponse(id uint64, r *request, o outcome) []uint64 {
 	attention := !r.reset && r.aborts == 0 && o.result.Status == 0x02 && o.result.Key == 6
-	if r.asks && attention {
-		s.fresh = true // it was for whoever uses the unit
+	if r.isProbe && attention {
+		s.fresh = true // pass the unit attention on to the unit's user
 	}
 	now := time.Now()
-	if r.holdsUp(now, s.o.Timeout) { // what it has held up begins now
+	if r.holdsUp(now, s.o.Timeout) { // restart the timeouts of the commands that it delayed
 		for _, p := range s.pending {
 			p.extend(now.Add(s.o.Timeout))
 		}
@@ -157,12 +157,12 @@ func (s *session) learn(id uint64, r *request, o outcome) []uint64 {
 	if r.reset && o.response == functionComplete || attention && o.result.ASC == 0x29 {
 		for _, before := range s.silent.Reset(id, now) {
 			if p := s.pending[before]; p != nil {
-				p.extend(now.Add(s.o.Timeout)) // there is time to find out
+				p.extend(now.Add(s.o.Timeout)) // allow time to detect whether the command was dropped
 			}
 		}
 	}
 	if victim := s.pending[r.aborts]; victim != nil && (o.response == functionComplete || o.response == taskDoesNotExist) {
-		victim.over = true
+		victim.dropped = true
 		return []uint64{r.aborts}
 	}
 	return nil
@@ -182,14 +182,14 @@ func (s *session) established(l *link) {
 		}
 		return
 	}
-	s.o.Log.Info("session with the target is there again", zap.String("target", s.o.Target), zap.String("portal", s.o.Portal), zap.Uint64("session", s.number))
+	s.o.Log.Info("restored the session with the target", zap.String("target", s.o.Target), zap.String("portal", s.o.Portal), zap.Uint64("session", s.number))
 	s.fresh = len(waits) == 0
 	for _, r := range waits {
-		r.attend()
+		r.failWithAttention()
 	}
 }
 
-// lose gives the session up, and fails what was under way on it.
+// lose abandons the session, and fails its outstanding requests.
 func (s *session) lose(why string) {
 	s.o.Log.Warn("session with the target was lost", zap.String("target", s.o.Target), zap.String("portal", s.o.Portal), zap.String("reason", why))
 	s.hangUp(fmt.Errorf("%s: %w", why, disk.ErrPathLost))
@@ -203,7 +203,7 @@ func (s *session) hangUp(err error) {
 	C.q_end(l.conn)
 	s.collect(l.conn)
 	C.q_free(l.conn)
-	s.parts.Go(func() { _ = l.socket.Close() }) // when nobody waits by it any more
+	s.parts.Go(func() { _ = l.socket.Close() }) // Close blocks until no goroutine waits on the socket
 	for id, r := range s.pending {
 		r.finish(outcome{err: err})
 		delete(s.pending, id)

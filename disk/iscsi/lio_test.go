@@ -16,7 +16,7 @@ import (
 	"quorate/test/lab/tgt/tgttest"
 )
 
-// onLIO is a target of Linux's own, and a writer with key 0xb behind its gate.
+// onLIO returns an LIO target, and a gate with key 0xb.
 func onLIO(t *testing.T) (*lio.Target, Options, *disk.Guard) {
 	t.Helper()
 	if !tgttest.LIO() {
@@ -38,8 +38,8 @@ func admitted(t *testing.T, o Options, key disk.Key) *disk.Guard {
 	return g
 }
 
-// TestPathChangesState: while a controller takes over from another, the unit is there
-// and not ready (02/04/0a). Who writes waits, and is told of nothing.
+// TestPathChangesState checks that a write waits without an error while the unit is not ready during a
+// controller takeover (02/04/0a).
 func TestPathChangesState(t *testing.T) {
 	target, _, g := onLIO(t)
 	ctx := testContext(t)
@@ -70,8 +70,8 @@ func TestPathChangesState(t *testing.T) {
 	}
 }
 
-// TestSessionsAreEnded: the target ends all sessions under a writer, and lets it come
-// back; its key is there still, and it goes on with it.
+// TestSessionsAreEnded checks that a writer continues with its key after the target has terminated all
+// sessions.
 func TestSessionsAreEnded(t *testing.T) {
 	target, _, g := onLIO(t)
 	ctx := testContext(t)
@@ -91,12 +91,12 @@ func TestSessionsAreEnded(t *testing.T) {
 	}
 	r, err := g.LUN().Reservations(ctx)
 	if err != nil || len(r.Keys) != 1 || !r.Has(0xb) {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Reservations = %+v, %v; want only key 0xb", r, err)
 	}
 }
 
-// TestKeyOfAnotherPath: a node's key is left over from a nexus that it has no more, as
-// after a change of its name on the SAN, while another node holds the reservation.
+// TestKeyOfAnotherPath covers a key that is left over from a node's old nexus, as after a change of its
+// initiator name, while another node holds the reservation.
 func TestKeyOfAnotherPath(t *testing.T) {
 	_, o, left := onLIO(t)
 	ctx := testContext(t)
@@ -110,13 +110,12 @@ func TestKeyOfAnotherPath(t *testing.T) {
 	must(t, a.WriteAt(ctx, make([]byte, 4096), 0))
 	r, err := a.LUN().Reservations(ctx)
 	if err != nil || len(r.Keys) != 2 || !r.Has(0xa) || !r.Has(0xb) {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Reservations = %+v, %v; want keys 0xa and 0xb once each", r, err)
 	}
 }
 
-// TestFenceOfASilentNode: a node lost power, or hangs, in the middle of large writes. The
-// target waits for their data, and would answer no reset for minutes: the fence has it
-// end the node's session.
+// TestFenceOfASilentNode fences a node that lost power or hangs during large writes. The target would wait
+// minutes for their data before completing a reset, so the fence must terminate the node's session.
 func TestFenceOfASilentNode(t *testing.T) {
 	_, o, g := onLIO(t)
 	ctx := testContext(t)

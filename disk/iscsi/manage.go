@@ -30,9 +30,9 @@ func (p path) ResetUnit(ctx context.Context) error {
 	return nil
 }
 
-// EndSession ends another initiator's session of this purpose: to log in under its name
-// and ISID reinstates it (RFC 7143 section 6.3.5), whether that initiator lives or not. A session
-// belongs to the portal group in which it was made, so that it is looked for in each.
+// EndSession terminates another initiator's session with the same purpose. Logging in under that initiator's
+// name and ISID reinstates the session (RFC 7143 section 6.3.5), whether or not the initiator is alive. A
+// session belongs to the portal group in which it was created, so this is done in every group.
 func (p path) EndSession(ctx context.Context, name string) error {
 	if name == p.o.InitiatorName {
 		return errors.New("the session is this node's own")
@@ -47,15 +47,15 @@ func (p path) EndSession(ctx context.Context, name string) error {
 	for _, portal := range p.otherGroups(ask) {
 		o := p.o
 		o.InitiatorName, o.Portal = name, portal
-		others.Go(func() { _ = reinstate(ask, o) }) // it may have no session there
+		others.Go(func() { _ = reinstate(ask, o) }) // the initiator may have no session there
 	}
 	o := p.o
 	o.InitiatorName = name
 	return reinstate(ctx, o)
 }
 
-// endAt ends another initiator's session at each of some portals, one after the other: two of them
-// may be in one group.
+// endAt terminates another initiator's session at each of the portals. It works sequentially, because two
+// portals may be in the same group.
 func (p path) endAt(ctx context.Context, name string, portals []string) (err error) {
 	for _, portal := range portals {
 		o := p.options()
@@ -65,7 +65,7 @@ func (p path) endAt(ctx context.Context, name string, portals []string) (err err
 	return err
 }
 
-// groupLimit is for the portal groups that this node does not use itself, and may not reach.
+// groupLimit is the timeout for portal groups that this node does not use, and may be unable to reach.
 const groupLimit = time.Second
 
 func reinstate(ctx context.Context, o Options) error {
@@ -73,11 +73,11 @@ func reinstate(ctx context.Context, o Options) error {
 	if err != nil {
 		return fmt.Errorf("end the session of %s: %w", o.InitiatorName, err)
 	}
-	o.Log.Info("session of another node was ended", zap.String("initiator", o.InitiatorName), zap.String("target", o.Target), zap.String("portal", o.Portal))
+	o.Log.Info("terminated another node's session", zap.String("initiator", o.InitiatorName), zap.String("target", o.Target), zap.String("portal", o.Portal))
 	return s.Close()
 }
 
-// otherGroups is one portal of each group of the target but this session's own.
+// otherGroups returns one portal from each of the target's portal groups, except this session's group.
 func (p path) otherGroups(ctx context.Context) []string {
 	o := p.o
 	o.Target = ""

@@ -46,8 +46,8 @@ func openOne(ctx context.Context, o Options) (disk.LUN, error) {
 	return u, nil
 }
 
-// unit finds the unit with a number. A target that does not know it by its address may list it
-// under another.
+// unit finds the unit with the given LUN number. If the target rejects the standard address, it may list the
+// unit under another addressing method.
 func unit(ctx context.Context, s *session, number int) (path, error) {
 	p := path{s, scsi.AddressOf(number)}
 	err := scsi.Ready(ctx, p)
@@ -66,8 +66,8 @@ func unit(ctx context.Context, s *session, number int) (path, error) {
 	return p, err
 }
 
-// Discover asks a portal for its targets (SendTargets). Of the options,
-// InitiatorName is needed, CHAP, Timeout and Log are heeded.
+// Discover asks a portal for its targets (SendTargets). It requires InitiatorName, and also uses CHAP,
+// Timeout and Log.
 func Discover(ctx context.Context, portal string, o Options) ([]Target, error) {
 	o.URL, o.Portal, o.Target = "", portal, ""
 	o.Purpose += unique()
@@ -81,10 +81,9 @@ func Discover(ctx context.Context, portal string, o Options) ([]Target, error) {
 	return t, nil
 }
 
-// List describes the disks among a target's units, in the order of their
-// numbers: REPORT LUNS, and each unit's INQUIRY and capacity. LUN is not
-// heeded. A unit that cannot be identified is left out, and named in an error
-// beside the others.
+// List describes the disks among a target's units, ordered by LUN number, using REPORT LUNS and each unit's
+// INQUIRY and capacity. Options.LUN is ignored. A unit that cannot be identified is omitted and named in the
+// error; the other units are still returned.
 func List(ctx context.Context, o Options) ([]disk.Info, error) {
 	if o.URL == "" {
 		o.LUN = 0
@@ -98,7 +97,7 @@ func List(ctx context.Context, o Options) ([]disk.Info, error) {
 		return nil, err
 	}
 	defer s.Close()
-	// A target need not have a LUN 0 that is ready, and lists its units all the same.
+	// A target lists its units even if it has no ready LUN 0.
 	if err := scsi.Ready(ctx, path{s, 0}); errors.Is(err, disk.ErrPathLost) && !errors.Is(err, disk.ErrNotReady) || ctx.Err() != nil {
 		return nil, err
 	}
@@ -135,8 +134,7 @@ func List(ctx context.Context, o Options) ([]disk.Info, error) {
 
 var calls atomic.Uint64
 
-// unique is a purpose for a session that is used once, so that two at a time do
-// not end each other.
+// unique returns a purpose for a one-off session, so that concurrent sessions do not terminate each other.
 func unique() string { return fmt.Sprintf("/once/%d/%d", os.Getpid(), calls.Add(1)) }
 
 func (o *Options) check(needTarget bool) error {

@@ -1,21 +1,20 @@
-// Package iscsi accesses LUNs over the network as a userspace initiator (RFC 7143), with libiscsi.
-// It discovers targets, lists their units and opens them as disk.LUN.
+// Package iscsi accesses LUNs over the network as a userspace initiator (RFC 7143), with libiscsi. It
+// discovers targets, lists their units and opens them as disk.LUN.
 //
-// disk/open, the validation and `san discover` call it. It decides nothing about reservations:
-// after a lost session is restored, its first command reports that (unit attention 29/00), for the
-// gate to decide.
+// disk/open, the validation and `san discover` call it. It makes no decisions about reservations: the first
+// command on a restored session returns unit attention 29/00, and the gate decides.
 //
-// How it works: each opened LUN has its own session, and with several portals one more at each,
-// which only probes (paths.go). libiscsi is used with the session's lock:
-// whoever has a command sends it himself, and a goroutine that waits for the socket receives the
-// answers, so that a command wakes no more threads than necessary. Commands wait in our own table.
-// Their data is in C memory, so that a caller whose context ends can return immediately, whatever
+// Each open LUN has its own session, plus one probe-only session per portal if there are several (paths.go).
+// libiscsi is called under the session's lock. The caller of a command sends it directly, and a goroutine
+// that waits on the socket receives the responses, so that a command wakes as few threads as possible.
+// Outstanding commands are tracked in this package's own table. When a command is abandoned, its data is
+// detached from the connection, so that a caller whose context is done can return immediately, whatever
 // libiscsi still does.
 //
-// Traps: libiscsi's own reconnect is disabled, because it would repeat writes with another ISID.
-// Two sessions with the same initiator name, target, LUN and purpose end each other (session
-// reinstatement): each user of a LUN on a node needs its own Purpose, and each is a nexus with its
-// own registration. Without cgo every function returns an error that says so.
+// Caveats: libiscsi's own reconnect is disabled, because it would resend writes with another ISID. Two
+// sessions with the same initiator name, target, LUN and purpose terminate each other (session
+// reinstatement), so each user of a LUN on a node needs its own Purpose, and each is a nexus with its own
+// registration. Without cgo every function returns an error that says so.
 package iscsi
 
 import (
@@ -44,9 +43,9 @@ const (
 
 // CHAP is authentication (RFC 7143 section 12.1.3). The zero value is none.
 type CHAP struct {
-	// User and Password are what this initiator shows to the target.
+	// User and Password authenticate this initiator to the target.
 	User, Password string
-	// PeerUser and PeerPassword are what the target must show, if any.
+	// PeerUser and PeerPassword, if set, authenticate the target to this initiator.
 	PeerUser, PeerPassword string
 }
 
@@ -63,33 +62,32 @@ type Options struct {
 	LUN int
 	// InitiatorName is this node's, the same on every session.
 	InitiatorName string
-	// Purpose tells the sessions of one initiator to one LUN apart. It goes
-	// into the ISID, so the same purpose is the same nexus, also after a
-	// restart of the process.
+	// Purpose distinguishes the sessions of one initiator to one LUN. It is hashed into the ISID, so the same
+	// purpose gives the same nexus, even after a restart of the process.
 	Purpose string
 	CHAP    CHAP
-	// Timeout is how long a command may go unanswered before the session is
-	// given up and made again, and how long a connection may take.
+	// Timeout is how long a command may be outstanding before the session is abandoned and re-established. It
+	// also limits the time to connect.
 	Timeout time.Duration
-	// ResetTimeout is the same for LOGICAL UNIT RESET, which a target may
-	// answer only after it has given up a hanging initiator.
+	// ResetTimeout replaces Timeout for LOGICAL UNIT RESET, which a target may complete only after it has
+	// timed out a hung initiator.
 	ResetTimeout time.Duration
-	// Log takes what happens to the session. Nil logs nothing.
+	// Log receives session events. Nil disables logging.
 	Log *zap.Logger
-	// Portals makes Open use all portals of the target that it has, or that discovery names. With
-	// more than one, the LUN is a disk.Multipath. Nil uses Portal alone.
+	// Portals makes Open use all of the target's portals that are in the Book or that discovery returns. With
+	// more than one, the LUN is a disk.Multipath. Nil uses only Portal.
 	Portals *Book
 
-	route route // of the session for data of a disk.Multipath
+	route route // set for the data session of a disk.Multipath
 }
 
 // route tells a session at which portal to log in.
 type route interface {
 	// next returns the portal for the next login.
 	next() string
-	// wants tells whether a portal is still the right one.
+	// wants reports whether a portal is still the selected one.
 	wants(portal string) bool
-	// working returns all portals that answer.
+	// working returns all portals that respond.
 	working() []string
 }
 
@@ -111,7 +109,7 @@ func (o *Options) EnsureDefaults() error {
 	}
 	for _, name := range []*string{&o.InitiatorName, &o.Target} {
 		if read, err := ReadName(*name); err == nil {
-			*name = read // what is wrong with others Validate says
+			*name = read // Validate reports invalid names
 		}
 	}
 	if o.Timeout == 0 {
@@ -126,7 +124,7 @@ func (o *Options) EnsureDefaults() error {
 	return nil
 }
 
-// Validate lists all faults of options that have their defaults.
+// Validate returns all errors in the options. Call EnsureDefaults first.
 func (o *Options) Validate() error {
 	var faults []error
 	fault := func(format string, a ...any) { faults = append(faults, fmt.Errorf(format, a...)) }
@@ -154,7 +152,7 @@ func (o *Options) Validate() error {
 		}
 	}
 	if o.CHAP.PeerUser != "" && o.CHAP.User == "" {
-		fault("CHAP of the target also needs CHAP of the initiator")
+		fault("mutual CHAP also requires CHAP credentials for the initiator")
 	}
 	return errors.Join(faults...)
 }
@@ -163,7 +161,7 @@ func validName(s string) bool {
 	if len(s) > 223 || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r == 0x7f || r == '/' }) {
 		return false
 	}
-	return typed(s)
+	return hasTypePrefix(s)
 }
 
 func withPort(portal string) string {
@@ -214,7 +212,7 @@ func (o *Options) isid() (random, qualifier uint32) {
 	return binary.BigEndian.Uint32(h[:]) & 0xffffff, uint32(binary.BigEndian.Uint16(h[4:]))
 }
 
-// Target is what discovery found.
+// Target is a target that discovery found.
 type Target struct {
 	IQN string
 	// Portals are host:port, as the target names them.
@@ -222,7 +220,7 @@ type Target struct {
 	groups  []string // of each portal, its Target Portal Group Tag
 }
 
-// otherGroups is one portal of each group of a target in which the portal is not.
+// otherGroups returns one portal from each portal group of a target that does not contain the given portal.
 func otherGroups(targets []Target, iqn, portal string) []string {
 	found := map[string]string{}
 	var out []string

@@ -18,21 +18,21 @@ import (
 	"quorate/disk/scsi"
 )
 
-// A LUN with several portals has one session for data, and at each portal one that only probes.
-// The session for data has the same ISID at every portal. So within a portal group its login at
-// another portal ends the session that it has left (RFC 7143 section 6.3.5), and other nodes find it
-// for a fence as they find that of a node with one portal. Commands take the same way as with one
-// portal: a router only tells the session when to give its connection up, and where to log in.
+// A LUN with several portals has one data session, and one probe-only session per portal. The data session
+// has the same ISID at every portal. Within a portal group, its login at a new portal therefore terminates
+// its old session (RFC 7143 section 6.3.5), and other nodes can find it for a fence just as for a node with
+// one portal. Commands take the same code path as with one portal: the router only tells the session when to
+// drop its connection, and where to log in.
 
 // Limits of opening a LUN and of changing its path.
 const (
-	// discoverLimit is for a discovery, and for resolving a name.
+	// discoverLimit is the timeout for a discovery, and for resolving a name.
 	discoverLimit = time.Second
-	// compareFor is how long the other paths are waited for when one answers.
+	// compareFor is how long to wait for the other paths once the first path responds.
 	compareFor = 100 * time.Millisecond
-	// namedFor is how long the portal of the URL is waited for if only it can tell which LUN is meant.
+	// namedFor is how long to wait for the URL's portal if only that portal can identify the LUN.
 	namedFor = 2 * time.Second
-	// idleFor is how long a change that is not urgent waits for a moment without commands.
+	// idleFor is how long a non-urgent path switch waits for the session to become idle.
 	idleFor     = 2 * time.Second
 	decideEvery = 50 * time.Millisecond
 	// lostAfter is the silence after which a path is reported as lost.
@@ -64,14 +64,14 @@ type router struct {
 
 	// mu is taken after a session's, never before it.
 	mu sync.Mutex
-	// All below is guarded by mu.
-	paths   []*health // the first is that of the URL
+	// The fields below are guarded by mu.
+	paths   []*health // the first path is the URL's portal
 	seen    map[*health]unitSeen
 	reached map[string]bool // as in the Book
-	unit    unitSeen        // the LUN that is meant; zero until it is open
-	data    *session        // nil until it is open
+	unit    unitSeen        // the LUN's identity; zero until the LUN is open
+	data    *session        // the data session; nil until the LUN is open
 	used    *health
-	planned bool // the next login for data was asked for by the router
+	planned bool // the router requested the data session's next login
 	moved   time.Time
 }
 
@@ -100,7 +100,7 @@ func openPaths(ctx context.Context, o Options) (disk.LUN, error) {
 	}
 	portals := distinct(o.Portal, known)
 	if len(portals) == 1 {
-		if err == nil { // only now, so that LUNs that are opened at the same time all get their paths
+		if err == nil { // record the discovery only now, so that concurrently opened LUNs all get their paths
 			o.Portals.discovered(o.Target, o.Portal, time.Now())
 		}
 		return lun, err
@@ -109,7 +109,7 @@ func openPaths(ctx context.Context, o Options) (disk.LUN, error) {
 		_ = lun.Close()
 	}
 	if err := o.Portals.Add(o.Target, portals...); err != nil {
-		o.Log.Warn("the portals of a target are not remembered", zap.Error(err))
+		o.Log.Warn("failed to save the portals of a target", zap.Error(err))
 	}
 	return openSeveral(ctx, o, portals, known)
 }
@@ -128,7 +128,7 @@ func alternativesAt(ctx context.Context, o Options, portal string) []string {
 	return Alternatives(portal, named)
 }
 
-// distinct returns first and the known portals, without those that are another name for one of them.
+// distinct returns first and the known portals, without aliases that resolve to the same address.
 func distinct(first string, known entry) []string {
 	all := slices.DeleteFunc(slices.Sorted(maps.Keys(known.Portals)), func(p string) bool { return p == first })
 	if len(all) == 0 {
@@ -173,17 +173,17 @@ func (r *router) add(portals []string) {
 	}
 }
 
-// open makes the session for data. remembered is the identity that the LUN had before, if any.
+// open creates the data session. remembered is the LUN's previously recorded identity, if any.
 func (r *router) open(ctx context.Context, remembered string) (*scsi.Unit, error) {
-	var first time.Time // when a path first served
+	var first time.Time // when a path first became usable
 	for began := time.Now(); ; {
-		if done, err := r.begin(time.Now(), began, &first, remembered); err != nil {
+		if done, err := r.selectFirstPath(time.Now(), began, &first, remembered); err != nil {
 			return nil, err
 		} else if done {
 			break
 		}
 		if !sleep(ctx, 2*time.Millisecond) {
-			return nil, fmt.Errorf("no portal answers: %w: %w", ctx.Err(), disk.ErrPathLost)
+			return nil, fmt.Errorf("no portal responds: %w: %w", ctx.Err(), disk.ErrPathLost)
 		}
 	}
 	o := r.o
@@ -205,9 +205,9 @@ func (r *router) open(ctx context.Context, remembered string) (*scsi.Unit, error
 	return u, nil
 }
 
-// begin chooses the LUN and the first path, if enough is known. The portal of the URL tells which
-// LUN is meant. Without it, any path that leads to the remembered LUN does.
-func (r *router) begin(now, began time.Time, first *time.Time, remembered string) (done bool, _ error) {
+// selectFirstPath selects the LUN and the first path, once enough probe results are in. The URL's portal
+// determines which LUN is meant. If that portal is down, any path to the remembered LUN will do.
+func (r *router) selectFirstPath(now, began time.Time, first *time.Time, remembered string) (done bool, _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	named := r.paths[0]
@@ -231,7 +231,7 @@ func (r *router) begin(now, began time.Time, first *time.Time, remembered string
 	if first.IsZero() {
 		*first = now
 	}
-	// A portal that was never reached is not waited for, unless nothing is known about any.
+	// Do not wait for a portal that was never reached, unless there is no history at all.
 	awaited := func(h *health) bool { return h.fault == nil && !h.works() && (r.reached[h.portal] || remembered == "") }
 	if now.Sub(*first) < compareFor && slices.ContainsFunc(r.paths, awaited) {
 		return false, nil
@@ -245,18 +245,18 @@ func (r *router) begin(now, began time.Time, first *time.Time, remembered string
 	return true, nil
 }
 
-// leads tells whether a path is known to lead to a unit. One without any identity is recognised only
-// at the portal of the URL. The caller holds mu.
+// leads reports whether a path is known to lead to a unit. A unit without an identity is recognized only at
+// the URL's portal. The caller holds mu.
 func (r *router) leads(h *health, u unitSeen) bool {
 	return r.seen[h] == u && (u.id != "" || u.serial != "" || h == r.paths[0])
 }
 
 func (r *router) foreign(h *health) error {
-	return fmt.Errorf("it leads to the LUN %q, not to %q: %w", r.seen[h], r.unit, disk.ErrNotReady)
+	return fmt.Errorf("the path leads to the LUN %q, not to %q: %w", r.seen[h], r.unit, disk.ErrNotReady)
 }
 
-// faults tells why no path serves. A missing unit counts only if every path that has worked before
-// reports it, because one that does not answer may still lead to it. The caller holds mu.
+// faults explains why no path is usable. The unit is reported as missing only if every previously working
+// path says so, because an unresponsive path may still lead to it. The caller holds mu.
 func (r *router) faults() error {
 	missing := !slices.ContainsFunc(r.paths, func(h *health) bool { return r.reached[h.portal] && !errors.Is(h.fault, disk.ErrNoUnit) })
 	var errs []error
@@ -273,8 +273,8 @@ func (r *router) faults() error {
 	return errors.Join(errs...)
 }
 
-// next returns the portal for the next login of the session for data. If the router has not asked
-// for that login, the last session or login has failed.
+// next returns the portal for the data session's next login. If the router has not requested that login, the
+// last session or login has failed.
 func (r *router) next() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -288,23 +288,23 @@ func (r *router) next() string {
 	return r.used.portal
 }
 
-// wants tells whether a login that is under way is still at the right portal.
+// wants reports whether a login in progress is still at the selected portal.
 func (r *router) wants(portal string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.used.portal == portal
 }
 
-// use records a move. The caller holds mu.
+// use records a path switch. The caller holds mu.
 func (r *router) use(m move, now time.Time) {
-	r.o.Log.Info("another path to the LUN is used", zap.String("lun", r.name), zap.String("from", r.used.portal), zap.String("to", m.to.portal), zap.String("reason", m.why))
+	r.o.Log.Info("switching to another path to the LUN", zap.String("lun", r.name), zap.String("from", r.used.portal), zap.String("to", m.to.portal), zap.String("reason", m.why))
 	r.used, r.planned, r.moved = m.to, true, now
 }
 
-// steer moves the session for data when that is due.
+// steer switches the data session to another path when necessary.
 func (r *router) steer() {
 	var answers uint64
-	var heard, waits time.Time // waits is since when a move waits for a moment without commands
+	var heard, waits time.Time // waits is when a pending switch began waiting for the session to become idle
 	for sleep(r.ctx, decideEvery) {
 		now := time.Now()
 		count, idle := r.data.progress()
@@ -327,10 +327,10 @@ func (r *router) steer() {
 	}
 }
 
-// refreshEvery is how often the router and the Book tell each other what is new.
+// refreshEvery is how often the router synchronizes with the Book.
 const refreshEvery = 5 * time.Second
 
-// refresh takes in the portals that were added, and records those that were reached.
+// refresh picks up new portals, and records the portals that were reached.
 func (r *router) refresh() {
 	for told := false; ; {
 		working := r.working()
@@ -349,7 +349,7 @@ func (r *router) refresh() {
 		})
 		if err != nil && !told {
 			told = true
-			r.o.Log.Warn("the portals of a target are not remembered", zap.Error(err))
+			r.o.Log.Warn("failed to save the portals of a target", zap.Error(err))
 		}
 		r.mu.Lock()
 		r.reached = maps.Clone(known.Portals)
@@ -361,7 +361,7 @@ func (r *router) refresh() {
 	}
 }
 
-// working returns the portals that answer and lead to the LUN.
+// working returns the portals that respond and lead to the LUN.
 func (r *router) working() (portals []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -411,7 +411,7 @@ func (r *router) Paths() (out []disk.Path) {
 	return out
 }
 
-// reason is a path's fault for operators, who see that it is about a path.
+// reason formats a path's error for operators, without the redundant ErrPathLost suffix.
 func reason(fault error) string {
 	return strings.TrimSuffix(fault.Error(), ": "+disk.ErrPathLost.Error())
 }

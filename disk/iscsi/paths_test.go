@@ -80,9 +80,9 @@ func rewrite(t *testing.T, ctx context.Context, g *disk.Guard, b []byte) {
 	}
 }
 
-// TestWriteOnALostPathNeverLands: a write is held up on the active path, the node goes on over the other,
-// and then the first delivers. Another node holds the reservation, so that a strict target removes
-// all registrations of the node when it is asked to remove the old one.
+// TestWriteOnALostPathNeverLands holds a write on the active path until the node has switched paths, and then
+// delivers it. Another node holds the reservation, so a strict target removes all of the node's registrations
+// when asked to remove the old one.
 func TestWriteOnALostPathNeverLands(t *testing.T) {
 	for _, groups := range []bool{true, false} {
 		t.Run(fmt.Sprint("groups=", groups), func(t *testing.T) {
@@ -115,15 +115,15 @@ func TestWriteOnALostPathNeverLands(t *testing.T) {
 					t.Fatal("the write that was given up has landed on the newer one")
 				}
 				if r, err := g.LUN().Reservations(ctx); err != nil || len(r.Keys) != 2 || r.Type == 0 {
-					t.Fatalf("%+v, %v", r, err)
+					t.Fatalf("Reservations = %+v, %v; want 2 keys and a reservation", r, err)
 				}
 			}
 		})
 	}
 }
 
-// TestPortalOfTheURLIsDead: a LUN is opened at its other portal, whether the first is silent or
-// refuses, and a controller that restarts is left.
+// TestPortalOfTheURLIsDead checks that a LUN is opened at its other portal if the first is silent or refuses
+// connections, and that a restarting controller is abandoned.
 func TestPortalOfTheURLIsDead(t *testing.T) {
 	_, o, cables := twoCables(t, true)
 	ctx, named := testContext(t), cables[o.Portal]
@@ -174,21 +174,22 @@ func TestPathToAnotherLUNIsNotUsed(t *testing.T) {
 	}
 }
 
-// TestOnePortalHasNoPaths: under whatever address the target is reached.
+// TestOnePortalHasNoPaths checks that a target with one portal is not a Multipath, under whichever address it
+// is reached.
 func TestOnePortalHasNoPaths(t *testing.T) {
 	_, o := startTarget(t)
 	dir := t.TempDir()
 	o.Portal, o.Portals = tgttest.AnotherPortal(t, o.Portal), NewBook(dir)
 	if g := admitted(t, o, 0xa); disk.HasPaths(g.LUN()) {
-		t.Errorf("%+v", disk.PathsOf(g.LUN()))
+		t.Errorf("PathsOf = %+v, want no paths", disk.PathsOf(g.LUN()))
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) > 0 {
-		t.Errorf("%v, %v", files, err)
+		t.Errorf("the book's directory has %v, %v; want no files", files, err)
 	}
 }
 
-// TestPathsFollowALUA: the second portal is found by discovery. A path that goes to standby is left at
-// once, and one that is not optimized after a while.
+// TestPathsFollowALUA checks that discovery finds the second portal, and that a standby path is abandoned
+// immediately and a non-optimized path after a delay.
 func TestPathsFollowALUA(t *testing.T) {
 	if !tgttest.LIO() {
 		t.Skip("tgt has no ALUA; `make test-lio` runs it")

@@ -23,7 +23,7 @@ const (
 	unreachedPause = 30 * time.Second
 )
 
-// errSilent stands for all timeouts, so that one fault has one reason.
+// errSilent replaces all timeout errors, so that the reported reason is stable.
 var errSilent = fmt.Errorf("it does not answer: %w", disk.ErrPathLost)
 
 // watch probes one path until the LUN is closed.
@@ -64,14 +64,14 @@ func (r *router) ask(h *health) {
 	h.asked = time.Now()
 }
 
-// silent tells whether a logout on a path would have to wait.
+// silent reports whether a path is unresponsive, so that a logout would block.
 func (r *router) silent(h *health) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return h.silent(time.Now(), probeEvery)
 }
 
-// probe asks the unit over one session until that fails.
+// probe probes the unit over one session until a probe fails.
 func (r *router) probe(h *health, s *session) error {
 	ctx := disk.OnSession(r.ctx, s.Session())
 	p, port, err := r.identify(ctx, s)
@@ -112,9 +112,9 @@ func (r *router) identify(ctx context.Context, s *session) (path, scsi.Port, err
 	return p, port, err
 }
 
-// pastAttentions repeats a probe after unit attentions. LIO keeps those for each initiator and not
-// for each session. So the session for data is told of a reset, which may have dropped its commands.
-// What other attentions report, the target enforces, or the gate finds by reading the keys.
+// pastAttentions retries a probe after unit attentions. LIO queues them per initiator, not per session, so
+// the data session is notified of a reset, which may have dropped its commands. Other unit attentions need no
+// forwarding: the target enforces the change, or the gate detects it by reading the keys.
 func (r *router) pastAttentions(ctx context.Context, s *session, probe func() error) (err error) {
 	for range 16 {
 		var ua *disk.AttentionError
@@ -134,7 +134,7 @@ func (r *router) pastAttentions(ctx context.Context, s *session, probe func() er
 	return err
 }
 
-// answered records the answer to a probe, or returns that the path leads to another LUN.
+// answered records a probe's response. It returns an error if the path leads to another LUN.
 func (r *router) answered(h *health, u unitSeen, access scsi.Access) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -158,8 +158,9 @@ func (s *session) options() Options {
 	return s.o
 }
 
-// aim sets the portal for the next login, and returns whether that login is to continue.
-func (s *session) aim() (goOn func() bool) {
+// prepareLogin sets the portal for the next login, and returns a function that reports whether that login
+// should continue.
+func (s *session) prepareLogin() (goOn func() bool) {
 	r := s.o.route
 	if r == nil {
 		return func() bool { return s.watch(time.Now()) }
@@ -171,14 +172,14 @@ func (s *session) aim() (goOn func() bool) {
 	return func() bool { return s.watch(time.Now()) && r.wants(portal) }
 }
 
-// progress returns a number that changes with every answer, and whether no command is under way.
+// progress returns a counter that changes with every response, and whether the session is idle.
 func (s *session) progress() (answers uint64, idle bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lastID - uint64(len(s.pending)), len(s.pending) == 0
 }
 
-// leave gives the connection up if the router wants another portal.
+// leave drops the connection if the router has selected another portal.
 func (s *session) leave(why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,8 +190,8 @@ func (s *session) leave(why string) {
 	s.wake()
 }
 
-// discard makes the kernel drop what it has not sent when the connection is closed. Otherwise it
-// would send that when the path returns. The caller holds mu.
+// discard makes the kernel drop unsent data when the connection is closed. Otherwise the kernel would send it
+// when the path returns. The caller holds mu.
 func (s *session) discard() {
 	_ = s.link.raw.Control(func(fd uintptr) { // safety does not depend on it
 		_ = unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
@@ -209,7 +210,7 @@ func (s *session) quit(silent bool) {
 	_ = s.Close()
 }
 
-// wasReset reports a reset of the unit that another session was told of.
+// wasReset records a unit reset that was reported on another session.
 func (s *session) wasReset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

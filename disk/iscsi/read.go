@@ -32,7 +32,7 @@ func ReadPortal(text string) (string, error) {
 	host, port := strings.TrimSuffix(portal, ":"), DefaultPort
 	if ip, err := netip.ParseAddr(host); err == nil {
 		if ip.Is6() && strings.HasSuffix(host, ":"+DefaultPort) {
-			return bad("its last part can be the port, or belong to the address")
+			return bad("its last part could be either the port or part of the address")
 		}
 		return net.JoinHostPort(ip.Unmap().String(), port), nil
 	}
@@ -67,7 +67,7 @@ func notOfHost(r rune) bool {
 // correct prefix stays as its administrator wrote it.
 func ReadName(text string) (string, error) {
 	name := strings.TrimSpace(text)
-	if !typed(name) && typed(strings.ToLower(name)) {
+	if !hasTypePrefix(name) && hasTypePrefix(strings.ToLower(name)) {
 		name = strings.ToLower(name)
 	}
 	if !validName(name) {
@@ -76,10 +76,10 @@ func ReadName(text string) (string, error) {
 	return name, nil
 }
 
-// SameName tells whether two names are those of one initiator or target.
+// SameName reports whether two names refer to the same initiator or target.
 func SameName(a, b string) bool { return strings.EqualFold(a, b) }
 
-// typed tells whether a name begins with its type.
-func typed(s string) bool {
+// hasTypePrefix reports whether a name begins with iqn., eui. or naa.
+func hasTypePrefix(s string) bool {
 	return strings.HasPrefix(s, "iqn.") || strings.HasPrefix(s, "eui.") || strings.HasPrefix(s, "naa.")
 }

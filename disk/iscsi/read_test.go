@@ -37,7 +37,7 @@ func TestPortalsAsPeopleWriteThem(t *testing.T) {
 func TestNamesWhateverTheirCase(t *testing.T) {
 	for text, want := range map[string]string{
 		"IQN.2011-08.Example:SAN": "iqn.2011-08.example:san", "EUI.02004567A425678D": "eui.02004567a425678d", " iqn.2011-08.example:san\n": "iqn.2011-08.example:san",
-		"iqn.2011-08.example:SAN": "iqn.2011-08.example:SAN", // some targets know it by these letters alone
+		"iqn.2011-08.example:SAN": "iqn.2011-08.example:SAN", // some targets compare names case-sensitively
 	} {
 		if got, err := ReadName(text); err != nil || got != want {
 			t.Errorf("%q is %q, %v, want %q", text, got, err, want)
@@ -50,11 +50,11 @@ func TestNamesWhateverTheirCase(t *testing.T) {
 	}
 	o := Options{URL: "ISCSI://SAN/IQN.2026-11.X:Y/3", InitiatorName: "IQN.2026-11.a:S1"}
 	if err := o.EnsureDefaults(); err != nil || o.Target != "iqn.2026-11.x:y" || o.InitiatorName != "iqn.2026-11.a:s1" || o.LUN != 3 {
-		t.Errorf("%+v, %v", o, err)
+		t.Errorf("EnsureDefaults gave %+v, %v; want lower-case names and LUN 3", o, err)
 	}
 }
 
-// TestEveryAddressIsAPortal, with whatever people leave around it.
+// TestEveryAddressIsAPortal checks that any IP address parses as a portal, in all common notations.
 func TestEveryAddressIsAPortal(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var ip netip.Addr
@@ -72,7 +72,7 @@ func TestEveryAddressIsAPortal(t *testing.T) {
 	})
 }
 
-// FuzzReadPortal: what is read is a portal, which is read as itself.
+// FuzzReadPortal checks that the result of ReadPortal is a valid portal that parses to itself.
 func FuzzReadPortal(f *testing.F) {
 	for _, text := range []string{"192.168.1.5/24", "iscsi://[2001:db8::5]:3260,1", "fe80::1%eth0", "san:", "[san]:1"} {
 		f.Add(text)

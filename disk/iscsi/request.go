@@ -11,50 +11,50 @@ import (
 	"quorate/disk/scsi"
 )
 
-// request is a command on its way to the target and back.
+// request is a command in flight.
 type request struct {
 	unit  scsi.Address
 	cdb   [16]byte
 	cdbN  int
 	dir   scsi.Direction
-	data  []byte // the caller's, and pinned
+	data  []byte // the caller's buffer, pinned
 	id    uint64 // its number on the connection; 0 until it is sent
 	reset bool
-	slow  bool // it may take longer than others, and hold them up
+	slow  bool // the command may take longer than others, and delay them
 	began time.Time
 	// batched says that its caller will call SendQueued.
 	batched bool
-	// aborts is the number of the request that this one has the target abort, or 0.
+	// aborts is the ID of the request that this ABORT TASK request aborts, or 0.
 	aborts uint64
-	// asks says that it is a question of the session's own, whether the unit was reset.
-	asks bool
-	// over says that the target has no such command any more, and has answered nothing.
-	over  bool
-	bound uint64 // the session that it may be performed on; 0 any
-	// deadline is when the path is given up for lack of an answer.
+	// isProbe marks the session's own TEST UNIT READY, which checks whether the unit was reset.
+	isProbe bool
+	// dropped means that the target no longer has the command, and never responded to it.
+	dropped bool
+	bound   uint64 // the only session on which the command may be executed; 0 means any
+	// deadline is when the path is abandoned if there is no response.
 	deadline time.Time
 	state    atomic.Int32
-	// Its outcome goes to then if it was started, else to done, which has room for one.
+	// The outcome goes to then for an asynchronous request, and otherwise to done, which has a buffer of one.
 	then func(outcome)
 	done chan outcome
 	pin  runtime.Pinner // of data
 }
 
-// outcome is what became of a request.
+// outcome is the result of a request.
 type outcome struct {
 	err      error
 	result   scsi.Result
 	response int // of a task management function
 }
 
-// A request's states: whoever changes it from waiting decides its outcome.
+// The states of a request. The goroutine that changes the state from waiting decides the outcome.
 const (
 	waiting int32 = iota
 	finished
 	abandoned
 )
 
-// finish hands the outcome over, unless nobody waits any more.
+// finish delivers the outcome, unless the request was abandoned.
 func (r *request) finish(o outcome) {
 	if r.state.CompareAndSwap(waiting, finished) {
 		r.deliver(o)
@@ -70,26 +70,27 @@ func (r *request) deliver(o outcome) {
 	}
 }
 
-// answer is a started request that has finished.
-type answer struct {
+// completion is an asynchronous request that has finished.
+type completion struct {
 	r *request
 	o outcome
 }
 
-// holdsUp tells whether others without an answer may be waiting for this one. One that has only
-// just begun is not the reason: there may always be such a one.
+// holdsUp reports whether other outstanding requests may be blocked behind this one. A recently started
+// request does not count, because there may always be one.
 func (r *request) holdsUp(now time.Time, limit time.Duration) bool {
 	return r.slow && now.Sub(r.began) > limit/2
 }
 
-// extend gives a request until then at least.
+// extend moves a request's deadline to until, unless it is later already.
 func (r *request) extend(until time.Time) {
 	if r.deadline.Before(until) {
 		r.deadline = until
 	}
 }
 
-// attend answers a request as a new session does: it was not performed.
-func (r *request) attend() {
+// failWithAttention fails a request with unit attention 29/00, as a new session does. The request was not
+// executed.
+func (r *request) failWithAttention() {
 	r.finish(outcome{err: &disk.AttentionError{ASC: 0x29}})
 }

@@ -16,19 +16,19 @@ import (
 	"quorate/disk"
 )
 
-// session is a session with a target, which is made again when it is lost. Whoever has a
-// command sends it himself; what comes back is read by a goroutine of the connection.
+// session is a session with a target, which is re-established when it is lost. Callers send their commands
+// directly; a per-connection goroutine reads the responses.
 type session struct {
 	o     Options
-	woken chan struct{} // has a token where the keeper is to look at once
+	woken chan struct{} // wakes the maintain goroutine
 	first chan error    // gets the outcome of the first attempt
-	ended chan struct{} // closed when the keeper has gone
+	ended chan struct{} // closed when the maintain goroutine has exited
 	parts sync.WaitGroup
 
 	mu sync.Mutex
-	// All below is guarded by mu.
+	// The fields below are guarded by mu.
 	link    *link  // nil while there is no session
-	number  uint64 // of the session there is or was last; 0 before the first
+	number  uint64 // number of the current or last session; 0 before the first
 	fresh   bool   // the next command gets unit attention 29/00
 	closed  bool
 	pending map[uint64]*request // sent
@@ -37,11 +37,11 @@ type session struct {
 	silent  disk.Unanswered
 	pingAt  time.Time
 	results [batch]C.struct_q_result
-	// answered is where started requests go that have finished, while answers are being read.
-	answered *[]answer
+	// answered collects finished asynchronous requests while responses are being read.
+	answered *[]completion
 }
 
-// maxQueue bounds the commands that are under way or wait for a session.
+// maxQueue limits the commands that are in flight or waiting for a session.
 const maxQueue = 4096
 
 func newSession(ctx context.Context, o Options) (*session, error) {
@@ -49,7 +49,7 @@ func newSession(ctx context.Context, o Options) (*session, error) {
 		o: o, woken: make(chan struct{}, 1), first: make(chan error, 1), ended: make(chan struct{}), pending: map[uint64]*request{},
 		silent: disk.Unanswered{Patience: o.Timeout / 5},
 	}
-	go s.keep()
+	go s.maintain()
 	var err error
 	select {
 	case err = <-s.first:
@@ -63,15 +63,15 @@ func newSession(ctx context.Context, o Options) (*session, error) {
 	return s, nil
 }
 
-// Session is the number of the session there is, or was last.
+// Session returns the number of the current or last session.
 func (s *session) Session() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.number
 }
 
-// Close logs out, fails what is under way with disk.ErrClosed, and returns when
-// nothing of the session is left.
+// Close logs out, fails outstanding requests with disk.ErrClosed, and waits for the session's goroutines to
+// exit.
 func (s *session) Close() error {
 	s.mu.Lock()
 	s.closed = true
@@ -117,8 +117,8 @@ func (s *session) begin(r *request) error {
 	return nil
 }
 
-// submit sends a request, keeps it until there is a session, or answers it as a new
-// session does.
+// submit sends a request, queues it until there is a session, or fails it with a new session's unit
+// attention.
 func (s *session) submit(r *request) {
 	switch {
 	case r.state.Load() == abandoned:
@@ -129,13 +129,13 @@ func (s *session) submit(r *request) {
 		return
 	case s.fresh, r.bound != 0 && r.bound != s.number:
 		s.fresh = false
-		r.attend()
+		r.failWithAttention()
 		return
 	}
 	s.transmit(r)
 }
 
-// transmit sends a request on the session that there is.
+// transmit sends a request on the current session.
 func (s *session) transmit(r *request) {
 	s.lastID++
 	r.id, s.pending[s.lastID] = s.lastID, r
@@ -164,7 +164,7 @@ func (s *session) SendQueued() {
 // sendQueued sends what the connection has queued, if there is one. The caller holds mu.
 func (s *session) sendQueued() {
 	if s.link != nil {
-		s.after(C.q_send(s.link.conn))
+		s.handleFlags(C.q_send(s.link.conn))
 	}
 }
 

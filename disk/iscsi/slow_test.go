@@ -21,10 +21,10 @@ import (
 type slowFile struct {
 	fs.Inode
 	delay time.Duration
-	flush time.Duration // how long a flush takes, in which nothing else is done
+	flush time.Duration // duration of a flush, which blocks all other I/O
 	// landed counts the writes that begin with 'v'.
 	landed atomic.Int64
-	stuck  chan struct{} // until it is closed no read ends, where it is not nil
+	stuck  chan struct{} // if not nil, reads block until it is closed
 	mu     sync.Mutex
 	data   []byte
 }

@@ -59,7 +59,7 @@ func TestStartedTransfers(t *testing.T) {
 func TestTransfersOfABatchEnd(t *testing.T) {
 	ctx := testContext(t)
 	_, o := startTarget(t)
-	o.Timeout, o.ResetTimeout = 5*time.Minute, 5*time.Minute // so that no NOP-OUT takes the commands along
+	o.Timeout, o.ResetTimeout = 5*time.Minute, 5*time.Minute // so that no NOP-OUT flushes the queued commands
 	l, err := Open(ctx, o)
 	must(t, err)
 	defer l.Close()
@@ -104,7 +104,7 @@ func TestStartedTransferWithoutAnAnswerEnds(t *testing.T) {
 	ended := start(t, given, l, disk.Transfer{Data: b})
 	giveUp()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Fatal(err)
+		t.Fatalf("cancelled read = %v, want context.Canceled", err)
 	}
 	b[0] = 1
 	must(t, target.Resume())

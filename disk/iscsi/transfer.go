@@ -56,7 +56,7 @@ func (p path) Start(ctx context.Context, c scsi.Command, done func(scsi.Result, 
 	}
 }
 
-// command makes the request for a command. result must follow.
+// command builds the request for a command. The caller must call result afterwards.
 func (p path) command(c scsi.Command) *request {
 	r := p.request(max(p.o.Timeout, c.Patience))
 	r.slow = c.Patience > p.o.Timeout
@@ -66,7 +66,7 @@ func (p path) command(c scsi.Command) *request {
 		r.data = c.Data
 	}
 	if c.Direction == scsi.In {
-		clear(c.Data) // a target that sends less than it says shows nobody what was here before
+		clear(c.Data) // do not expose the buffer's old contents if the target sends less than it claims
 	}
 	return r
 }

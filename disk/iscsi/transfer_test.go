@@ -12,7 +12,7 @@ import (
 	"quorate/disk/scsi"
 )
 
-// The caller uses its memory again as soon as it has given a command up, while the command goes on.
+// The caller reuses its buffer as soon as it has abandoned a command, while the command continues.
 func TestMemoryOfAnAbandonedCommandIsTheCallers(t *testing.T) {
 	ctx := testContext(t)
 	target, o := startTarget(t)
@@ -32,7 +32,7 @@ func TestMemoryOfAnAbandonedCommandIsTheCallers(t *testing.T) {
 		awaitPending(t, ctx, s, 1)
 		giveUp()
 		if err := <-ended; !errors.Is(err, context.Canceled) {
-			t.Fatal(err)
+			t.Fatalf("cancelled command = %v, want context.Canceled", err)
 		}
 		copy(b, later)
 		must(t, target.Resume())
@@ -51,7 +51,7 @@ func TestMemoryOfAnAbandonedCommandIsTheCallers(t *testing.T) {
 	}
 }
 
-// awaitPending waits until a session has so many commands under way.
+// awaitPending waits until a session has the given number of commands in flight.
 func awaitPending(t *testing.T, ctx context.Context, s *session, want int) {
 	t.Helper()
 	for look := time.Tick(time.Millisecond); ; <-look {

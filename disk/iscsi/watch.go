@@ -12,20 +12,20 @@ import (
 	"quorate/disk"
 )
 
-// Bounds of the keeper's waiting.
+// Timings of the maintain goroutine.
 const (
-	tick       = 20 * time.Millisecond  // between looks at a connection that is being made
-	backoffMin = 50 * time.Millisecond  // before a lost session is made again
+	tick       = 20 * time.Millisecond  // poll interval while connecting
+	backoffMin = 50 * time.Millisecond  // before a lost session is re-established
 	backoffMax = 2 * time.Second        // after several failures
-	logoutWait = 300 * time.Millisecond // for the target's answer to a logout
+	logoutWait = 300 * time.Millisecond // for the target's response to a logout
 )
 
-// grain is how late a deadline may be noticed.
+// grain returns the interval at which deadlines are checked.
 func (s *session) grain() time.Duration {
 	return min(max(s.o.Timeout/20, 5*time.Millisecond), 250*time.Millisecond)
 }
 
-// wake has the keeper look at once.
+// wake wakes the maintain goroutine.
 func (s *session) wake() {
 	select {
 	case s.woken <- struct{}{}:
@@ -33,8 +33,8 @@ func (s *session) wake() {
 	}
 }
 
-// keep makes the session, and makes it again when it was lost, until Close.
-func (s *session) keep() {
+// maintain establishes the session, and re-establishes it whenever it is lost, until Close.
+func (s *session) maintain() {
 	defer close(s.ended)
 	for tries := 0; s.pause(backoff(tries)); tries++ {
 		l, err := s.connect()
@@ -44,7 +44,7 @@ func (s *session) keep() {
 		if err != nil {
 			continue
 		}
-		tries = 0 // a session that is lost is made again soon
+		tries = 0 // reset the backoff after a successful login
 		for s.has(l) && s.pause(s.grain()) {
 		}
 	}
@@ -58,15 +58,15 @@ func backoff(tries int) time.Duration {
 	return min(backoffMax, backoffMin<<min(tries-1, 10))
 }
 
-// has tells whether l is the session's still.
+// has reports whether l is still the session's link.
 func (s *session) has(l *link) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.link == l
 }
 
-// pause waits for so long, or until it is woken, and keeps deadlines meanwhile. It returns
-// false when the session is closed.
+// pause waits for d, or until woken, and enforces deadlines meanwhile. It returns false if the session is
+// closed.
 func (s *session) pause(d time.Duration) bool {
 	for end := time.Now().Add(d); s.watch(time.Now()); {
 		left := time.Until(end)
@@ -84,7 +84,7 @@ func (s *session) pause(d time.Duration) bool {
 
 // connect makes a session.
 func (s *session) connect() (*link, error) {
-	goOn := s.aim()
+	goOn := s.prepareLogin()
 	conn, err := login(s.o, goOn)
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (s *session) connect() (*link, error) {
 	return l, nil
 }
 
-// watch keeps the deadlines. It returns false when the session is closed.
+// watch enforces the deadlines. It returns false if the session is closed.
 func (s *session) watch(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,24 +119,24 @@ func (s *session) watch(now time.Time) bool {
 	}
 	clear(s.waits[len(kept):])
 	s.waits = kept
-	s.sendQueued() // in case whoever has a batch is held up
+	s.sendQueued() // in case the owner of a batch is blocked
 	if s.link != nil {
-		s.overdue(now)
+		s.failOverdue(now)
 	}
 	if s.link != nil {
-		s.inquire(now)
+		s.detectDropped(now)
 	}
 	if s.link != nil && now.After(s.pingAt) {
 		s.pingAt = now.Add(s.o.Timeout / 3)
-		s.after(C.q_ping(s.link.conn))
+		s.handleFlags(C.q_ping(s.link.conn))
 	}
 	return !s.closed
 }
 
-// overdue fails commands without an answer, and gives the session up for them,
-// unless a reset is under way, which may hold everything up. Nor is a command late while the
-// unit does one that may take longer; that the target lives its answers to NOP-OUT say.
-func (s *session) overdue(now time.Time) {
+// failOverdue fails the commands that have timed out and abandons the session, unless a reset, which may
+// block all commands, is in progress. No command times out while the unit executes a slow command; the
+// responses to NOP-OUT then show that the target is alive.
+func (s *session) failOverdue(now time.Time) {
 	late, resetting, busy := false, false, false
 	for _, r := range s.pending {
 		busy = busy || r.holdsUp(now, s.o.Timeout) && !now.After(r.deadline)
@@ -146,17 +146,17 @@ func (s *session) overdue(now time.Time) {
 		late = late || gone
 		resetting = resetting || (r.reset && !gone)
 		if gone && r.state.CompareAndSwap(waiting, abandoned) {
-			r.deliver(outcome{err: fmt.Errorf("no answer in time: %w", disk.ErrPathLost)})
+			r.deliver(outcome{err: fmt.Errorf("timed out waiting for a response: %w", disk.ErrPathLost)})
 		}
 	}
 	if late && !resetting {
-		s.lose("a command was not answered in time")
+		s.lose("a command timed out")
 	}
 }
 
-// inquire finds out which commands the target has dropped. While a reset is under way it may
-// hold everything up, and on tgt an ABORT TASK would keep it from being answered.
-func (s *session) inquire(now time.Time) {
+// detectDropped finds the commands that the target has dropped. It does nothing during a reset, which may
+// block all commands; on tgt an ABORT TASK would also keep the reset from completing.
+func (s *session) detectDropped(now time.Time) {
 	for _, r := range s.pending {
 		if r.reset {
 			return
@@ -170,14 +170,14 @@ func (s *session) inquire(now time.Time) {
 		}
 	}
 	if r := s.pending[ask]; r != nil {
-		own(&request{unit: r.unit, cdbN: 6, asks: true}) // TEST UNIT READY
+		own(&request{unit: r.unit, cdbN: 6, isProbe: true}) // TEST UNIT READY
 	}
 	for _, id := range abort {
 		own(&request{aborts: id})
 	}
 }
 
-// end is the keeper's last act: it logs out, and fails what is left.
+// end logs out and fails the remaining requests, when the maintain goroutine exits.
 func (s *session) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

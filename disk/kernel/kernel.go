@@ -1,13 +1,12 @@
-// Package kernel finds the LUNs of a SAN among the block devices of Linux, and tells whether the
-// server uses a device for something else. It reads sysfs, /proc and the names that udev makes, and
-// sends no command to any device.
+// Package kernel finds SAN LUNs among the Linux block devices, and reports whether the server uses a device
+// for something else. It reads sysfs, /proc and udev's names, and sends no command to any device.
 //
-// disk/san calls it to list LUNs, and disk/open and disk/nvme before they use a device.
+// disk/san calls it to list LUNs, and disk/open and disk/nvme call it before they use a device.
 //
-// Traps: a SAS adapter has the server's own disks and those of a shared enclosure alike, so of SAS
-// only the LUNs of an array are listed. The disks of a virtual server are not listed either. Both can
-// be used by their names. A partition or a logical volume passes root's commands on to the whole disk,
-// so it is refused.
+// Caveats: a SAS adapter shows both the server's own disks and those of a shared enclosure, so for SAS only
+// the LUNs of an array are listed. The disks of a virtual server are not listed either. Both kinds can still
+// be used by name. A partition or a logical volume forwards root's commands to the whole disk, so it is
+// rejected.
 package kernel
 
 import (
@@ -20,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Tree is the folder below which sys, dev and proc are.
+// Tree is the directory that contains sys, dev and proc.
 type Tree string
 
 // Server is the tree of this server.
@@ -33,7 +32,7 @@ func (t Tree) path(parts ...string) string {
 // Device is a block device.
 type Device struct {
 	tree Tree
-	// Name is the kernel's, such as sdb, dm-3 or nvme0n1.
+	// Name is the kernel's device name, such as sdb, dm-3 or nvme0n1.
 	Name string
 }
 
@@ -47,7 +46,7 @@ func (t Tree) DeviceAt(path string) (Device, bool) {
 	if kind := st.Mode & unix.S_IFMT; kind == unix.S_IFBLK || kind == unix.S_IFCHR {
 		return t.DeviceOf(&st)
 	}
-	// A tree that is not the server's has plain files in place of devices.
+	// A fake tree has plain files in place of devices.
 	file, err := filepath.EvalSymlinks(t.path(path))
 	d := Device{t, filepath.Base(file)}
 	return d, err == nil && t != Server && d.has("dev")
@@ -70,7 +69,7 @@ func (d Device) sys(parts ...string) string {
 	return d.tree.path(append([]string{"sys/class/block", d.Name}, parts...)...)
 }
 
-// Attribute is the text of a file in the device's folder of sysfs, or empty.
+// Attribute returns the contents of a file in the device's sysfs directory, or "".
 func (d Device) Attribute(name string) string { return text(d.sys(name)) }
 
 // Number is an attribute that is a number, or 0.
@@ -84,7 +83,7 @@ func (d Device) has(name string) bool {
 	return err == nil
 }
 
-// related are the devices that a folder of this one names: holders or slaves.
+// related returns the devices listed in one of this device's sysfs directories: holders or slaves.
 func (d Device) related(folder string) (out []Device) {
 	for _, name := range names(d.sys(folder)) {
 		out = append(out, Device{d.tree, name})
@@ -101,7 +100,7 @@ func (d Device) partitions() (out []Device) {
 	return out
 }
 
-// multipath tells whether it is a map of dm-multipath, by the prefix that multipathd gives its UUID.
+// multipath reports whether the device is a dm-multipath map, by the prefix that multipathd gives its UUID.
 func (d Device) multipath() bool { return strings.HasPrefix(d.Attribute("dm/uuid"), "mpath-") }
 
 // top is the map of dm-multipath that has the device as a path, or the device itself.
@@ -114,7 +113,7 @@ func (d Device) top() Device {
 	return d
 }
 
-// paths are those of a map of dm-multipath, or the device itself.
+// paths returns the paths of a dm-multipath map, or the device itself.
 func (d Device) paths() []Device {
 	if d.multipath() {
 		return d.related("slaves")
@@ -122,7 +121,7 @@ func (d Device) paths() []Device {
 	return []Device{d}
 }
 
-// IsNVMe tells whether it is a namespace of NVMe.
+// IsNVMe reports whether the device is an NVMe namespace.
 func (d Device) IsNVMe() bool { return d.has("nsid") }
 
 func text(path string) string {

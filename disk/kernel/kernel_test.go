@@ -21,7 +21,7 @@ const (
 	virtio = "pci0/virtio%d/host5/target5:0:0/5:0:0:0"
 )
 
-// made is a tree that a test makes up.
+// made is a fake tree built by a test.
 type made struct {
 	*testing.T
 	Tree
@@ -90,7 +90,8 @@ func (m *made) named(device string, names ...string) {
 	}
 }
 
-// TestOnlyLUNsOfASANAreListed: each once, by the name that all servers have for it.
+// TestOnlyLUNsOfASANAreListed checks that each SAN LUN is listed once, under the name that is the same on all
+// servers.
 func TestOnlyLUNsOfASANAreListed(t *testing.T) {
 	m := makeUp(t)
 	m.scsi("sda", sata, 1, false)
@@ -128,7 +129,7 @@ func TestOnlyLUNsOfASANAreListed(t *testing.T) {
 	}
 }
 
-// TestUseOverAnyPathCounts: sdb is asked about. It is a path of dm-0 like sdc, and sdd leads to the same LUN.
+// TestUseOverAnyPathCounts queries sdb. Both sdb and sdc are paths of dm-0, and sdd leads to the same LUN.
 func TestUseOverAnyPathCounts(t *testing.T) {
 	mount := func(m *made, number string) {
 		m.put("proc/self/mountinfo", "25 1 0:5 / /dev rw - devtmpfs udev rw\n30 1 "+number+" / /srv rw - ext4 /dev/x rw\n")
@@ -193,7 +194,8 @@ func TestProcessThatHangsHidesNoWriter(t *testing.T) {
 	}
 }
 
-// TestPartsAreRefused: the kernel would pass their commands on to the whole disk.
+// TestPartsAreRefused checks that parts of a LUN are rejected, since the kernel would forward their commands
+// to the whole disk.
 func TestPartsAreRefused(t *testing.T) {
 	m := makeUp(t)
 	m.scsi("sda", fc, 1, true)
@@ -203,7 +205,7 @@ func TestPartsAreRefused(t *testing.T) {
 	m.mapper("dm-1", "mpath-uuid.1", "nvme0n1")
 	for name, says := range map[string]string{"sda1": "a partition", "dm-0": "not of dm-multipath", "dm-1": "not supported for NVMe", "nvme0n1": "not supported for NVMe"} {
 		if err := (Device{m.Tree, name}).Unclaimed(); !strings.Contains(fmt.Sprint(err), says) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("Unclaimed(%s) = %v, want an error with %q", name, err, says)
 		}
 	}
 }

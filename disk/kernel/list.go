@@ -13,11 +13,11 @@ import (
 
 const byID = "/dev/disk/by-id/"
 
-// stable are the beginnings of udev's names that follow from the identity of a LUN, and so are the
-// same on every server, the best first. wwn- is there with and without dm-multipath.
+// stable lists, best first, the prefixes of the udev names that derive from a LUN's identity, and so are the
+// same on every server. wwn- exists with and without dm-multipath.
 var stable = []string{"wwn-", "nvme-uuid.", "nvme-eui.", "dm-uuid-mpath-", "scsi-"}
 
-// LUN is a LUN of a SAN, as the kernel saw it when it last looked.
+// LUN is a SAN LUN, as of the kernel's last scan.
 type LUN struct {
 	// Info has a name below /dev/disk/by-id as its URL.
 	disk.Info
@@ -35,7 +35,7 @@ func (t Tree) LUNs() (out []LUN) {
 				continue
 			}
 			d, ok := t.DeviceAt(byID + name)
-			if !ok || d.whole() != nil {
+			if !ok || d.checkWholeLUN() != nil {
 				continue
 			}
 			paths := d.top().paths()
@@ -59,7 +59,7 @@ var (
 	overSAS     = regexp.MustCompile(`/end_device-[\d:]+/target`)
 )
 
-// onSAN tells whether a path leads out of the server.
+// onSAN reports whether a path leads to storage outside the server.
 func (d Device) onSAN() bool {
 	if d.IsNVMe() {
 		c := d.Controllers()
@@ -80,7 +80,7 @@ func (d Device) bytes(name string) []byte {
 	return b
 }
 
-// describe tells what the kernel has kept of a path's answers.
+// describe returns a path's Info from the responses that the kernel has cached.
 func (d Device) describe() disk.Info {
 	if d.IsNVMe() {
 		return d.Namespace()

@@ -18,11 +18,11 @@ type Controller struct {
 	Transport string
 	// HostID is the identifier by which the subsystem knows this server; empty for pcie.
 	HostID string
-	// KeepAlive is how long the controller waits for a sign of life (KATO); zero is forever.
+	// KeepAlive is the controller's keep alive timeout (KATO); zero means none.
 	KeepAlive time.Duration
 }
 
-// Fabric tells whether the controller is reached over a network.
+// Fabric reports whether the controller is reached over a network.
 func (c Controller) Fabric() bool { return c.Transport != "pcie" }
 
 func controllerAt(dir string) (Controller, bool) {
@@ -31,8 +31,8 @@ func controllerAt(dir string) (Controller, bool) {
 	return c, c.Transport != ""
 }
 
-// Controllers are those that may lead to a namespace. With the kernel's own multipathing, the parent
-// of the device is the subsystem, which links to them; otherwise it is the one controller.
+// Controllers returns the controllers that may lead to a namespace. With native NVMe multipathing, the
+// device's parent is the subsystem, which links to them; otherwise the parent is the only controller.
 func (d Device) Controllers() (out []Controller) {
 	if c, ok := controllerAt(d.sys("device")); ok {
 		return []Controller{c}

@@ -16,8 +16,8 @@ import (
 // ErrInUse means that the server uses a device for something else.
 var ErrInUse = errors.New("this server uses it")
 
-// whole refuses what is a part of a LUN, or is made of several.
-func (d Device) whole() error {
+// checkWholeLUN rejects a device that is part of a LUN, or consists of several LUNs.
+func (d Device) checkWholeLUN() error {
 	switch {
 	case d.has("partition"):
 		return errors.New("it is a partition: name the whole LUN")
@@ -29,10 +29,10 @@ func (d Device) whole() error {
 	return nil
 }
 
-// identity is the kernel's own for the LUN of a path, or empty.
+// identity returns the kernel's wwid for the LUN of a path, or "".
 func (d Device) identity() string { return cmp.Or(d.Attribute("device/wwid"), d.Attribute("wwid")) }
 
-// family is all that leads to the same LUN: maps of dm-multipath and their paths, and other paths.
+// family returns all devices that lead to the same LUN: dm-multipath maps, their paths, and other paths.
 func (d Device) family() []Device {
 	top := d.top()
 	out := []Device{top}
@@ -59,7 +59,7 @@ func (d Device) family() []Device {
 // Unclaimed returns an error unless the device is a whole LUN that the kernel does not use over any
 // path: as a file system, as swap space, or below another device.
 func (d Device) Unclaimed() error {
-	if err := d.top().whole(); err != nil {
+	if err := d.top().checkWholeLUN(); err != nil {
 		return err
 	}
 	family := d.family()
@@ -78,7 +78,7 @@ func (d Device) Unclaimed() error {
 	return nil
 }
 
-// claim tells what uses a device, as far as sysfs and the mounts of this process show it.
+// claim describes what uses a device, according to sysfs and this process's mount table.
 func (d Device) claim() string {
 	for _, h := range d.related("holders") {
 		if !h.multipath() {
@@ -99,8 +99,8 @@ func (d Device) claim() string {
 	return ""
 }
 
-// busy finds every other claim, also of a partition and in other mount namespaces: an exclusive open
-// fails then (open(2), O_EXCL). It tries several times, since another process may make the same test.
+// busy detects all other claims, including those on a partition or in other mount namespaces, because they
+// make an exclusive open fail (open(2), O_EXCL). It retries, since another process may run the same test.
 func (d Device) busy() bool {
 	const tries, pause = 5, 20 * time.Millisecond
 	for range tries {

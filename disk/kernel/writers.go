@@ -18,8 +18,8 @@ import (
 // QEMU or a database with a raw disk. Quorate's own daemons do not count.
 type Writers map[string]string
 
-// writersLimit is for how long Writers waits. A read below /proc may wait for a process that is
-// stuck on a volume.
+// writersLimit is the timeout of Writers. A read under /proc may block on a process that is stuck on a
+// volume.
 const writersLimit = 3 * time.Second
 
 // anyDevice is the key of a process whose open files could not be read in time.

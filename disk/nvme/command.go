@@ -26,7 +26,7 @@ const (
 type effect int
 
 const (
-	harmless     effect = iota // nothing, however late it arrives
+	harmless     effect = iota // no effect, however late the command arrives
 	writing                    // it changes data
 	registration               // it changes this host's key
 	reserving                  // it changes the reservation, or the keys of others
@@ -39,14 +39,14 @@ type command struct {
 	opcode uint8
 	// dwords are the command's dwords 10, 11 and 12.
 	dwords [3]uint32
-	// data is sent if the operation code is odd, and else filled (4.1.1).
+	// data is sent if the opcode is odd, and received otherwise (4.1.1).
 	data   []byte
 	effect effect
-	// patient: it may take long on a path that works.
+	// patient means that the command may take long even on a healthy path.
 	patient bool
 }
 
-// guarded tells whether a reservation decides about the command.
+// guarded reports whether the command is subject to reservations.
 func (c command) guarded() bool { return c.effect != harmless || !c.admin && c.opcode == opFlush }
 
 // status is the status field of a completion (4.2.3): the code in bits 7:0, its type in bits 10:8, and
@@ -74,18 +74,18 @@ const (
 
 func (s status) code() int { return int(s) & 0x7ff }
 
-// answered tells whether the controller has completed the command. The other codes come from the kernel
-// when it gives a command up, or from a part of the path that does not know what became of it.
+// answered reports whether the controller has completed the command. The other codes come from the kernel
+// when it abandons a command, or from a path component that does not know the command's outcome.
 func (s status) answered() bool {
 	c := s.code()
 	return c != abortRequested && c != queueDeleted && (c&0x700 != typePath || c >= accessLost && c <= accessChanging)
 }
 
-// errAgain marks an answer after which the same command may succeed.
-var errAgain = errors.New("the controller asks to try again")
+// errAgain marks a status after which a retry may succeed.
+var errAgain = errors.New("the controller requests a retry")
 
-// err is the error of package disk that means the same. What the controller refuses for good wraps the
-// SenseError that SCSI has for it, by which callers know that the command is over.
+// err returns the equivalent error of package disk. A permanent rejection wraps the corresponding SCSI
+// SenseError, which tells callers that the command can no longer take effect.
 func (s status) err() error {
 	c := s.code()
 	var err error

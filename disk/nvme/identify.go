@@ -8,7 +8,7 @@ import (
 	"quorate/disk"
 )
 
-// What Identify is asked about (CNS), and the size of its answer in bytes (5.1.13).
+// The CNS values of Identify, and the size of its response in bytes (5.1.13).
 const (
 	ofNamespace  = 0
 	ofController = 1
@@ -40,8 +40,8 @@ func parseController(b *[identifySize]byte) controller {
 // suggests 10 s; this is how long Linux gives any command (nvme_core.io_timeout).
 const assumedQuiesce = 30 * time.Second
 
-// afterlife is how long a command may take effect after the kernel has given up its connection (9.6.2):
-// the controller notices the loss within three times its keep alive timeout, which it rounds up to its
+// afterlife returns how long a command may still take effect after the kernel has dropped its connection
+// (9.6.2). The controller detects the loss within three times its keep alive timeout, rounded up to its
 // granularity, and then needs its command quiesce time.
 func (c controller) afterlife(keepAlive time.Duration) time.Duration {
 	if g := c.granularity; g > 0 {

@@ -13,26 +13,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ledger knows whether a command of this server can still change a namespace.
+// ledger tracks whether a command of this server can still change a namespace.
 //
-// A command is over when the controller has answered it. If the kernel gave it up, it is over after
-// the afterlife. A process that is killed cannot note which of the two happened. So each has a file in
-// memory that says whether it has such commands, and holds a lock on it, which the kernel drops when the
-// last of them has returned. What the server sent before it started is over after an uptime of one
-// afterlife.
+// A command is finished when the controller has completed it. A command that the kernel abandoned is finished
+// after the quiesce period (see controller.afterlife). A killed process cannot record which of the two
+// happened. Each process therefore has a file in memory that says whether it has unfinished commands, and
+// holds a lock on that file, which the kernel releases when the last command has returned. Commands sent
+// before the server booted are finished once the uptime exceeds the quiesce period.
 type ledger struct {
 	dir, prefix string
 
 	mu sync.Mutex
-	// All below is guarded by mu.
+	// The fields below are guarded by mu.
 	afterlife time.Duration
 	inside    [reserving + 1]int // commands in the kernel, by their effect
-	abandoned int                // those of them for which nobody waits
-	until     time.Time          // when all commands that the kernel gave up are over
+	abandoned int                // commands in the kernel that their callers have abandoned
+	until     time.Time          // when all commands that the kernel abandoned are finished
 	file      *os.File
 	name      string               // of the file
-	marked    bool                 // what the file says
-	ended     map[string]time.Time // when the process of another file was first seen to have ended
+	marked    bool                 // the file's current value
+	ended     map[string]time.Time // by file, when its process was first seen to have exited
 }
 
 // ticket is one command in the ledger. Its fields are guarded by the ledger's mu.
@@ -67,7 +67,7 @@ func newLedger(dir, prefix string, afterlife, uptime time.Duration) *ledger {
 	return l
 }
 
-// extend makes the afterlife at least that long.
+// extend raises the quiesce period to at least afterlife.
 func (l *ledger) extend(afterlife time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,16 +77,16 @@ func (l *ledger) extend(afterlife time.Duration) {
 // errUnsettled means that a command has to wait for earlier ones.
 var errUnsettled = errors.New("earlier commands of this server may still reach the namespace")
 
-// begin lets a command enter the kernel, or returns why not. A key changes only when nothing else can
-// land, or a write could succeed that was given up before the key was removed. Nothing is written while
-// a registration, or a command that was given up, can land.
+// begin admits a command to the kernel, or returns why it must wait. A key may change only when no other
+// command can take effect; otherwise a write that was abandoned before the key was removed could succeed. No
+// write is admitted while a registration or an abandoned command can take effect.
 func (l *ledger) begin(t *ticket) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var err error
 	switch {
 	case t.left:
-		return errors.New("the command was given up")
+		return errors.New("the command was abandoned")
 	case t.effect == harmless:
 		return nil
 	case t.effect == registration:
@@ -106,7 +106,7 @@ func (l *ledger) begin(t *ticket) error {
 	return err
 }
 
-// end is called when the kernel has finished a command; over tells that it cannot take effect later.
+// end is called when the kernel has finished a command; over means that the command cannot take effect later.
 func (l *ledger) end(t *ticket, over bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,7 +124,8 @@ func (l *ledger) end(t *ticket, over bool) {
 	l.unmarkLocked()
 }
 
-// giveUp is called when nobody waits for a command any more. If it has not entered the kernel, it never will.
+// giveUp is called when the caller abandons a command. If the command has not entered the kernel yet, it
+// never will.
 func (l *ledger) giveUp(t *ticket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -134,7 +135,7 @@ func (l *ledger) giveUp(t *ticket) {
 	}
 }
 
-// lingers tells whether a command that was given up may still change the namespace.
+// lingers reports whether an abandoned command may still change the namespace.
 func (l *ledger) lingers() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -143,7 +144,7 @@ func (l *ledger) lingers() bool {
 
 func (l *ledger) lingeringLocked() error {
 	if l.abandoned > 0 {
-		return fmt.Errorf("%w: the kernel still has %d", errUnsettled, l.abandoned)
+		return fmt.Errorf("%w: %d are still in the kernel", errUnsettled, l.abandoned)
 	}
 	return waitUntil(l.until)
 }
@@ -170,7 +171,7 @@ func (l *ledger) settledLocked() error {
 	return err
 }
 
-// othersLocked looks at the files of other processes, and removes those that no longer matter.
+// othersLocked checks the files of other processes, and removes obsolete ones.
 func (l *ledger) othersLocked() error {
 	entries, err := os.ReadDir(l.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -196,7 +197,7 @@ func (l *ledger) otherLocked(path string) error {
 	mark := make([]byte, 1)
 	if _, err := f.Read(mark); err != nil || mark[0] != '0' {
 		if alive {
-			return fmt.Errorf("%w: another process has sent some", errUnsettled)
+			return fmt.Errorf("%w: another process has commands in progress", errUnsettled)
 		}
 		if l.ended[path].IsZero() {
 			l.ended[path] = time.Now()
@@ -212,7 +213,7 @@ func (l *ledger) otherLocked(path string) error {
 	return nil
 }
 
-// unmarkLocked notes that nothing is left, now or when that is so.
+// unmarkLocked clears the file's mark once no command can take effect, immediately or by a timer.
 func (l *ledger) unmarkLocked() {
 	if l.inside != [reserving + 1]int{} {
 		return
@@ -225,7 +226,7 @@ func (l *ledger) unmarkLocked() {
 		})
 		return
 	}
-	_ = l.markLocked(false) // a mark that stays only makes others wait
+	_ = l.markLocked(false) // a leftover mark only makes other processes wait
 }
 
 func (l *ledger) markLocked(marked bool) (err error) {
@@ -249,8 +250,8 @@ func (l *ledger) markLocked(marked bool) (err error) {
 	return nil
 }
 
-// createLocked makes this process's file. It gets its name when it is locked: before that, another
-// process would take it for one that was left.
+// createLocked creates this process's file. The file gets its final name only once it is locked, so that
+// other processes do not mistake it for a leftover.
 func (l *ledger) createLocked() error {
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
 		return err

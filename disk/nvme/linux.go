@@ -51,7 +51,7 @@ func connect(path string) (connection, attachment, error) {
 	err = unix.Fstat(fd, &st)
 	d, ok := kernel.Server.DeviceOf(&st)
 	if err != nil || !ok || !d.IsNVMe() {
-		return nil, attachment{}, errors.Join(errors.New("it is not a namespace of NVMe"), err, file.Close())
+		return nil, attachment{}, errors.Join(errors.New("it is not an NVMe namespace"), err, file.Close())
 	}
 	a, err := attach(d.Namespace(), d.Controllers())
 	if err != nil {
@@ -78,7 +78,7 @@ func attach(info disk.Info, controllers []kernel.Controller) (attachment, error)
 		case a.host != "" && c.HostID != a.host:
 			return a, fmt.Errorf("its paths have different host IDs, %s and %s, so a key would count on only some: connect all with that of /etc/nvme/hostid", a.host, c.HostID)
 		case c.KeepAlive == 0:
-			return a, errors.New("it is connected without a keep alive timeout, so a write that was given up could land at any time: connect with --keep-alive-tmo 5, on Linux 5.13 or later")
+			return a, errors.New("it is connected without a keep alive timeout, so an abandoned write could take effect at any time: connect with --keep-alive-tmo 5, on Linux 5.13 or later")
 		}
 		a.host, a.keepAlive = c.HostID, max(a.keepAlive, c.KeepAlive)
 	}
@@ -120,8 +120,8 @@ func (d device) pass(c command, timeout time.Duration) (status, error) {
 	return status(result), failure(errno)
 }
 
-// failure tells what an error of the ioctl means (Linux's drivers/nvme/host/ioctl.c). EINTR is not a
-// signal here: the kernel has cancelled the command with its connection, and it must not be repeated.
+// failure translates an ioctl error (Linux's drivers/nvme/host/ioctl.c). EINTR does not mean a signal here:
+// the kernel has cancelled the command together with its connection, and the command must not be retried.
 func failure(errno unix.Errno) error {
 	switch errno {
 	case 0:
@@ -131,7 +131,7 @@ func failure(errno unix.Errno) error {
 	case unix.EINVAL, unix.ENOTTY, unix.EACCES, unix.EPERM:
 		return fmt.Errorf("the kernel refuses the command: %w: %w", errno, disk.ErrUnsupported)
 	}
-	return fmt.Errorf("the kernel gave up the command: %w: %w", errno, disk.ErrPathLost)
+	return fmt.Errorf("the kernel abandoned the command: %w: %w", errno, disk.ErrPathLost)
 }
 
 // uptime is how long ago this kernel started.

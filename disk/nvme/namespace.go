@@ -14,7 +14,7 @@ import (
 
 // Options tell how to use a namespace.
 type Options struct {
-	// Timeout is how long a command may remain unanswered before the path counts as lost; 0 means 5 s.
+	// Timeout is how long a command may be outstanding before the path is considered lost; 0 means 5 s.
 	Timeout time.Duration
 }
 
@@ -30,7 +30,8 @@ const (
 	defaultTimeout = 5 * time.Second
 	// maxTransfer bounds one read or write, in bytes.
 	maxTransfer = 1 << 20
-	// ledgerDir is not a setting: all processes of a kernel must have the same, and it must outlive them.
+	// ledgerDir is not configurable: all processes on a server must share the directory, and it must outlive
+	// them.
 	ledgerDir = "/run/quorate-nvme"
 )
 
@@ -55,14 +56,14 @@ type namespace struct {
 	opening    sync.Mutex // held while the device is opened, which may hang
 
 	mu sync.Mutex
-	// All below is guarded by mu.
+	// The fields below are guarded by mu.
 	conn     connection // nil after a failure
 	closed   bool
 	session  uint64
-	fresh    bool      // nobody was told yet that the session has changed
-	key      disk.Key  // what was registered through this opening, until it is seen to be gone
-	answered time.Time // when the target last answered
-	verified bool      // the keys were read, and since then there was no pause in its answers
+	fresh    bool      // the session change has not been reported to a caller yet
+	key      disk.Key  // the key registered through this handle; 0 once it is seen to be gone
+	answered time.Time // when the target last responded
+	verified bool      // the keys were read, and the target's responses have not paused since
 }
 
 var (
@@ -93,7 +94,7 @@ func (s server) open(ctx context.Context, path string, timeout time.Duration) (*
 	}
 	at.info.URL = path
 	ask := func(of uint32) (*[identifySize]byte, error) {
-		// The ledger needs the answer, so the first commands have none.
+		// The ledger depends on the response, so these first commands run without one.
 		first := &namespace{path: path, timeout: timeout, connect: s.connect, at: at, conn: conn, session: 1, ledger: &ledger{}, slots: make(chan struct{}, 1)}
 		c := identify(of)
 		return (*[identifySize]byte)(c.data), first.run(ctx, c)
@@ -131,14 +132,15 @@ func (n *namespace) Info() disk.Info {
 	return info
 }
 
-// Session changes whenever a command had no answer, and when this host's key is seen to be gone.
+// Session returns a number that changes whenever a command gets no response, or this host's key is seen to be
+// gone.
 func (n *namespace) Session() uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.session
 }
 
-// Lingers tells whether commands that were given up may still change the namespace.
+// Lingers reports whether abandoned commands may still change the namespace.
 func (n *namespace) Lingers() bool { return n.ledger.lingers() }
 
 // Close ends the use of the namespace; commands in the kernel end by themselves.
@@ -167,12 +169,12 @@ func (n *namespace) Rescan(ctx context.Context) (disk.Info, error) {
 	return n.Info(), nil
 }
 
-// ReadAt is Read, in as many commands as the kernel's limit asks for.
+// ReadAt sends Read commands, split at the kernel's transfer limit.
 func (n *namespace) ReadAt(ctx context.Context, p []byte, off int64) error {
 	return n.transfer(ctx, command{name: "Read", opcode: opRead}, p, off)
 }
 
-// WriteAt is Write, in as many commands as the kernel's limit asks for.
+// WriteAt sends Write commands, split at the kernel's transfer limit.
 func (n *namespace) WriteAt(ctx context.Context, p []byte, off int64) error {
 	return n.transfer(ctx, command{name: "Write", opcode: opWrite, effect: writing}, p, off)
 }
@@ -185,7 +187,7 @@ func (n *namespace) WriteForced(ctx context.Context, p []byte, off int64) error 
 // transfer fills in the first block, in dwords 10 and 11, and the number of blocks less one (NVM Command
 // Set Specification, 3.3.4 and 3.3.6).
 func (n *namespace) transfer(ctx context.Context, c command, p []byte, off int64) error {
-	if off >= 0 && off+int64(len(p)) > n.size.Load() { // another node may have taken in that it has grown
+	if off >= 0 && off+int64(len(p)) > n.size.Load() { // another node may have seen the namespace grow
 		if _, err := n.Rescan(ctx); err != nil {
 			return err
 		}
@@ -206,21 +208,22 @@ func (n *namespace) transfer(ctx context.Context, c command, p []byte, off int64
 	return nil
 }
 
-// Flush is Flush (7.2).
+// Flush sends a Flush command (7.2).
 func (n *namespace) Flush(ctx context.Context) error {
 	return n.run(ctx, command{name: "Flush", opcode: opFlush, patient: true})
 }
 
-// ResetUnit returns when no write can land any more that this server has sent, or a host whose key is gone.
+// ResetUnit returns once no write from this server, or from a host whose key is gone, can still take effect.
 //
-// Another node's Preempt and Abort may have removed that key, and still wait for the host's writes. Linux's
-// target carries out one command that may change reservations at a time (pr_sem in
-// drivers/nvme/target/pr.c). So such a command is sent, with a key that nobody has, and its refusal awaited.
+// Another node's Preempt and Abort may have removed such a key, and still be waiting for the host's writes.
+// Linux's target executes only one reservation-changing command at a time (pr_sem in
+// drivers/nvme/target/pr.c). So ResetUnit sends such a command with an unregistered key, and waits for it to
+// be rejected.
 func (n *namespace) ResetUnit(ctx context.Context) error {
 	if err := n.reservable(); err != nil {
 		return err
 	}
-	wait, cancel := context.WithTimeout(ctx, patience)
+	wait, cancel := context.WithTimeout(ctx, slowTimeout)
 	defer cancel()
 	for err := n.ledger.settled(); err != nil; err = n.ledger.settled() {
 		if stop := pause(wait, pollPause); stop != nil || !errors.Is(err, errUnsettled) {

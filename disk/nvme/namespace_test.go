@@ -18,7 +18,7 @@ import (
 // afterlife is that of the script's controller.
 const afterlife = 45 * time.Second
 
-// script is a kernel that notes what it is sent, and answers as the test says.
+// script is a fake kernel that records commands, and responds as the test specifies.
 type script struct {
 	mu     sync.Mutex
 	sent   []string
@@ -83,8 +83,8 @@ func register(ctx context.Context, n *namespace) error {
 	return n.Reserve(ctx, disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: 0xa})
 }
 
-// TestNothingOvertakesAWriteThatWasGivenUp: the kernel keeps it for 20 s, and then cancels it.
-func TestNothingOvertakesAWriteThatWasGivenUp(t *testing.T) {
+// TestNothingOvertakesAnAbandonedWrite has the kernel hold a write for 20 s, and then cancel it.
+func TestNothingOvertakesAnAbandonedWrite(t *testing.T) {
 	const kept = 20 * time.Second
 	for name, next := range map[string]func(context.Context, *namespace) error{
 		"reset":    func(ctx context.Context, n *namespace) error { return n.ResetUnit(ctx) },
@@ -99,7 +99,7 @@ func TestNothingOvertakesAWriteThatWasGivenUp(t *testing.T) {
 			s.write = func() error { time.Sleep(kept); return failure(unix.EINTR) }
 			began := time.Now()
 			if err := n.WriteAt(t.Context(), make([]byte, 512), 0); !disk.Uncertain(err) || !n.Lingers() || n.Session() == 1 {
-				t.Fatal(err)
+				t.Fatalf("WriteAt = %v, want an uncertain outcome, a lingering command and a new session", err)
 			}
 			s.took(func() { s.write = nil })
 			for next(t.Context(), n) != nil {
@@ -114,7 +114,8 @@ func TestNothingOvertakesAWriteThatWasGivenUp(t *testing.T) {
 	}
 }
 
-// TestWritesOfEarlierProcessesAreWaitedFor, if there may be any.
+// TestWritesOfEarlierProcessesAreWaitedFor checks the wait for an earlier process's writes, if there may be
+// any.
 func TestWritesOfEarlierProcessesAreWaitedFor(t *testing.T) {
 	for _, c := range []struct {
 		name         string
@@ -159,7 +160,7 @@ func TestLostKeyIsNoticedBeforeAWrite(t *testing.T) {
 		for range 3 {
 			var attention *disk.AttentionError
 			if err := n.WriteAt(bound, b, 0); !errors.As(err, &attention) || len(s.took(nil)) > 0 {
-				t.Fatal(err)
+				t.Fatalf("WriteAt = %v, want a unit attention and no command sent", err)
 			}
 		}
 	})
@@ -173,6 +174,6 @@ func TestKeysOfOthersGoByPreemptAndAbort(t *testing.T) {
 	must(t, n.Reserve(t.Context(), disk.ReserveOut{Action: disk.Clear, Key: 0xa}))
 	want := []string{"Reservation Acquire 0x502 d", "Reservation Acquire 0x502 b", "Reservation Acquire 0x502 c", "Reservation Release 0x1 a"}
 	if got := s.took(nil); !slices.Equal(got, want) {
-		t.Errorf("%q", got)
+		t.Errorf("sent %q, want %q", got, want)
 	}
 }

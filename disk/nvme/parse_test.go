@@ -73,7 +73,7 @@ func FuzzReport(f *testing.F) {
 	f.Add(reportOf(7, writeExclusive, 2, 1, 2))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, err := parseReport(b); err == nil && (len(r.Keys) >= len(b)/entrySize || r.Holder != 0 && !r.Has(r.Holder)) {
-			t.Errorf("%+v", r)
+			t.Errorf("parseReport = %+v, want keys that fit the input and a registered holder", r)
 		}
 	})
 }
@@ -84,10 +84,10 @@ func FuzzIdentify(f *testing.F) {
 		var b [identifySize]byte
 		copy(b[:], data)
 		if n, err := parseNamespace(&b); err == nil && (n.size <= 0 || n.size%int64(n.blockSize) != 0) {
-			t.Errorf("%+v", n)
+			t.Errorf("parseNamespace = %+v, want a positive size in whole blocks", n)
 		}
 		if c := parseController(&b); c.afterlife(5*time.Second) <= 15*time.Second {
-			t.Errorf("%+v", c)
+			t.Errorf("parseController = %+v, want a quiesce period above 15s", c)
 		}
 	})
 }
@@ -102,11 +102,12 @@ func TestAfterlife(t *testing.T) {
 	}
 }
 
-// TestOnlyAnAnswerEndsAWrite: of every status, callers know whether the write may still land.
+// TestOnlyAnAnswerEndsAWrite checks for every status that callers can tell whether the write may still take
+// effect.
 func TestOnlyAnAnswerEndsAWrite(t *testing.T) {
 	for s := range status(1 << 15) {
 		if err := s.err(); (err == nil) != (s.code() == 0) || disk.Uncertain(err) == s.answered() {
-			t.Fatalf("%#x: %v", s, err)
+			t.Fatalf("status %#x: err() = %v, want nil only on success, and uncertain only without a completion", s, err)
 		}
 	}
 	if status(0x370).answered() || status(0x371).answered() || !errors.Is(status(0x4083).err(), disk.ErrConflict) {
@@ -117,7 +118,7 @@ func TestOnlyAnAnswerEndsAWrite(t *testing.T) {
 func TestLayoutOfTheIoctl(t *testing.T) {
 	var p passthrough
 	if got := [...]uintptr{unsafe.Offsetof(p.data), unsafe.Offsetof(p.dwords), unsafe.Offsetof(p.timeout), unsafe.Sizeof(p)}; got != [...]uintptr{24, 40, 64, 72} {
-		t.Error(got)
+		t.Errorf("offsets and size of passthrough = %v, want [24 40 64 72]", got)
 	}
 }
 

@@ -16,11 +16,11 @@ const (
 	allRegistrants = 5 // Write Exclusive - All Registrants
 )
 
-// types are those of SCSI, by the number that NVMe has for them.
+// types maps NVMe reservation types to SCSI types.
 //
-// Where Quorate asks for Write Exclusive - Registrants Only, it gets All Registrants, which allows the same
-// hosts to write. The holder of the former could not fence on Linux's target, which answers its Preempt and
-// removes nobody (nvmet_pr_preempt in drivers/nvme/target/pr.c).
+// When Quorate asks for Write Exclusive - Registrants Only, it gets All Registrants, which allows the same
+// hosts to write. The holder of a Registrants Only reservation could not fence on Linux's target, which
+// acknowledges its Preempt without removing any key (nvmet_pr_preempt in drivers/nvme/target/pr.c).
 var types = [...]disk.Type{0, disk.WriteExclusive, 3, disk.WriteExclusiveRegistrantsOnly, 6, disk.WriteExclusiveRegistrantsOnly, 8}
 
 func typeOf(t disk.Type) (uint32, error) {
@@ -74,8 +74,8 @@ func (n *namespace) reservable() error {
 
 func (n *namespace) persistent() bool { return n.abilities&1 != 0 }
 
-// Capabilities are what the controller and the namespace reported when they were opened. Every command
-// is answered, also one that is aborted.
+// Capabilities returns what the controller and the namespace reported at Open. Every command gets a response,
+// even an aborted one.
 func (n *namespace) Capabilities(context.Context) (disk.Capabilities, error) {
 	c := disk.Capabilities{WriteCache: n.controller.cache, CacheReported: true, FUA: true, TaskAborted: true}
 	if n.reservable() == nil {
@@ -100,7 +100,7 @@ const (
 	maxEntries = 511
 )
 
-// report reads the keys, and ends the session if this host's is gone.
+// report reads the keys, and starts a new session if this host's key is gone.
 func (n *namespace) report(ctx context.Context) (r disk.Reservations, err error) {
 	n.mu.Lock()
 	session, key := n.session, n.key
@@ -179,8 +179,8 @@ func (n *namespace) Reserve(ctx context.Context, r disk.ReserveOut) error {
 	return fmt.Errorf("change the reservations of %s: there is no action %#02x", n.path, byte(r.Action))
 }
 
-// register is Reservation Register (8.1.22.3 and 8.1.22.4). It asks for persistence wherever there is
-// that, because nothing tells a host that a target has restarted.
+// register sends Reservation Register (8.1.22.3 and 8.1.22.4). It requests persistence whenever that is
+// supported, because a host is not notified of a target restart.
 func (n *namespace) register(ctx context.Context, r disk.ReserveOut) (err error) {
 	if r.Persist && !n.persistent() {
 		return fmt.Errorf("%s cannot keep reservations through a loss of power: %w", n.path, disk.ErrUnsupported)
@@ -232,7 +232,8 @@ func (n *namespace) clear(ctx context.Context, own disk.Key) error {
 		victims = slices.Insert(victims, 0, r.Holder)
 	}
 	for _, k := range victims {
-		// A conflict says that the key has gone, or this host's: then Clear is refused too.
+		// A conflict means that the victim's key is gone, or this host's key; in the latter case Clear fails
+		// too.
 		if err := n.run(ctx, acquire(preemptAndAbort, own, k, allRegistrants)); err != nil && !errors.Is(err, disk.ErrConflict) {
 			return err
 		}

@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// kernelTimeout is when the kernel gives a command up, and with it the connection to the controller,
-	// which other namespaces use too.
+	// kernelTimeout is when the kernel abandons a command, and with it the connection to the controller,
+	// which other namespaces share.
 	kernelTimeout = 30 * time.Second
-	// patience is for commands that wait for others: a flush, and those that change reservations.
-	patience = 60 * time.Second
-	// restartTime is a pause between two answers in which the target cannot have restarted: Linux waits a
-	// second at least before it connects again (reconnect_delay in drivers/nvme/host/fabrics.c).
+	// slowTimeout is the timeout for commands that wait for other commands: flushes and reservation changes.
+	slowTimeout = 60 * time.Second
+	// restartTime is the longest gap between two responses in which the target cannot have restarted: Linux
+	// waits at least a second before it reconnects (reconnect_delay in drivers/nvme/host/fabrics.c).
 	restartTime = 500 * time.Millisecond
 	// A command is sent up to tries times, after pauses that begin with firstPause and double.
 	tries      = 7
 	firstPause = 10 * time.Millisecond
-	// pollPause is the pause between two looks at the ledger.
+	// pollPause is the interval at which the ledger is polled.
 	pollPause   = 10 * time.Millisecond
 	maxInFlight = 128
 )
@@ -33,7 +33,7 @@ var errUnverified = fmt.Errorf("the target may have restarted: %w", disk.ErrNotR
 // run carries out a command.
 func (n *namespace) run(ctx context.Context, c command) (err error) {
 	for try := range tries {
-		err = n.carry(ctx, c)
+		err = n.runOnce(ctx, c)
 		var stop error
 		switch {
 		case err == nil:
@@ -64,15 +64,15 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// carry sends a command once, and waits for it up to its limit. The kernel gets a buffer of its own,
-// because a command cannot be taken back from there.
-func (n *namespace) carry(ctx context.Context, c command) error {
+// runOnce sends a command once, and waits for it until its timeout. The kernel gets a separate buffer,
+// because a command in the kernel cannot be cancelled.
+func (n *namespace) runOnce(ctx context.Context, c command) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	limit, session := n.timeout, n.Session()
 	if c.patient {
-		limit = max(limit, patience)
+		limit = max(limit, slowTimeout)
 	}
 	wait, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -104,10 +104,10 @@ func (n *namespace) carry(ctx context.Context, c command) error {
 	if err := n.ledger.settled(); c.effect != harmless && err != nil {
 		return fmt.Errorf("not done in %v: %w: %w", limit, disk.ErrPathLost, err)
 	}
-	return fmt.Errorf("no answer in %v: %w", limit, disk.ErrPathLost)
+	return fmt.Errorf("no response within %v: %w", limit, disk.ErrPathLost)
 }
 
-// send passes a command to the kernel, and notes how it ended, whether or not somebody still waits for it.
+// send passes a command to the kernel and records its outcome, even if the caller has stopped waiting.
 func (n *namespace) send(ctx context.Context, c command, t *ticket, timeout time.Duration) error {
 	conn, err := n.connection()
 	if err != nil {
@@ -130,7 +130,7 @@ func (n *namespace) send(ctx context.Context, c command, t *ticket, timeout time
 	answered := err == nil && s.answered()
 	n.ledger.end(t, answered || errors.Is(err, disk.ErrNotReady) || errors.Is(err, disk.ErrUnsupported))
 	if answered {
-		n.heard()
+		n.noteResponse()
 	}
 	if err == nil {
 		err = s.err()
@@ -141,7 +141,7 @@ func (n *namespace) send(ctx context.Context, c command, t *ticket, timeout time
 	return err
 }
 
-// admit is the last look before a command is sent. It returns the present session.
+// admit runs the final checks before a command is sent. It returns the current session.
 func (n *namespace) admit(c command, bound uint64) (uint64, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -157,8 +157,8 @@ func (n *namespace) admit(c command, bound uint64) (uint64, error) {
 	return n.session, nil
 }
 
-// heard notes an answer of the target.
-func (n *namespace) heard() {
+// noteResponse records a response from the target.
+func (n *namespace) noteResponse() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.verified = n.verified && time.Since(n.answered) <= restartTime
@@ -204,7 +204,7 @@ func (n *namespace) connection() (connection, error) {
 	return n.keep(conn)
 }
 
-// keep makes conn the device unless it is nil, and returns the device.
+// keep stores conn as the current connection unless it is nil, and returns the current connection.
 func (n *namespace) keep(conn connection) (connection, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

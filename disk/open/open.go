@@ -1,12 +1,10 @@
-// Package open opens a LUN by its name: iscsi://host:port/target/lun through the
-// userspace initiator, /dev/... through the kernel, file:///path as a stand-in
-// for tests.
+// Package open opens a LUN by its name: iscsi://host:port/target/lun through the userspace initiator,
+// /dev/... through the kernel, and file:///path as a fake for tests.
 //
-// It is called where a LUN's name comes from the database or an operator. It is
-// the one place that knows every kind of disk.
+// It is called wherever a LUN's name comes from the database or an operator, and is the only place that knows
+// every kind of disk.
 //
-// Traps: a file has no reservations of a real target's kind; what stands behind
-// file:// is unguarded, for one process only.
+// Caveats: a file has no reservations, so a file:// disk is unprotected and must be used by only one process.
 package open
 
 import (
@@ -22,18 +20,17 @@ import (
 	"quorate/disk/iscsi"
 )
 
-// Options are for all kinds; each takes what it needs.
+// Options apply to all kinds of disk; each kind uses the fields that it needs.
 type Options struct {
 	// InitiatorName, Purpose and CHAP are for iscsi://.
 	InitiatorName, Purpose string
 	CHAP                   iscsi.CHAP
 	// Portals has the other portals of targets, for iscsi://. Nil uses only that of the name.
 	Portals *iscsi.Book
-	// Timeout is how long a command may go unanswered before the path is
-	// taken for lost. Zero means the kind's default.
+	// Timeout is how long a command may be outstanding before the path is considered lost. Zero selects the
+	// default for the kind of disk.
 	Timeout time.Duration
-	// FileSize is what a file:// is made with where it is not there, in
-	// bytes.
+	// FileSize is the size in bytes with which a missing file:// disk is created.
 	FileSize int64
 	Log      *zap.Logger
 }

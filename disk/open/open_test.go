@@ -26,6 +26,6 @@ func TestOpen(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := l.Reservations(ctx); !errors.Is(err, disk.ErrUnsupported) {
-		t.Error(err)
+		t.Errorf("Reservations of a file = %v, want ErrUnsupported", err)
 	}
 }

@@ -19,7 +19,7 @@ import (
 // maxFavourites bounds the targets that a node keeps.
 const maxFavourites = 256
 
-// favourite is a target that the node keeps, as san.yaml has it.
+// favourite is a saved target, as stored in san.yaml.
 type favourite struct {
 	Portal string `yaml:"portal"`
 	Target string `yaml:"target"`
@@ -115,7 +115,7 @@ func readFavourites(path string) ([]favourite, error) {
 	return f.Favourites, nil
 }
 
-// writeFile replaces a file durably, and makes its folder.
+// writeFile replaces a file durably, and creates its directory.
 func writeFile(path string, text []byte, mode os.FileMode) error {
 	err := os.MkdirAll(filepath.Dir(path), 0o700)
 	if err == nil {
@@ -127,8 +127,8 @@ func writeFile(path string, text []byte, mode os.FileMode) error {
 	return nil
 }
 
-// orderly is a host name as it may stand in an initiator name.
-func orderly(host string) string {
+// sanitizeHost converts a host name to a form that is valid in an initiator name.
+func sanitizeHost(host string) string {
 	host = strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '-' || r == '.' {
 			return r

@@ -12,10 +12,10 @@ import (
 	"quorate/disk/kernel"
 )
 
-// Reserved is what a LUN of the kernel holds that is empty, but has keys that no probe has left.
+// Reserved is the content reported for a kernel LUN that is empty, but has keys other than a probe's.
 const Reserved = "reservations of other servers"
 
-// OfKernel tells whether a URL names a device of the kernel.
+// OfKernel reports whether a URL names a kernel device.
 func OfKernel(url string) bool { return strings.HasPrefix(url, "/dev/") }
 
 // HostIDs are the identifiers with which this server is connected to NVMe over Fabrics.
@@ -26,14 +26,14 @@ func (s *San) HostIDs() []string {
 	return s.opt.Kernel.HostIDs()
 }
 
-// HasKernelLUNs tells whether the kernel has a LUN of a SAN that this server does not use otherwise.
+// HasKernelLUNs reports whether the kernel has a SAN LUN that this server does not otherwise use.
 func (s *San) HasKernelLUNs(ctx context.Context) bool {
 	t := s.withKernel(ctx, nil, false)
 	return len(t) > 0 && len(t[0].LUNs) > 0
 }
 
-// withKernel adds the LUNs of the kernel to the targets, as one without a name. A LUN that a target
-// has too is listed there only.
+// withKernel appends the kernel's LUNs to targets, as an unnamed target. A LUN that an iSCSI target also has
+// is listed only under that target.
 func (s *San) withKernel(ctx context.Context, targets []Target, holds bool) []Target {
 	if s.opt.Kernel == "" {
 		return targets
@@ -55,7 +55,7 @@ func (s *San) withKernel(ctx context.Context, targets []Target, holds bool) []Ta
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			luns[i], faults[i] = s.offer(ctx, k, writers, holds)
+			luns[i], faults[i] = s.inspectKernelLUN(ctx, k, writers, holds)
 		})
 	}
 	wg.Wait()
@@ -70,10 +70,10 @@ func (s *San) withKernel(ctx context.Context, targets []Target, holds bool) []Ta
 	return append(targets, t)
 }
 
-// offer looks at one LUN of the kernel, or returns why it is not offered.
-func (s *San) offer(ctx context.Context, k kernel.LUN, writers kernel.Writers, holds bool) (LUN, error) {
-	// The cluster has the same path, and would miss what the SAN reports to whoever asks first (unit
-	// attentions). So no command is sent.
+// inspectKernelLUN inspects one kernel LUN, or returns why it is not offered.
+func (s *San) inspectKernelLUN(ctx context.Context, k kernel.LUN, writers kernel.Writers, holds bool) (LUN, error) {
+	// Send no command to a LUN that the cluster uses: it would consume unit attentions that the cluster,
+	// which shares the path, must see.
 	if s.opt.Used != nil {
 		if use := s.opt.Used(k.ID); use != "" {
 			return LUN{Info: k.Info, Holds: use, HostID: k.Device.HostID()}, nil
@@ -83,8 +83,8 @@ func (s *San) offer(ctx context.Context, k kernel.LUN, writers kernel.Writers, h
 		return LUN{Info: k.Info}, err
 	}
 	open := s.Open
-	if s.standIn != nil {
-		open = s.standIn
+	if s.fakeOpen != nil {
+		open = s.fakeOpen
 	}
 	lun, err := open(ctx, k.URL, "scan")
 	if err != nil {
@@ -108,12 +108,12 @@ func (s *San) offer(ctx context.Context, k kernel.LUN, writers kernel.Writers, h
 	return l, err
 }
 
-// named refuses a device that this server uses, also if a process merely has it open for writing. It
-// returns the host ID with which a namespace of NVMe is reached.
-func named(path string) (hostID string, err error) {
+// checkNamedDevice rejects a device that this server uses, even if a process merely has it open for writing.
+// For an NVMe namespace it returns the host ID.
+func checkNamedDevice(path string) (hostID string, err error) {
 	d, ok := kernel.Server.DeviceAt(path)
 	if !ok {
-		return "", nil // opening it says what it is
+		return "", nil // Open will report the error
 	}
 	if err := d.Free(kernel.Server.Writers()); err != nil {
 		return "", fmt.Errorf("%s cannot be used: %w", path, err)

@@ -17,7 +17,7 @@ import (
 	"quorate/disk/kernel"
 )
 
-// madeUp is a kernel with namespaces, of which the third is mounted.
+// madeUp returns a fake kernel tree with NVMe namespaces, of which the third is mounted.
 func madeUp(t *testing.T, namespaces int) kernel.Tree {
 	root := t.TempDir()
 	files := map[string]string{"proc/self/mountinfo": "30 1 259:3 / /srv rw - xfs /dev/nvme0n3 rw\n"}
@@ -50,7 +50,7 @@ func TestLUNsOfTheKernel(t *testing.T) {
 	defer s.Close()
 	var mu sync.Mutex
 	var opened []string
-	s.standIn = func(ctx context.Context, url, _ string) (disk.LUN, error) {
+	s.fakeOpen = func(ctx context.Context, url, _ string) (disk.LUN, error) {
 		_, id, _ := strings.Cut(url, "nvme-")
 		mu.Lock()
 		defer mu.Unlock()
@@ -79,7 +79,7 @@ func TestLUNsOfTheKernel(t *testing.T) {
 		t.Errorf("commands were sent to %q", opened)
 	}
 	if url, err := s.Find(t.Context(), "uuid.1"); err != nil || url != "/dev/disk/by-id/nvme-uuid.1" {
-		t.Errorf("%s, %v", url, err)
+		t.Errorf("Find(uuid.1) = %s, %v; want its /dev/disk/by-id name", url, err)
 	}
 	if url, err := s.Find(t.Context(), "uuid.3"); !errors.Is(err, ErrNotFound) {
 		t.Errorf("the mounted one: %s, %v", url, err)

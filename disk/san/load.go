@@ -47,8 +47,8 @@ func probeLoad(ctx context.Context, p *probe, _ ProbeRequest) (ProbeResult, erro
 	return res, nil
 }
 
-// readOn reads from one part of the LUN after the other, until ctx ends or a read fails. The writes
-// beside it report what is wrong with the LUN.
+// readOn reads across the LUN until ctx is done or a read fails. It ignores errors, because the concurrent
+// writes report them.
 func readOn(ctx context.Context, lun disk.LUN, reader int) {
 	info := lun.Info()
 	buf := make([]byte, min(loadBlock, info.Size/int64(info.BlockSize)*int64(info.BlockSize)))

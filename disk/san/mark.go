@@ -16,8 +16,8 @@ const (
 	markMagic = "QRTPROBE"
 	// markEdge is how much of the end of a LUN must be empty before "mark" writes there, in bytes.
 	markEdge = 1 << 20
-	// markSamples is how many blocks from the whole LUN must be empty too. So data is found that has no
-	// mark at its beginning, as that of a database on a raw disk.
+	// markSamples is the number of blocks across the LUN that must be empty too. This detects data without a
+	// signature, such as a database on a raw disk.
 	markSamples = 64
 )
 
@@ -34,7 +34,7 @@ func markOf(key uint64, blockSize int) []byte {
 	return b
 }
 
-// isMark tells whether a block was written by the step "mark" of any test.
+// isMark reports whether a block was written by the "mark" step of any test.
 func isMark(b []byte) bool {
 	n := len(markMagic)
 	return string(b[:n]) == markMagic && bytes.Equal(b, markOf(binary.LittleEndian.Uint64(b[n:]), len(b)))
@@ -82,7 +82,7 @@ func (p *probe) overwrite(ctx context.Context, block []byte) (ProbeResult, error
 	return ProbeResult{}, err
 }
 
-// blank tells whether blocks spread over the LUN are empty.
+// blank reports whether sample blocks across the LUN are empty.
 func (p *probe) blank(ctx context.Context) (bool, error) {
 	info := p.lun.Info()
 	b := make([]byte, info.BlockSize)

@@ -47,7 +47,7 @@ func TestMarkSparesData(t *testing.T) {
 		p := onMemory(t, c.end)
 		res, err := probeMark(t.Context(), p, ProbeRequest{Key: key})
 		if err != nil || res.Spared != c.spared {
-			t.Errorf("%s: %+v, %v", name, res, err)
+			t.Errorf("%s: probeMark = %+v, %v; want Spared = %v", name, res, err, c.spared)
 		}
 		if _, err := probeCheck(t.Context(), p, ProbeRequest{Victim: key}); (err != nil) != c.spared {
 			t.Errorf("%s, read back: %v", name, err)

@@ -17,9 +17,8 @@ import (
 
 const nameFile = "initiatorname"
 
-// initiatorName is the node's name on the SAN: the administrator's, else the one
-// made on first use. It must never change by itself, since targets grant access
-// and count registrations by it.
+// initiatorName returns the node's name on the SAN: the configured name, or else one generated on first use.
+// The name must never change by itself, since targets use it for access control and registrations.
 func initiatorName(o Options) (string, error) {
 	if o.EtcDir != "" {
 		if name, err := readName(filepath.Join(o.EtcDir, nameFile)); !errors.Is(err, os.ErrNotExist) {
@@ -41,15 +40,14 @@ func initiatorName(o Options) (string, error) {
 	if _, err := rand.Read(random); err != nil {
 		return "", fmt.Errorf("make an initiator name: %w", err)
 	}
-	name := "iqn.2026-11.quorate:" + orderly(host) + "-" + hex.EncodeToString(random)
+	name := "iqn.2026-11.quorate:" + sanitizeHost(host) + "-" + hex.EncodeToString(random)
 	return name, writeFile(path, []byte(name+"\n"), 0o644)
 }
 
 // initiatorLine is a name as open-iscsi's file has it, or the name alone.
 var initiatorLine = regexp.MustCompile(`(?i)^(?:initiatorname\s*=)?\s*["']?([^"']*)["']?$`)
 
-// readName reads the first line that is no comment; open-iscsi's form
-// "InitiatorName=" is taken as well.
+// readName reads the first line that is not a comment. It also accepts open-iscsi's "InitiatorName=" form.
 func readName(path string) (string, error) {
 	text, err := bounded.ReadFile(path, bounded.Settings)
 	if err != nil {

@@ -34,7 +34,7 @@ func (s *San) follow(lun disk.LUN, purpose string) {
 	s.mu.opened[purpose+" "+lun.Info().ID] = &opened{lun: m, purpose: purpose, last: m.Paths(), lastAt: time.Now()}
 }
 
-// gone reads the paths again, and tells whether the LUN has been closed for long.
+// gone refreshes the paths, and reports whether the LUN has been closed for longer than pathsLast.
 func (o *opened) gone() bool {
 	if paths := o.lun.Paths(); len(paths) > 0 {
 		o.last, o.lastAt = paths, time.Now()
@@ -68,8 +68,8 @@ func (s *San) portalsOf(target string) (portals []string) {
 	return portals
 }
 
-// notePortals adds the portals of favourites that an earlier version has kept, or an administrator
-// has written into their file, to the book.
+// notePortals adds the favourites' portals to the book, for files written by an earlier version or an
+// administrator.
 func (s *San) notePortals() (err error) {
 	for _, f := range s.favourites() {
 		if portals := s.portalsOf(f.Target); len(portals) > 1 {

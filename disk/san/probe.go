@@ -19,15 +19,15 @@ const (
 	ProbeIdle = 2 * time.Minute
 	// maxProbes bounds the sessions of probes at a time.
 	maxProbes = 64
-	// probeStep bounds one step, a login included.
+	// probeStep is the timeout of one step, including a login.
 	probeStep = 20 * time.Second
-	// probeEnd bounds the taking back of a probe's key.
+	// probeEnd is the timeout for unregistering a probe's key.
 	probeEnd = 5 * time.Second
 	// latencyReads and latencyTime bound the step "latency".
 	latencyReads = 100
 	latencyTime  = 5 * time.Second
-	// The step "load" makes loadWrites writes durable, for loadTime at most, while loadReaders at a
-	// time read loadBlock bytes each. It is what a few busy machines do.
+	// The "load" step simulates a few busy VMs. It does loadWrites durable writes, for at most loadTime,
+	// while loadReaders readers each read loadBlock bytes at a time.
 	loadWrites  = 100
 	loadTime    = 3 * time.Second
 	loadReaders = 8
@@ -38,22 +38,23 @@ const (
 // Where another key is registered the LUN is in use, and is left alone.
 const ProbeKeys uint64 = 0x5156414c << 32
 
-// ErrInUse says that a LUN bears data or another's key, so that a probe must not
-// touch it.
+// ErrInUse means that a LUN has data or a foreign key, so that a probe must not touch it.
 var ErrInUse = errors.New("the LUN is in use")
 
 // ProbeRequest is one step of a test on a LUN.
 type ProbeRequest struct {
 	// URL names the LUN, as Find takes it.
 	URL string
-	// Step is "capabilities", "read-keys", "latency", which change nothing;
-	// "register" (Key), "reserve" (Key, Type), "preempt" and "fence" (Key, Victim, Type),
-	// "clear" (Key), which change reservations; "write", which writes back
-	// what the last block holds, "flush", which empties the target's write cache after
-	// that, and "fua", which writes past that cache; "load", which does so again and
-	// again with a flush after each write, while it reads; "mark" (Key), which writes into
-	// the last block of an empty LUN what "check" (Victim) expects there, and "unmark",
-	// which empties it again; "close", which takes back the key and ends the session.
+	// Step is one of:
+	//   - "capabilities", "read-keys", "latency": change nothing.
+	//   - "register" (Key), "reserve" (Key, Type), "preempt" and "fence" (Key, Victim, Type), "clear" (Key):
+	//     change reservations.
+	//   - "write": rewrites the last block with its own contents. "flush" then also flushes the target's
+	//     write cache, and "fua" bypasses that cache.
+	//   - "load": repeats that write, with a flush after each, while reading.
+	//   - "mark" (Key): writes a mark to the last block of an empty LUN. "check" (Victim) verifies the mark,
+	//     and "unmark" erases it.
+	//   - "close": unregisters the key and ends the session.
 	Step string
 	// Key and Victim have ProbeKeys as their upper half.
 	Key, Victim uint64
@@ -62,12 +63,12 @@ type ProbeRequest struct {
 	Session string
 }
 
-// ProbeResult is what a step found. What the target refused is in it; what kept
-// the step from being tried is an error beside it.
+// ProbeResult is the result of a step, including a rejection by the target. A failure to attempt the step is
+// returned as an error instead.
 type ProbeResult struct {
 	// Conflict is RESERVATION CONFLICT.
 	Conflict bool
-	// Error is what the target answered otherwise, or empty.
+	// Error is any other error from the target, or empty.
 	Error string
 	// Keys, Holder, Type and Generation are for "capabilities" and "read-keys".
 	Keys       []uint64
@@ -98,8 +99,8 @@ type probe struct {
 // ErrUnknownStep means that Probe does not implement the step. Releases up to 31bb8fc5 recognize it by its text.
 var ErrUnknownStep = errors.New("is not a step")
 
-// Probe does one step of a test on a LUN. Steps of one session share a login,
-// which ends ProbeIdle after the last, taking back the key that it registered.
+// Probe runs one step of a test on a LUN. The steps of one session share a login. ProbeIdle after the last
+// step, the session's key is unregistered and the login is closed.
 func (s *San) Probe(ctx context.Context, r ProbeRequest) (ProbeResult, error) {
 	step, ok := steps[r.Step]
 	if !ok {
@@ -142,7 +143,7 @@ func (s *San) Probe(ctx context.Context, r ProbeRequest) (ProbeResult, error) {
 	return res, nil
 }
 
-// probe finds or makes the session of that name, and puts off its end.
+// probe returns the named session, creating it if necessary, and restarts its idle timer.
 func (s *San) probe(session string) (*probe, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +175,7 @@ func (s *San) dropProbe(session string) *probe {
 	return p
 }
 
-// readyLocked logs in where that was not done, and looks at what lies there.
+// readyLocked logs in if necessary, and identifies the LUN's contents.
 func (s *San) readyLocked(ctx context.Context, p *probe, r ProbeRequest) error {
 	switch {
 	case p.ended:
@@ -224,7 +225,7 @@ func (p *probe) freeLocked(ctx context.Context, r ProbeRequest) error {
 
 func isProbeKey(k uint64) bool { return k>>32 == ProbeKeys>>32 }
 
-// end takes back the probe's key and closes the session.
+// end unregisters the probe's key and closes the session.
 func (p *probe) end() {
 	p.timer.Stop()
 	p.mu.Lock()
@@ -237,7 +238,7 @@ func (p *probe) end() {
 		ctx, cancel := context.WithTimeout(context.Background(), probeEnd)
 		err := p.reserve(ctx, disk.ReserveOut{Action: disk.Register, Key: disk.Key(p.key)})
 		cancel()
-		if err != nil && !errors.Is(err, disk.ErrConflict) { // a conflict: it was gone
+		if err != nil && !errors.Is(err, disk.ErrConflict) { // a conflict means that the key was already gone
 			p.log.Warn("a probe's key could not be removed; it does not affect the next probe",
 				zap.String("lun", p.url), zap.Stringer("key", disk.Key(p.key)), zap.Error(err))
 		}

@@ -74,12 +74,12 @@ func TestProbe(t *testing.T) {
 		if _, err := a.Probe(ctx, r); err == nil {
 			t.Errorf("%+v was taken", r)
 		} else if strings.Contains(err.Error(), "\n") {
-			t.Errorf("%v", err)
+			t.Errorf("Probe error = %q, want a single line", err)
 		}
 	}
 }
 
-// TestCloseTakesKeysBack leaves no key of a probe that was under way.
+// TestCloseTakesKeysBack checks that Close unregisters the key of a probe in progress.
 func TestCloseTakesKeysBack(t *testing.T) {
 	ctx := t.Context()
 	_, portal := startTarget(t)
@@ -93,7 +93,7 @@ func TestCloseTakesKeysBack(t *testing.T) {
 		{URL: url, Step: "register", Key: ProbeKeys | 1, Session: "v"}, {URL: url, Step: "reserve", Key: ProbeKeys | 1, Type: 5, Session: "v"},
 	} {
 		if res, err := a.Probe(ctx, r); err != nil || res.Conflict || res.Error != "" {
-			t.Fatalf("%s: %+v, %v", r.Step, res, err)
+			t.Fatalf("Probe(%s) = %+v, %v; want success", r.Step, res, err)
 		}
 	}
 	a.Close()
@@ -105,7 +105,7 @@ func TestCloseTakesKeysBack(t *testing.T) {
 	}
 }
 
-// TestIdleProbeEnds takes the key of a probe back that nobody goes on with.
+// TestIdleProbeEnds checks that an idle probe's key is unregistered.
 func TestIdleProbeEnds(t *testing.T) {
 	ctx := t.Context()
 	_, portal := startTarget(t)
@@ -117,7 +117,7 @@ func TestIdleProbeEnds(t *testing.T) {
 	}
 	r := ProbeRequest{URL: seen[0].LUNs[0].URL, Step: "register", Key: ProbeKeys | 1, Session: "v"}
 	if res, err := a.Probe(ctx, r); err != nil || res.Conflict || res.Error != "" {
-		t.Fatalf("%+v, %v", res, err)
+		t.Fatalf("Probe(register) = %+v, %v; want success", res, err)
 	}
 	r.Step = "read-keys"
 	for {

@@ -29,19 +29,19 @@ type Options struct {
 	// EtcDir may hold a file initiatorname: the node's name on the SAN, as
 	// its administrator wants it.
 	EtcDir string
-	// InitiatorName is the same from a configuration file, for where there is no
-	// such file; empty: the name that was made on first use.
+	// InitiatorName is the name from the configuration, used if EtcDir has no such file. If it is empty, a
+	// name is generated on first use.
 	InitiatorName string
-	// Holds tells what lies on a LUN, or "". Nil is disk.ReadSignature.
+	// Holds describes the contents of a LUN, or returns "". Nil means disk.ReadSignature.
 	Holds func(context.Context, disk.Device) (string, error)
 	// Kernel is where LUNs of the kernel are looked for: kernel.Server, or empty for nowhere.
 	Kernel kernel.Tree
-	// Used tells as what the cluster uses the LUN of that identity, or "". It may be nil.
+	// Used returns what the cluster uses the LUN with that identity for, or "". It may be nil.
 	Used func(id string) string
 	Log  *zap.Logger
 }
 
-// Validate lists all faults.
+// Validate returns all errors in the options.
 func (o Options) Validate() error {
 	var faults []error
 	if !filepath.IsAbs(o.StateDir) {
@@ -64,7 +64,7 @@ type Target struct {
 	LUNs    []LUN
 	// Error is why its LUNs, or some of them, could not be listed.
 	Error string
-	// Favourite tells that this node keeps it.
+	// Favourite means that this node has saved the target.
 	Favourite bool
 	// Withheld names LUNs of the kernel that are not offered, each with the reason.
 	Withheld []string
@@ -73,13 +73,13 @@ type Target struct {
 // LUN is a disk of a target.
 type LUN struct {
 	disk.Info
-	// Holds is what lies on it, as a sentence takes it, or empty.
+	// Holds describes the LUN's contents as a noun phrase, or is empty.
 	Holds string
 	// HostID is the identifier with which this server reaches a namespace of NVMe.
 	HostID string
 }
 
-// San is this node's view of the SAN. Its methods may be called at once.
+// San is this node's view of the SAN. It is safe for concurrent use.
 type San struct {
 	opt  Options
 	name string
@@ -93,12 +93,11 @@ type San struct {
 		opened     map[string]*opened
 		closed     bool
 	}
-	// standIn opens the devices of a tree that a test has made up.
-	standIn func(ctx context.Context, url, purpose string) (disk.LUN, error)
+	// fakeOpen opens the devices of a test's fake kernel tree.
+	fakeOpen func(ctx context.Context, url, purpose string) (disk.LUN, error)
 }
 
-// Open reads the favourites and the initiator name, and makes the latter on
-// first use. It reaches for no target.
+// Open reads the favourites and the initiator name, generating the name on first use. It contacts no target.
 func Open(o Options) (*San, error) {
 	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("options of the SAN: %w", err)
@@ -116,12 +115,12 @@ func Open(o Options) (*San, error) {
 		return nil, err
 	}
 	if err := s.notePortals(); err != nil {
-		o.Log.Warn("not all portals may be used", zap.Error(err))
+		o.Log.Warn("failed to save the known portals; some may not be used", zap.Error(err))
 	}
 	return s, nil
 }
 
-// Close ends the probes, taking back the keys that they registered.
+// Close ends the probes and unregisters their keys.
 func (s *San) Close() {
 	s.mu.Lock()
 	probes := s.mu.probes
@@ -156,9 +155,9 @@ func (s *San) Discover(ctx context.Context, portal string, chap iscsi.CHAP) ([]T
 	return s.scanAll(ctx, scans, true), nil
 }
 
-// Login keeps a target of the portal, or all of them where target is empty, as
-// favourites: after a restart they are there again. Each is logged in to and
-// listed first; one that fails is not kept, and Login fails if none could be.
+// Login saves a target of the portal, or all its targets if target is empty, as favourites that persist
+// across restarts. It first logs in to each target and lists its LUNs. A target that fails is not saved, and
+// Login fails if all do.
 func (s *San) Login(ctx context.Context, portal, target string, chap iscsi.CHAP) ([]Target, error) {
 	all, err := s.Discover(ctx, portal, chap)
 	if err != nil {
@@ -197,7 +196,7 @@ func (s *San) Login(ctx context.Context, portal, target string, chap iscsi.CHAP)
 	return chosen, s.renewPortals(portal, chosen)
 }
 
-// Logout forgets a target. What uses it goes on until it closes it.
+// Logout forgets a target. Open LUNs of that target keep working until they are closed.
 func (s *San) Logout(target string) error { return s.forget(target) }
 
 // List lists the favourites with their LUNs as they are seen now, and then the LUNs of the kernel.
@@ -210,7 +209,7 @@ func (s *San) Device(ctx context.Context, path string) (LUN, error) {
 	if !strings.HasPrefix(path, "/dev/") {
 		return LUN{}, fmt.Errorf("%q is not a device of the kernel: its name must begin with /dev/", path)
 	}
-	host, err := named(path)
+	host, err := checkNamedDevice(path)
 	if err != nil {
 		return LUN{}, err
 	}
@@ -223,8 +222,8 @@ func (s *San) Device(ctx context.Context, path string) (LUN, error) {
 	return LUN{Info: lun.Info(), Holds: holds, HostID: host}, err
 }
 
-// LUNs lists the LUNs of all favourites, each once by its identity, in the order
-// of their URLs. A target that cannot be listed is an error beside the others.
+// LUNs lists the LUNs of all favourites, deduplicated by identity and ordered by URL. If a target cannot be
+// listed, LUNs returns an error along with the other targets' LUNs.
 func (s *San) LUNs(ctx context.Context) ([]LUN, error) {
 	return unique(s.list(ctx, true))
 }
@@ -261,8 +260,8 @@ func (s *San) Find(ctx context.Context, name string) (string, error) {
 	return "", fmt.Errorf("find LUN %q: %w; this node sees %s; add a target with `clusterctl san login`", name, ErrNotFound, orNone(known))
 }
 
-// Open opens a LUN with this node's name and the CHAP secret of its target.
-// Purpose tells apart what the node uses the same LUN for.
+// Open opens a LUN with this node's name and the CHAP secret of its target. purpose distinguishes the node's
+// different uses of one LUN.
 func (s *San) Open(ctx context.Context, url, purpose string) (disk.LUN, error) {
 	lun, err := open.Open(ctx, url, open.Options{InitiatorName: s.name, Purpose: purpose, CHAP: s.CHAP(url), Portals: s.book, Log: s.opt.Log})
 	if err == nil {

@@ -96,8 +96,7 @@ func TestFavourites(t *testing.T) {
 	}
 }
 
-// TestCHAP keeps a secret, uses it afterwards without being told, and keeps
-// nothing with a wrong one.
+// TestCHAP checks that a secret is saved and reused, and that a wrong secret saves nothing.
 func TestCHAP(t *testing.T) {
 	ctx := t.Context()
 	_, portal := startTarget(t, func(o *tgt.Options) { o.User, o.Password = "node", "a-secret-of-12" })
@@ -110,10 +109,10 @@ func TestCHAP(t *testing.T) {
 	}
 	got, err := s.Login(ctx, portal, testIQN, iscsi.CHAP{User: "node", Password: "a-secret-of-12"})
 	if err != nil || len(got) != 1 || len(got[0].LUNs) != 2 {
-		t.Fatalf("%+v, %v", got, err)
+		t.Fatalf("Login = %+v, %v; want one target with 2 LUNs", got, err)
 	}
 	if luns, err := s.LUNs(ctx); err != nil || len(luns) != 2 {
-		t.Fatalf("%+v, %v", luns, err)
+		t.Fatalf("LUNs = %+v, %v; want 2", luns, err)
 	}
 	if s.CHAP(got[0].LUNs[0].URL).Password != "a-secret-of-12" {
 		t.Error("the secret is not found by URL")
@@ -123,8 +122,8 @@ func TestCHAP(t *testing.T) {
 	}
 }
 
-// TestHolds sees data on a LUN, and a probe leaves it alone, as it does a LUN
-// with another's key.
+// TestHolds checks that data on a LUN is detected, and that a probe touches neither such a LUN nor one with a
+// foreign key.
 func TestHolds(t *testing.T) {
 	ctx := t.Context()
 	_, portal := startTarget(t)
@@ -147,7 +146,7 @@ func TestHolds(t *testing.T) {
 		t.Fatal(err)
 	}
 	if luns, err = s.LUNs(ctx); err != nil || luns[0].Holds != "an XFS file system" {
-		t.Errorf("%+v, %v", luns, err)
+		t.Errorf("LUNs = %+v, %v; want an XFS file system on the first", luns, err)
 	}
 	key := ProbeKeys | 1
 	if _, err := s.Probe(ctx, ProbeRequest{URL: luns[0].URL, Step: "register", Key: key, Session: "d"}); !errors.Is(err, ErrInUse) {
@@ -177,7 +176,7 @@ func TestInitiatorName(t *testing.T) {
 	o := Options{StateDir: state, EtcDir: etc}
 	made, err := initiatorName(o)
 	if err != nil || !strings.HasPrefix(made, "iqn.2026-11.quorate:") {
-		t.Fatal(made, err)
+		t.Fatalf("initiatorName = %q, %v; want a generated name", made, err)
 	}
 	o.InitiatorName = "iqn.2026-11.test:configured"
 	if got, err := initiatorName(o); got != o.InitiatorName || err != nil {
@@ -196,12 +195,12 @@ func TestInitiatorName(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := initiatorName(o); got != want || (err == nil) != (want != "") {
-			t.Errorf("%q: %q, %v", text, got, err)
+			t.Errorf("initiatorName with the file %q = %q, %v; want %q", text, got, err, want)
 		}
 	}
 }
 
-// TestDamagedFavourites is an error that names the file.
+// TestDamagedFavourites checks that a damaged file causes an error that names the file.
 func TestDamagedFavourites(t *testing.T) {
 	dir := t.TempDir()
 	for _, text := range []string{"favourites: [{portal: x, target: y}]", "unknown: 1", "favourites: 7"} {
@@ -209,12 +208,12 @@ func TestDamagedFavourites(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := Open(Options{StateDir: dir, Log: zap.NewNop()}); err == nil || !strings.Contains(err.Error(), "san.yaml") {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("Open with the file %q = %v, want an error that names san.yaml", text, err)
 		}
 	}
 }
 
-// TestDeviceThatIsNoLUN of the kernel's is refused by its name.
+// TestDeviceThatIsNoLUN checks that a kernel device that is not a LUN is rejected with its name.
 func TestDeviceThatIsNoLUN(t *testing.T) {
 	s := openSan(t, t.TempDir())
 	for name, says := range map[string]string{
@@ -223,7 +222,7 @@ func TestDeviceThatIsNoLUN(t *testing.T) {
 		"/dev/null":                  "/dev/null",
 	} {
 		if l, err := s.Device(t.Context(), name); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: %v, %v", name, l, err)
+			t.Errorf("Device(%s) = %v, %v; want an error with %q", name, l, err, says)
 		}
 	}
 }

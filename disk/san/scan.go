@@ -84,7 +84,7 @@ func (s *San) scanOne(ctx context.Context, sc scan, holds bool) Target {
 
 var scansBegun atomic.Uint64
 
-// holds reads what lies on a LUN.
+// holds identifies the contents of a LUN.
 func (s *San) holds(ctx context.Context, url string, c secret) (string, error) {
 	lun, err := iscsi.Open(ctx, iscsi.Options{
 		URL: url, InitiatorName: s.name, Purpose: fmt.Sprintf("scan/%d/%d", os.Getpid(), scansBegun.Add(1)),
@@ -100,7 +100,7 @@ func (s *San) holds(ctx context.Context, url string, c secret) (string, error) {
 // attentions bounds how often a command is repeated after a unit attention.
 const attentions = 4
 
-// retried repeats what a unit attention kept from being performed.
+// retried calls do, and retries after unit attentions.
 func retried[T any](do func() (T, error)) (T, error) {
 	var v T
 	var err error

@@ -105,7 +105,7 @@ func AccessAt(ctx context.Context, t Transport, port Port) (Access, error) {
 		return "", err
 	case r.Status != statusCheck:
 		return Symmetric, nil
-	case r.soon():
+	case r.transientNotReady():
 		return Transitioning, nil
 	case r.notReady(0x0b):
 		return Standby, nil

@@ -26,7 +26,7 @@ func FuzzPortGroups(f *testing.F) {
 	f.Add(portDesignators, 0)
 	f.Fuzz(func(t *testing.T, b []byte, group int) {
 		if a, found := groupAccess(b, group); found == (a == Symmetric) || portGroup(b) < -1 {
-			t.Errorf("%q, %v", a, found)
+			t.Errorf("groupAccess = %q, %v; want an ALUA state exactly if the group is found", a, found)
 		}
 	})
 }

@@ -2,8 +2,8 @@ package scsi
 
 import "quorate/disk"
 
-// Describe names a unit as Identify does, by answers to INQUIRY that the kernel has kept: the
-// standard data, and the pages 0x80 and 0x83. What is missing stays empty.
+// Describe identifies a unit as Identify does, but from the INQUIRY responses that the kernel has cached: the
+// standard data, and pages 0x80 and 0x83. Fields without data stay empty.
 func Describe(standard, serial, identities []byte) disk.Info {
 	asked := func(b []byte) []byte { return b[:min(len(b), inquirySize)] }
 	info := disk.Info{Serial: text(page(asked(serial), 0x80)), ID: identity(page(asked(identities), 0x83))}

@@ -31,7 +31,7 @@ func Ready(ctx context.Context, t Transport) error {
 	return err
 }
 
-// Identify asks a unit who it is and how large.
+// Identify reads a unit's identity and size.
 func Identify(ctx context.Context, t Transport, url string) (disk.Info, Limits, error) {
 	info, lim := disk.Info{URL: url}, Limits{}
 	std, err := inquiry(ctx, t, -1)
@@ -39,7 +39,7 @@ func Identify(ctx context.Context, t Transport, url string) (disk.Info, Limits, 
 		return info, lim, err
 	}
 	if len(std) < 36 {
-		return info, lim, fmt.Errorf("INQUIRY: the answer has %d bytes instead of at least 36", len(std))
+		return info, lim, fmt.Errorf("INQUIRY: the response has %d bytes instead of at least 36", len(std))
 	}
 	if q, kind := std[0]>>5, std[0]&0x1f; q != 0 || kind != 0 {
 		return info, lim, fmt.Errorf("the unit is not a disk (peripheral qualifier %d, type %#02x): %w", q, kind, disk.ErrUnsupported)
@@ -68,13 +68,13 @@ func Identify(ctx context.Context, t Transport, url string) (disk.Info, Limits, 
 	return info, lim, nil
 }
 
-// fatal tells whether an error is about more than one page that is missing.
+// fatal reports whether an error is more serious than an unsupported page.
 func fatal(err error) bool {
 	var sense *disk.SenseError
 	return !errors.As(err, &sense)
 }
 
-// inquirySize is how much of an answer to INQUIRY is asked for, in bytes.
+// inquirySize is the allocation length of INQUIRY, in bytes.
 const inquirySize = 252
 
 // inquiry reads a vital product data page, or the standard data for -1.
@@ -149,7 +149,7 @@ func printable(b []byte) string {
 
 func text(b []byte) string { return strings.TrimSpace(printable(b)) }
 
-// capacity is READ CAPACITY (16), or (10) where that is all there is.
+// capacity sends READ CAPACITY (16), and falls back to READ CAPACITY (10).
 func capacity(ctx context.Context, t Transport) (size int64, blockSize int, err error) {
 	buf := make([]byte, 32)
 	cdb := make([]byte, 16)
@@ -160,7 +160,7 @@ func capacity(ctx context.Context, t Transport) (size int64, blockSize int, err 
 	case err == nil && n >= 12:
 		last, bs = binary.BigEndian.Uint64(buf), uint64(binary.BigEndian.Uint32(buf[8:]))
 	case err == nil:
-		return 0, 0, fmt.Errorf("READ CAPACITY (16): the answer has %d bytes instead of at least 12", n)
+		return 0, 0, fmt.Errorf("READ CAPACITY (16): the response has %d bytes instead of at least 12", n)
 	case fatal(err):
 		return 0, 0, err
 	default:
@@ -169,7 +169,7 @@ func capacity(ctx context.Context, t Transport) (size int64, blockSize int, err 
 			return 0, 0, err
 		}
 		if n < 8 {
-			return 0, 0, fmt.Errorf("READ CAPACITY (10): the answer has %d bytes instead of 8", n)
+			return 0, 0, fmt.Errorf("READ CAPACITY (10): the response has %d bytes instead of 8", n)
 		}
 		last, bs = uint64(binary.BigEndian.Uint32(buf)), uint64(binary.BigEndian.Uint32(buf[4:]))
 	}

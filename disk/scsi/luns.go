@@ -24,15 +24,15 @@ func AddressOf(number int) Address {
 	return flat<<14 | Address(number)
 }
 
-// Number is the unit's number. It is false for other methods than the two. Linux's own target
-// writes the numbers from 256 on without their method.
+// Number returns the unit's number, and false for addressing methods other than peripheral and flat. Linux's
+// own target reports numbers from 256 on without their method.
 func (a Address) Number() (int, bool) {
 	method := a >> 14
 	return int(a & 0x3fff), method == peripheral || method == flat
 }
 
 const (
-	firstUnits = 512       // for how many units REPORT LUNS is given room at first
+	firstUnits = 512       // number of units that the first REPORT LUNS buffer holds
 	maxUnits   = 16384 + 1 // all that have a number, and a well-known one
 )
 
@@ -49,7 +49,7 @@ func Addresses(ctx context.Context, t Transport) ([]Address, error) {
 			return nil, err
 		}
 		if n < 8 {
-			return nil, fmt.Errorf("REPORT LUNS: the answer has %d bytes instead of at least 8", n)
+			return nil, fmt.Errorf("REPORT LUNS: the response has %d bytes instead of at least 8", n)
 		}
 		length := int(binary.BigEndian.Uint32(buf))
 		if length > 8*room && room < maxUnits {

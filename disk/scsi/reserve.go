@@ -85,7 +85,7 @@ func persistIn(ctx context.Context, t Transport, action byte, name string, size 
 		return nil, err
 	}
 	if n < 8 {
-		return nil, fmt.Errorf("%s: the answer has %d bytes instead of at least 8", name, n)
+		return nil, fmt.Errorf("%s: the response has %d bytes instead of at least 8", name, n)
 	}
 	if action == 2 {
 		return buf[:n], nil
@@ -129,12 +129,12 @@ func Reserve(ctx context.Context, t Transport, r disk.ReserveOut) error {
 	return err
 }
 
-// probeKey is registered by nobody, so a command that names it as the sender's
-// key changes nothing: a target that knows the command says CONFLICT.
+// probeKey is never registered, so a command with it as the sender's key changes nothing. A target that
+// supports the command returns CONFLICT.
 const probeKey disk.Key = 0x51756f7261746500
 
-// Capabilities asks a unit what it can do, and tries what it does not say.
-// Nothing is changed by it.
+// Capabilities queries a unit's capabilities, and probes for those that it does not report. It changes
+// nothing.
 func Capabilities(ctx context.Context, t Transport) (disk.Capabilities, error) {
 	c := disk.Capabilities{WriteCache: true}
 	var err error
@@ -149,7 +149,7 @@ func Capabilities(ctx context.Context, t Transport) (disk.Capabilities, error) {
 		if errors.As(err, &sense) && sense.Key == 5 { // ILLEGAL REQUEST: it does not know the command
 			return c, nil
 		}
-		return c, err // anything else says nothing of what the target can do
+		return c, err // other errors say nothing about the target's capabilities
 	}
 	c.Reservations = true
 	c.Types = allTypes()
@@ -190,9 +190,9 @@ func types(mask uint16) []disk.Type {
 	return out
 }
 
-// caching reads WCE from the caching mode page (SBC-3 6.4.5), and DPOFUA from the device-specific
-// parameter in the header of the answer (SBC-3 6.4.1). A unit that does not say is taken to have a
-// cache and no FUA; one that another node has reserved says it to nobody else (SPC-4 5.13).
+// caching reads WCE from the caching mode page (SBC-3 6.4.5), and DPOFUA from the device-specific parameter
+// in the response header (SBC-3 6.4.1). A unit that reports neither is assumed to have a cache and no FUA. A
+// unit that another node has reserved rejects the query (SPC-4 5.13).
 func caching(ctx context.Context, t Transport) (reported, cache, fua bool, err error) {
 	head, b, err := modePage(ctx, t, 0x08, "caching")
 	if err != nil || len(head) < 4 {

@@ -1,14 +1,12 @@
-// Package scsi speaks the SCSI commands that a LUN needs (SPC-4, SBC-3) over
-// any transport that can carry a CDB: it builds them, reads their answers and
-// turns status and sense data into the errors of package disk. Unit makes a
-// disk.LUN of a Transport.
+// Package scsi implements the SCSI commands that a LUN needs (SPC-4, SBC-3) over any transport that can carry
+// a CDB. It builds the commands, parses the responses, and converts status and sense data to the errors of
+// package disk. Unit turns a Transport into a disk.LUN.
 //
-// It is called by disk/iscsi and disk/block and by nobody else. It opens
-// nothing and knows no network. It trusts no target: every length in an answer
-// is checked against what was received.
+// Only disk/iscsi and disk/block call it. It opens no devices or connections. It does not trust the target:
+// every length in a response is checked against the bytes received.
 //
-// Traps: UNIT ATTENTION that may concern reservations (29/xx, 2a/xx) is never
-// retried here, because what to do about it is the gate's decision (disk.Guard).
+// Caveats: a UNIT ATTENTION that may concern reservations (29/xx, 2a/xx) is never retried here, because the
+// gate (disk.Guard) decides how to handle it.
 package scsi
 
 import (
@@ -38,8 +36,8 @@ type Command struct {
 	Direction Direction
 	// Data is filled or sent. It belongs to the transport until Do returns.
 	Data []byte
-	// Patience is for how long its answer is waited for at least; 0 is the transport's own
-	// limit. The path is looked after all the same.
+	// Patience is the minimum timeout for the response; 0 uses the transport's timeout. The path is still
+	// monitored meanwhile.
 	Patience time.Duration
 	// Batch is that of a disk.Transfer. Only a Starter's Start uses it.
 	Batch *disk.Batch
@@ -73,7 +71,7 @@ type Transport interface {
 	// *disk.AttentionError for a new session; the target's own verdict is in
 	// the Result.
 	Do(ctx context.Context, c Command) (Result, error)
-	// ResetUnit is LOGICAL UNIT RESET; nil means that it was answered.
+	// ResetUnit sends LOGICAL UNIT RESET; nil means that the target acknowledged it.
 	ResetUnit(ctx context.Context) error
 	// Close ends the path.
 	Close() error
@@ -81,16 +79,16 @@ type Transport interface {
 
 // Bounds of the retries inside Run.
 const (
-	maxAttentions = 8   // unit attentions of no concern to anybody
-	maxAborts     = 5   // ABORTED COMMAND: it was not carried out, through no fault of its own
+	maxAttentions = 8   // unit attentions that callers need not see
+	maxAborts     = 5   // ABORTED COMMAND: a transient failure, the command was not executed
 	maxBusy       = 50  // BUSY, TASK SET FULL, or a path that is about to be ready
 	busyWait      = 4   // milliseconds after the first BUSY, doubled each time
 	busyWaitMax   = 250 // milliseconds
 )
 
-// Run carries out a command, again after BUSY, while another controller takes the unit
-// over, after ABORTED COMMAND and after unit attentions that concern nobody, and returns
-// how many bytes were received. name is what the command is called in errors.
+// Run executes a command and returns the number of bytes received. It retries after BUSY, during a controller
+// takeover, after ABORTED COMMAND, and after unit attentions that callers need not see. name identifies the
+// command in errors.
 func Run(ctx context.Context, t Transport, name string, c Command) (int, error) {
 	attentions, aborts, busy, wait := 0, 0, 0, time.Duration(busyWait)*time.Millisecond
 	for {
@@ -104,7 +102,7 @@ func Run(ctx context.Context, t Transport, name string, c Command) (int, error) 
 				return 0, fmt.Errorf("%s: the target reports that it sent %d bytes, but %d were requested", name, r.Moved, len(c.Data))
 			}
 			return r.Moved, nil
-		case (r.Status == statusBusy || r.Status == statusTaskSetFull || r.soon()) && busy < maxBusy:
+		case (r.Status == statusBusy || r.Status == statusTaskSetFull || r.transientNotReady()) && busy < maxBusy:
 			busy++
 			if err := sleep(ctx, wait); err != nil {
 				return 0, fmt.Errorf("%s: the target is busy: %w", name, err)
@@ -136,16 +134,15 @@ func sleep(ctx context.Context, d time.Duration) error {
 // surfaced tells which unit attentions the caller must see.
 func surfaced(r Result) bool { return r.ASC == 0x29 || r.ASC == 0x2a }
 
-// soon tells whether the unit says that it is busy with something that comes to its end: that it
-// is becoming ready (01), changes the state of its paths as while a controller takes over from
-// another (0a, SPC-4 5.15.2.7), gets space for a thin unit (14, SBC-3 4.7.3.6), or is formatted,
-// rebuilt, checked or the like. The list is that of scsi_io_completion_action in Linux's
-// drivers/scsi/scsi_lib.c.
-func (r Result) soon() bool {
+// transientNotReady reports whether the unit is temporarily busy: becoming ready (01), changing its path
+// states as during a controller takeover (0a, SPC-4 5.15.2.7), allocating space for a thin unit (14, SBC-3
+// 4.7.3.6), or being formatted, rebuilt, checked or the like. The list is that of scsi_io_completion_action
+// in Linux's drivers/scsi/scsi_lib.c.
+func (r Result) transientNotReady() bool {
 	return r.notReady(0x01, 0x04, 0x05, 0x06, 0x07, 0x08, 0x09, 0x0a, 0x11, 0x14, 0x1a, 0x1b, 0x1d, 0x24)
 }
 
-// notReady tells whether the answer is NOT READY, 04 and one of these.
+// notReady reports whether the result is NOT READY with ASC 04 and one of the given ASCQs.
 func (r Result) notReady(ascqs ...byte) bool {
 	return r.Status == statusCheck && r.Key == 2 && r.ASC == 0x04 && slices.Contains(ascqs, r.ASCQ)
 }
@@ -164,9 +161,9 @@ func (r Result) err() error {
 		switch {
 		case r.Key == 6, r.Key == 0xb && r.ASC == 0x29:
 			return &disk.AttentionError{ASC: r.ASC, ASCQ: r.ASCQ}
-		case r.soon() || r.notReady(0x0b, 0x0c):
-			// Busy for long, in standby or unavailable: it is the path that is of no
-			// use, not the unit, and another may do.
+		case r.transientNotReady() || r.notReady(0x0b, 0x0c):
+			// Busy for long, in standby or unavailable: the path is unusable, not the unit, so another path
+			// may work.
 			return fmt.Errorf("%w (%s)", disk.ErrNotReady, sense.Error())
 		case sense.Unmapped():
 			return fmt.Errorf("%w (%s)", disk.ErrNoUnit, sense.Error())
@@ -177,5 +174,5 @@ func (r Result) err() error {
 		}
 		return sense
 	}
-	return fmt.Errorf("the target answered with status %#02x", r.Status)
+	return fmt.Errorf("the target responded with status %#02x", r.Status)
 }

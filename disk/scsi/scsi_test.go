@@ -12,7 +12,7 @@ import (
 	"quorate/disk"
 )
 
-// script answers each command from a list, whatever it was.
+// script is a transport that returns canned results, regardless of the command.
 type script struct {
 	results []Result
 	data    [][]byte
@@ -45,18 +45,18 @@ func TestRunTellsErrorsApart(t *testing.T) {
 		{"unknown command", Result{Status: 2, Key: 5, ASC: 0x20}, disk.ErrUnsupported},
 	} {
 		if _, err := Run(ctx, &script{results: []Result{c.r}}, c.name, Command{}); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("Run with %s = %v, want %v", c.name, err, c.want)
 		}
 	}
 	var ua *disk.AttentionError
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 6, ASC: 0x29}}}, "x", Command{}); !errors.As(err, &ua) {
-		t.Errorf("29/00: %v", err)
+		t.Errorf("Run with sense 29/00 = %v, want an AttentionError", err)
 	}
 	if _, err := Run(ctx, &script{results: []Result{{Status: 0x40}}}, "x", Command{}); !errors.As(err, &ua) || !ua.Reservation() {
 		t.Errorf("TASK ABORTED: %v", err)
 	}
-	// ABORTED COMMAND for a reset is one too; any other is overcome, as are a
-	// controller that takes over and a unit that is becoming ready.
+	// ABORTED COMMAND for a reset is a unit attention too. Other aborts are retried, as are a controller
+	// takeover and a unit that is becoming ready.
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 0xb, ASC: 0x29, ASCQ: 3}}}, "x", Command{}); !errors.As(err, &ua) || !ua.Reservation() {
 		t.Errorf("0b/29/03: %v", err)
 	}
@@ -66,24 +66,23 @@ func TestRunTellsErrorsApart(t *testing.T) {
 			t.Errorf("%+v: %v after %d", r, err, s.n)
 		}
 	}
-	// On a path in standby the unit is not to be had: that is no error of the unit's,
-	// which whoever writes would be told of.
+	// A standby path is a lost path, not a sense error that would be reported to the writer.
 	var sense *disk.SenseError
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 2, ASC: 4, ASCQ: 0xb}}}, "x", Command{}); !errors.Is(err, disk.ErrPathLost) || errors.As(err, &sense) || disk.Uncertain(err) {
 		t.Errorf("02/04/0b: %v", err)
 	}
 	// A thin LUN that gets no space is full, like any other disk.
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 7, ASC: 0x27, ASCQ: 7}}}, "x", Command{}); !errors.Is(err, disk.ErrNoSpace) || !errors.Is(err, syscall.ENOSPC) || disk.Uncertain(err) {
-		t.Errorf("07/27/07: %v", err)
+		t.Errorf("Run with sense 07/27/07 = %v, want a certain ErrNoSpace", err)
 	}
-	// A LUN that was deleted is the same, and is told apart.
+	// A deleted LUN is a lost path too, but distinguishable by ErrNoUnit.
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 5, ASC: 0x25}}}, "x", Command{}); !errors.Is(err, disk.ErrNoUnit) || !errors.Is(err, disk.ErrPathLost) || errors.As(err, &sense) || disk.Uncertain(err) {
-		t.Errorf("05/25/00: %v", err)
+		t.Errorf("Run with sense 05/25/00 = %v, want a certain ErrNoUnit without a SenseError", err)
 	}
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 3, ASC: 0x11}}}, "x", Command{}); !errors.As(err, &sense) {
 		t.Errorf("an unreadable block: %v", err)
 	}
-	// 3f/0e and BUSY are overcome.
+	// 3f/0e and BUSY are retried.
 	s := &script{results: []Result{{Status: 2, Key: 6, ASC: 0x3f, ASCQ: 0x0e}, {Status: 8}, {}}}
 	if _, err := Run(ctx, s, "x", Command{}); err != nil || s.n != 3 {
 		t.Errorf("%v after %d", err, s.n)
@@ -112,7 +111,7 @@ func TestReservationsAreReadAtOneGeneration(t *testing.T) {
 	binary.BigEndian.PutUint32(held, 5)
 	r, err := Reservations(context.Background(), s)
 	if err != nil || r.Holder != 0xa || r.Type != 1 || len(r.Keys) != 2 || r.Generation != 5 {
-		t.Errorf("%+v %v", r, err)
+		t.Errorf("Reservations = %+v, %v; want type 1, holder 0xa, 2 keys and generation 5", r, err)
 	}
 }
 
@@ -121,14 +120,14 @@ func TestTaskAborted(t *testing.T) {
 	ctx := context.Background()
 	page := []byte{15, 0, 0, 0, 0x0a, 10, 2, 0, 0, 0x40, 0, 0, 0, 0, 0, 0}
 	if on, err := taskAborted(ctx, &script{results: make([]Result, 1), data: [][]byte{page}}); err != nil || !on {
-		t.Error(on, err)
+		t.Errorf("taskAborted with TAS set = %v, %v; want true", on, err)
 	}
 	page[9] = 0
 	if on, err := taskAborted(ctx, &script{results: make([]Result, 1), data: [][]byte{page}}); err != nil || on {
-		t.Error(on, err)
+		t.Errorf("taskAborted with TAS clear = %v, %v; want false", on, err)
 	}
 	if on, err := taskAborted(ctx, &script{results: []Result{{Status: 2, Key: 5, ASC: 0x24}}}); err != nil || on {
-		t.Error(on, err)
+		t.Errorf("taskAborted without the page = %v, %v; want false", on, err)
 	}
 }
 
@@ -153,7 +152,7 @@ func TestCaching(t *testing.T) {
 	}
 }
 
-// cdbs answers every command well, and keeps its CDB.
+// cdbs is a transport that completes every command successfully, and records its CDB.
 type cdbs struct {
 	script
 	sent [][]byte
@@ -209,12 +208,11 @@ func TestNamesOfAKey(t *testing.T) {
 	binary.BigEndian.PutUint32(b[4:], uint32(len(b)-8))
 	names, err := Names(context.Background(), &script{results: make([]Result, 1), data: [][]byte{b}}, 0xb)
 	if err != nil || len(names) != 1 || names[0] != "iqn.2026-11.test:b" {
-		t.Errorf("%q, %v", names, err)
+		t.Errorf("Names = %q, %v; want iqn.2026-11.test:b", names, err)
 	}
 }
 
-// TestNothingIsTrusted: whatever a target answers, there is no panic and no
-// size that cannot be.
+// TestNothingIsTrusted checks that no response from a target causes a panic or an impossible size.
 func TestNothingIsTrusted(t *testing.T) {
 	ctx := context.Background()
 	rapid.Check(t, func(t *rapid.T) {
@@ -228,7 +226,7 @@ func TestNothingIsTrusted(t *testing.T) {
 			s.data = append(s.data, rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "data"))
 		}
 		if info, _, err := Identify(ctx, s, "x"); err == nil && (info.Size <= 0 || info.Size%int64(info.BlockSize) != 0) {
-			t.Fatalf("%+v", info)
+			t.Fatalf("Identify = %+v, want a positive size in whole blocks", info)
 		}
 		_, _ = ReportLUNs(ctx, s)
 		_, _ = Reservations(ctx, s)
@@ -242,7 +240,7 @@ func FuzzIdentity(f *testing.F) {
 	f.Add([]byte{1, 3, 0, 8, 0x60, 1, 2, 3, 4, 5, 6, 7})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if got := identity([]byte{1, 3, 0, 8, 0x60, 1, 2, 3, 4, 5, 6, 7}); got != "naa.6001020304050607" {
-			t.Fatal(got)
+			t.Fatalf("identity = %q, want naa.6001020304050607", got)
 		}
 		_ = identity(b)
 		_ = page(b, 0x83)

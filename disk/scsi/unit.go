@@ -20,10 +20,10 @@ const maxTransfer = 1 << 20
 // and SYNCHRONIZE CACHE only, which every target checks against reservations.
 type Unit struct {
 	t      Transport
-	info   disk.Info // but for its size
+	info   disk.Info // the Size field is superseded by size
 	size   atomic.Int64
 	chunk  int
-	sync10 atomic.Bool // SYNCHRONIZE CACHE (16) is not known there
+	sync10 atomic.Bool // the unit does not support SYNCHRONIZE CACHE (16)
 }
 
 var (
@@ -67,22 +67,22 @@ func (u *Unit) Info() disk.Info {
 	return info
 }
 
-// Rescan is READ CAPACITY (SBC-3 5.16) once more. Blocks that have another size than
-// before are another unit's.
+// Rescan repeats READ CAPACITY (SBC-3 5.16). A changed block size is an error, because it means a different
+// unit.
 func (u *Unit) Rescan(ctx context.Context) (disk.Info, error) {
 	size, bs, err := capacity(ctx, u.t)
 	if err == nil && bs != u.info.BlockSize {
 		err = fmt.Errorf("its blocks now have %d bytes instead of %d: %w", bs, u.info.BlockSize, disk.ErrUnsupported)
 	}
 	if err != nil {
-		return disk.Info{}, u.about("read the size of", err)
+		return disk.Info{}, u.wrapError("read the size of", err)
 	}
 	u.size.Store(size)
 	return u.Info(), nil
 }
 
-// within is disk.CheckRange. What lies beyond the end that is known makes the unit look
-// whether it has grown: another node may have taken that in.
+// within is like disk.CheckRange, but rescans the size if the range is past the known end: another node may
+// have seen the unit grow.
 func (u *Unit) within(ctx context.Context, off int64, n int) error {
 	err := disk.CheckRange(u.Info(), off, n)
 	if err == nil || off < 0 || off+int64(n) <= u.size.Load() {
@@ -94,12 +94,12 @@ func (u *Unit) within(ctx context.Context, off int64, n int) error {
 	return disk.CheckRange(u.Info(), off, n)
 }
 
-// ReadAt is READ (16), in as many commands as the unit's limit asks for.
+// ReadAt sends READ (16) commands, split at the unit's transfer limit.
 func (u *Unit) ReadAt(ctx context.Context, p []byte, off int64) error {
 	return u.transfer(ctx, disk.Transfer{Data: p, Offset: off}, 0)
 }
 
-// WriteAt is WRITE (16), in as many commands as the unit's limit asks for.
+// WriteAt sends WRITE (16) commands, split at the unit's transfer limit.
 func (u *Unit) WriteAt(ctx context.Context, p []byte, off int64) error {
 	return u.transfer(ctx, disk.Transfer{Write: true, Data: p, Offset: off}, 0)
 }
@@ -166,56 +166,56 @@ func (u *Unit) Flush(ctx context.Context) error {
 		cdb[0] = 0x91
 		_, err := Run(ctx, u.t, "SYNCHRONIZE CACHE (16)", Command{CDB: cdb, Patience: flushPatience})
 		if !errors.Is(err, disk.ErrUnsupported) {
-			return u.about("flush", err)
+			return u.wrapError("flush", err)
 		}
 		u.sync10.Store(true)
 	}
 	cdb := make([]byte, 10)
 	cdb[0] = 0x35
 	_, err := Run(ctx, u.t, "SYNCHRONIZE CACHE (10)", Command{CDB: cdb, Patience: flushPatience})
-	return u.about("flush", err)
+	return u.wrapError("flush", err)
 }
 
 // Reservations reads keys and reservation at one generation.
 func (u *Unit) Reservations(ctx context.Context) (disk.Reservations, error) {
 	r, err := Reservations(ctx, u.t)
-	return r, u.about("read the reservations of", err)
+	return r, u.wrapError("read the reservations of", err)
 }
 
 // Reserve carries out one PERSISTENT RESERVE OUT.
 func (u *Unit) Reserve(ctx context.Context, r disk.ReserveOut) error {
-	return u.about("change the reservations of", Reserve(ctx, u.t, r))
+	return u.wrapError("change the reservations of", Reserve(ctx, u.t, r))
 }
 
 // ResetUnit is LOGICAL UNIT RESET.
-func (u *Unit) ResetUnit(ctx context.Context) error { return u.about("reset", u.t.ResetUnit(ctx)) }
+func (u *Unit) ResetUnit(ctx context.Context) error { return u.wrapError("reset", u.t.ResetUnit(ctx)) }
 
-// EndSessions ends the sessions of who is registered with a key, by a transport with a
-// method EndSession(ctx, name) error.
+// EndSessions terminates the sessions of the initiators that are registered with a key. The transport must
+// have a method EndSession(ctx, name) error.
 func (u *Unit) EndSessions(ctx context.Context, victim disk.Key) error {
 	t, ok := u.t.(interface {
 		EndSession(ctx context.Context, name string) error
 	})
 	if !ok {
-		return u.about("end sessions with", disk.ErrUnsupported)
+		return u.wrapError("end sessions with", disk.ErrUnsupported)
 	}
 	names, err := Names(ctx, u.t, victim)
 	for _, name := range names {
 		err = errors.Join(err, t.EndSession(ctx, name))
 	}
-	return u.about("end sessions with", err)
+	return u.wrapError("end sessions with", err)
 }
 
 // Capabilities asks the target what it can do.
 func (u *Unit) Capabilities(ctx context.Context) (disk.Capabilities, error) {
 	c, err := Capabilities(ctx, u.t)
-	return c, u.about("ask what the target can do of", err)
+	return c, u.wrapError("read the capabilities of", err)
 }
 
 // Close closes the transport.
 func (u *Unit) Close() error { return u.t.Close() }
 
-// Session passes on the transport's session, where it has any (disk.Sessioned).
+// Session returns the transport's session, or 0 if the transport is not a disk.Sessioned.
 func (u *Unit) Session() uint64 {
 	if s, ok := u.t.(disk.Sessioned); ok {
 		return s.Session()
@@ -223,13 +223,13 @@ func (u *Unit) Session() uint64 {
 	return 0
 }
 
-// Lingers passes on what the transport says, where it does (disk.Lingerer).
+// Lingers returns the transport's result, or false if the transport is not a disk.Lingerer.
 func (u *Unit) Lingers() bool {
 	l, ok := u.t.(disk.Lingerer)
 	return ok && l.Lingers()
 }
 
-func (u *Unit) about(what string, err error) error {
+func (u *Unit) wrapError(what string, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -1,16 +1,16 @@
-// Package address holds an address of the cluster on an interface of this node: it finds the
-// interface, checks whether another machine uses the address (RFC 5227 for IPv4, RFC 4862 for
-// IPv6), adds it, announces it to the neighbours, and removes it.
+// Package address manages a cluster IP address on an interface of this node. It finds the interface, checks
+// whether another host uses the address (RFC 5227 for IPv4, RFC 4862 for IPv6), adds it, announces it to the
+// neighbours, and removes it.
 //
-// It keeps no state: what it added stays on the interface until Remove, even if the process ends.
-// noded calls it, because only noded knows whether this node may hold an address. clusterd calls it
-// to probe an address that an administrator names.
+// It keeps no state: an added address stays on the interface until Remove, even if the process exits. noded
+// calls it, because only noded knows whether this node may hold an address. clusterd calls it to probe an
+// address that an administrator specifies.
 //
-// Traps: a node whose processes hang still answers for its addresses, because its kernel does. So
-// whoever takes over an address from such a node gets the MACs to ignore, and repeats the
-// announcement. RFC 5227 gives a probe six seconds, which is too long for a failover: the three
-// probes are kept, with shorter intervals. An IPv4 address must be added with the prefix of its
-// network, so that it becomes a secondary address and no node uses it as its own.
+// Caveats: a node whose processes hang still responds for its addresses, because its kernel does. A node that
+// takes over such an address is therefore given the MACs to ignore, and repeats the announcement. RFC 5227
+// allows six seconds for probing, which is too long for a failover, so the three probes use shorter
+// intervals. An IPv4 address must be added with its network's prefix, so that it becomes a secondary address
+// and no node uses it as its source address.
 package address
 
 import (
@@ -30,10 +30,10 @@ import (
 // ErrNoInterface means that the node has no interface on the address's network.
 var ErrNoInterface = errors.New("this node has no interface in the network of the address")
 
-// ConflictError means that another machine uses the address.
+// ConflictError means that another host uses the address.
 type ConflictError struct {
 	Address netip.Addr
-	MAC     net.HardwareAddr // MAC of the other machine; empty if unknown
+	MAC     net.HardwareAddr // MAC of the other host; empty if unknown
 }
 
 func (e *ConflictError) Error() string {
@@ -82,8 +82,8 @@ func Find(subnet netip.Prefix) (Interface, error) {
 	return Interface{}, fmt.Errorf("%w, %s", ErrNoInterface, subnet)
 }
 
-// Probe returns a *ConflictError if another machine uses the address, or probes for it at the same
-// time. If that machine has a tolerated MAC, it returns contested and no error.
+// Probe returns a *ConflictError if another host uses the address, or is probing for it too. If that host has
+// a tolerated MAC, Probe returns contested and no error.
 func (i Interface) Probe(ctx context.Context, addr netip.Addr, every time.Duration, tolerated []string) (contested bool, err error) {
 	var mac net.HardwareAddr
 	if addr.Is4() {
@@ -111,8 +111,8 @@ func (i Interface) Add(addr netip.Addr, subnet netip.Prefix) error {
 	return err
 }
 
-// Ensure is Add, and tells whether the address was missing. If the address has come before the node's
-// own one, it is moved behind it again; ours are the addresses of the cluster, which are not own ones.
+// Ensure is like Add, and reports whether the address was missing. If the address precedes the node's own
+// address, it is moved behind it again. ours lists the cluster's addresses, to tell them from the node's own.
 func (i Interface) Ensure(addr netip.Addr, subnet netip.Prefix, ours []netip.Addr) (missing bool, err error) {
 	missing, err = i.add(addr, subnet.Bits(), unix.IFA_F_NODAD)
 	if err == nil && !missing && addr.Is4() {

@@ -47,7 +47,8 @@ func (i Interface) broadcast(fd int, packet []byte) error {
 	return unix.Sendto(fd, packet, 0, to)
 }
 
-// conflicts tells whether a packet shows that another machine uses the address, or also probes for it.
+// conflicts returns the sender's MAC if a packet shows that another host uses the address, or is probing for
+// it too.
 func (i Interface) conflicts(b []byte, addr netip.Addr) net.HardwareAddr {
 	if len(b) < arpSize || binary.BigEndian.Uint16(b[2:]) != unix.ETH_P_IP || b[4] != 6 || b[5] != 4 {
 		return nil
@@ -63,7 +64,7 @@ func (i Interface) conflicts(b []byte, addr netip.Addr) net.HardwareAddr {
 	return nil
 }
 
-// probe4 returns the MAC of another machine that uses the address, or nil.
+// probe4 returns the MAC of another host that uses the address, or nil.
 func (i Interface) probe4(ctx context.Context, addr netip.Addr, every time.Duration) (net.HardwareAddr, error) {
 	fd, err := i.arp()
 	if err != nil {

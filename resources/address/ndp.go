@@ -17,7 +17,7 @@ const (
 	dadLimit = 5 * time.Second
 	// poll is how often the kernel's result is read.
 	poll = 20 * time.Millisecond
-	// neighbourLimit is how long another machine may take to reveal its MAC.
+	// neighbourLimit is how long another host may take to reveal its MAC.
 	neighbourLimit = time.Second
 )
 
