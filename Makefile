@@ -9,19 +9,22 @@ RELEASE := $(shell cat VERSION)
 VERSION ?= $(RELEASE)$(shell git describe --exact-match --match 'v$(RELEASE)' --dirty=. 2>/dev/null | grep -qx 'v$(RELEASE)' || \
 	TZ=UTC git show -s --date=format-local:%Y%m%d%H%M%S --format=-%cd.g%h 2>/dev/null)
 LDFLAGS := -X quorate/cluster.Version=$(VERSION) -X main.version=$(VERSION)
-# Packages whose tests raise labs, guests and targets, and so go one at a time. They
-# build the programs that they run, which Go's cache of results does not know of.
-HEAVY   := ./test/...
-# How many fresh seeds `make test` simulates, besides the fixed ones, and from which
-# on: each commit has seeds of its own, so that what fails can be run again.
-SIM_FRESH ?= 30
+# Packages whose tests start a lab. They run one at a time and not beside others, because a lab can fail from load alone.
+# Only their tests are retried.
+LAB     := ./test/e2e ./test/scenarios ./test/chaos ./test/lab
+# Packages whose tests need root or QEMU throughout, or mostly wait for real time. `make quick` leaves them out.
+NOT_QUICK := ^quorate/(test/|cluster/(checkpoint|console|keeper|node)$$|csv/mount|disk/iscsi|migration/agent|protection/(capture|store)$$|resources/(vm|service)$$)
+# The number of fresh simulator seeds, and the first one. Each commit has its own seeds, so a failure can be reproduced.
+SIM_FRESH ?= 6
 SIM_FROM  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || date +%s)
-# The linter and the runner of tests are pinned here and not by a tool line of go.mod:
-# there their modules would choose versions for the product's own.
+# The linter is pinned here and not by a tool line in go.mod, where its modules would choose versions for the product's own.
 LINT    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
-# At most three tests that failed are run once more, and what the first run said stays
-# in what is printed: on a machine that others load, a lab can come to a halt.
-TESTS   := $(GO) run gotest.tools/gotestsum@v1.13.0 --format standard-quiet --rerun-fails=1 --rerun-fails-max-failures=3
+# If CI is set, a test that is skipped for a missing program or privilege fails the run.
+RUNNER  := $(GO) run ./test/runner $(if $(CI),-strict) $(if $(SLOWEST),-slowest $(SLOWEST))
+
+# The product's packages that start goroutines or use locks, in their code or in their tests.
+CONCURRENT = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^\s*go [a-z]|\.Go\(|sync\.(RW)?Mutex' -- '*.go' ':!test/' ':!*.pb.go'))))
+RACE_FLAGS ?= -short
 
 # npm is installed from Debian only where there is none: it comes with Node.js, which many have from elsewhere.
 NPM     := $(shell command -v npm >/dev/null || echo npm)
@@ -36,6 +39,10 @@ help: ## show this
 deps:
 	@.ci/packages
 
+.PHONY: lab-deps
+lab-deps:
+	@.ci/packages --lab
+
 .PHONY: build
 build: deps ## build the programs into bin/
 	@mkdir -p $(BIN)
@@ -49,34 +56,47 @@ package: deps ## build the packages: bin/quorate_VERSION_amd64.deb and bin/quora
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/build '$(VERSION)' '$(abspath $(BIN))'
 
 .PHONY: demo
-demo: build ## the main job, for real, on this one machine: create, move, pull the plug
+demo: lab-deps build ## the main job, for real, on this one machine: create, move, pull the plug
 	@$(GO) build -o $(BIN)/demo ./test/demo
 	@$(BIN)/demo
 
+.PHONY: quick
+quick: deps ## the tests that need neither root nor QEMU: 2 minutes
+	$(GO) run ./test/runner -- -short -vet=off -p=4 $$($(GO) list ./... | grep -Ev '$(NOT_QUICK)')
+
 .PHONY: test
-test: build ## all tests, end to end ones too
+test: build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios: 20 minutes
 	@.ci/packages --tests
-	$(TESTS) --packages "$$($(GO) list ./... | grep -v '^quorate/test' | tr '\n' ' ')" -- -timeout 20m
-	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(TESTS) --packages $(HEAVY) -- -count=1 -p 1 -timeout 35m
+	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/test/(e2e|scenarios|chaos|lab)$$' -- \
+	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=4 -parallel=4 -timeout=60m ./test/sim ./...
+
+.PHONY: test-all
+test-all: ## every suite, also the slow tests and those on emulated servers: 4 hours
+	QUORATE_ALL=1 QUORATE_GUEST=1 $(MAKE) test SIM_FRESH=30
+	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs chaos test-ansible test-nfs test-systemd test-nvme test-lio test-package test-servers
+
+.PHONY: fuzz
+fuzz: deps ## run all fuzzers, for MINUTES=10 together
+	@test/fuzz $(or $(MINUTES),10)
 
 .PHONY: scenarios
-scenarios: build ## failures played on the lab and told as stories; RUN=name for some of them
-	@.ci/packages fio || echo "without fio one scenario is skipped"
+scenarios: lab-deps build ## failures played on the lab and told as stories; RUN=name for some of them
+	@.ci/packages --tests
 	$(GO) test -v -count=1 -timeout 120m ./test/scenarios -all -run 'TestScenarios/($(RUN))'
 
 .PHONY: test-pairs
-test-pairs: deps ## every ordered pair of operations on one VM, on the lab; RUN=first/second for some of them: 10 minutes
+test-pairs: lab-deps ## every ordered pair of operations on one VM, on the lab; RUN=first/second for some of them: 10 minutes
 	QUORATE_PAIRS=1 $(GO) test -count=1 -parallel 4 -timeout 60m ./test/pairs -run '/$(RUN)'
 
 .PHONY: chaos
-chaos: build ## random commands and faults on the lab; SEED=n MINUTES=5 FAULTS=all WITHOUT=operations PROGRAMS=bin of another commit
+chaos: lab-deps build ## random commands and faults on the lab; SEED=n MINUTES=5 FAULTS=all WITHOUT=operations PROGRAMS=bin of another commit
 	$(GO) test -v -count=1 -timeout 0 ./test/chaos -run TestChaos -args -seed $(or $(SEED),1) -minutes $(or $(MINUTES),5) \
 	  -faults '$(or $(FAULTS),all)' -without '$(WITHOUT)' -bin '$(abspath $(or $(PROGRAMS),$(BIN)))'
 
 .PHONY: race
-race: deps ## all that is not end to end, under the race detector
+race: deps ## the packages with goroutines under the race detector, without the tests that boot a guest; RACE_FLAGS= for all
 	@.ci/packages --tests
-	$(GO) test -race -timeout 20m $$($(GO) list ./... | grep -v '^quorate/test')
+	$(RUNNER) -- -race $(RACE_FLAGS) -vet=off -p=3 -parallel=4 -timeout=40m $(CONCURRENT)
 
 .PHONY: check
 check: deps ## format, vet, lint, types of scripts, import directions, package docs, generated code
@@ -116,7 +136,7 @@ sim-soak: ## simulate fresh seeds on all processors, for HOURS=h simulated hours
 	$(BIN)/sim -hours $(or $(HOURS),100)
 
 .PHONY: bench
-bench: build ## figures beside what a user would pick instead
+bench: lab-deps build ## figures beside what a user would pick instead
 	@.ci/packages etcd-server fio glusterfs-server libvirt-clients libvirt-daemon-system pacemaker-cli-utils qemu-block-extra restic
 	$(GO) build -o $(BIN)/bench-volume ./test/bench/volume
 	$(BIN)/bench-volume
@@ -129,72 +149,73 @@ bench: build ## figures beside what a user would pick instead
 	$(GO) test -run '^$$' -bench Balance ./cluster
 
 .PHONY: bench-failover
-bench-failover: build ## from power cut to machine started, beside Pacemaker; CUTS=n of each, 15 minutes for 50
+bench-failover: lab-deps build ## from power cut to machine started, beside Pacemaker; CUTS=n of each, 15 minutes for 50
 	@.ci/packages corosync fence-agents pacemaker pacemaker-cli-utils resource-agents
 	$(GO) build -o $(BIN)/bench-failover ./test/bench/failover
 	$(BIN)/bench-failover -cuts $(or $(CUTS),50)
 
 .PHONY: test-nfs
-test-nfs: deps ## a witness, a directory and a group that moves, on real NFS servers, in a machine of QEMU's: 5 minutes
+test-nfs: lab-deps ## a witness, a directory and a group that moves, on real NFS servers, in a machine of QEMU's: 5 minutes
 	QUORATE_NFS=1 $(GO) test -count=1 -v -timeout 20m ./test/nfs
 
 .PHONY: test-package
-test-package: deps ## the package from a clone, in a new Debian: a cluster, a volume, a machine that runs
+test-package: lab-deps ## the package from a clone, in a new Debian: a cluster, a volume, a machine that runs
 	QUORATE_FRESH=1 $(GO) test -count=1 -v -timeout 30m -run TestInFreshDebian ./test/installed
 
 .PHONY: test-ansible
-test-ansible: deps ## the Ansible role on the lab: a cluster from an inventory, another server, an upgrade: 3 minutes
+test-ansible: lab-deps ## the Ansible role on the lab: a cluster from an inventory, another server, an upgrade: 3 minutes
 	QUORATE_ANSIBLE=1 $(GO) test -count=1 -v -timeout 30m ./test/ansible
 
 .PHONY: test-dashboard
-test-dashboard: deps ## the dashboard's queries on a lab with a move and a failover; PROMETHEUS=its program: 2 minutes
+test-dashboard: lab-deps ## the dashboard's queries on a lab with a move and a failover; PROMETHEUS=its program: 2 minutes
 	QUORATE_PROMETHEUS=$(or $(PROMETHEUS),prometheus) $(GO) test -count=1 -v -timeout 20m ./test/e2e -run TestDashboardOnALab
 
 .PHONY: test-systemd
-test-systemd: deps ## units as resources of groups on a real systemd, in a machine of QEMU's: 5 minutes
+test-systemd: lab-deps ## units as resources of groups on a real systemd, in a machine of QEMU's: 5 minutes
 	QUORATE_SYSTEMD=1 $(GO) test -count=1 -v -timeout 20m ./test/systemd
 
 .PHONY: test-servers
-test-servers: package ## the package on two emulated Debian 13 servers with systemd and KVM; RUN=name for some parts: 35 minutes
+test-servers: lab-deps package ## the package on two emulated Debian 13 servers with systemd and KVM; RUN=name for some parts: 35 minutes
 	QUORATE_SERVERS=1 QUORATE_SERVERS_KEEP=$(KEEP) $(GO) test -count=1 -v -timeout 180m ./test/servers -run 'TestServers/($(RUN))'
 
 .PHONY: test-nvme
-test-nvme: deps ## fences, lost paths, validate and create on Linux's own target for NVMe over TCP, in a machine of QEMU's: 8 minutes
+test-nvme: lab-deps ## fences, lost paths, validate and create on Linux's own target for NVMe over TCP, in a machine of QEMU's: 8 minutes
 	QUORATE_NVME=1 $(GO) test -count=1 -v -timeout 35m ./test/nvme
 
 # The tests that have a target, on one that is stricter than tgt.
 .PHONY: test-lio
-test-lio: deps ## the gate, fences, validation, witness and volumes on Linux's own iSCSI target, in a machine of QEMU's: 8 minutes
+test-lio: lab-deps ## the gate, fences, validation, witness and volumes on Linux's own iSCSI target, in a machine of QEMU's: 8 minutes
 	QUORATE_LIO=1 $(GO) test -count=1 -p 1 -v -timeout 20m ./disk/iscsi ./disk/san
 	QUORATE_LIO=1 $(GO) test -count=1 -p 1 -v -timeout 20m -run '^(TestTarget|TestWokenHostOnTgt|TestLIO)$$' ./quorum/witness ./cluster/validate ./cluster/keeper ./test/lab
 
 .PHONY: soak-load
-soak-load: build ## ten minutes with every processor busy: nobody may be taken for dead
+soak-load: lab-deps build ## ten minutes with every processor busy: nobody may be taken for dead
 	$(GO) test -count=1 -v -timeout 20m ./test/scenarios -run TestSoakLoad -args -soak-load 10m
 
 .PHONY: soak-moves
-soak-moves: deps ## move a busy machine back and forth MOVES=200 times, and break a move in every way at every phase: 20 minutes
+soak-moves: lab-deps ## move a busy machine back and forth MOVES=200 times, and break a move in every way at every phase: 20 minutes
 	$(GO) test -count=1 -v -timeout 60m ./migration/agent -run 'TestManyMoves|TestEveryPhase' -moves $(or $(MOVES),200)
 
 .PHONY: soak-volumes
-soak-volumes: build ## two nodes write to one file of a volume, and its coordinator is lost 20 times under a machine: 7 minutes
-	@.ci/packages fio || echo "without fio one part is skipped"
+soak-volumes: lab-deps build ## two nodes write to one file of a volume, and its coordinator is lost 20 times under a machine: 7 minutes
+	@.ci/packages --tests
 	$(GO) test -count=1 -v -timeout 40m ./test/scenarios -run TestSoakVolumes -args -soak-volumes $(or $(TIMES),20)
 
 .PHONY: soak-power
-soak-power: deps ## a volume's coordinator, a node, or all lose power between any two I/Os, in SEEDS=40 histories
+soak-power: lab-deps ## a volume's coordinator, a node, or all lose power between any two I/Os, in SEEDS=40 histories
 	$(GO) test -count=1 -v -timeout 60m ./csv/mount -run TestPowerLoss -args -power-losses $(or $(SEEDS),40)
 
 .PHONY: soak-fences
-soak-fences: deps ## fence a node with 64 writes in flight: live, killed, stopped, the target restarted, on two paths, RUNS=100 of each
+soak-fences: lab-deps ## fence a node with 64 writes in flight: live, killed, stopped, the target restarted, on two paths, RUNS=100 of each
 	QUORATE_FENCE_RUNS=$(or $(RUNS),100) $(GO) test -count=1 -v -timeout 60m ./disk/iscsi -run TestLateWrites
 
 .PHONY: lab
-lab: build ## raise a cluster in a box and leave it up
+lab: lab-deps build ## raise a cluster in a box and leave it up
 	$(BIN)/clusterlab up
 
 .PHONY: generate
-generate: ## make the protobuf code and docs/api.md anew
+generate: ## generate the protobuf code and docs/api.md
+	@.ci/packages libprotobuf-dev protobuf-compiler
 	@mkdir -p $(BIN)/tools $(OUT)/docs
 	$(GO) build -o $(BIN)/tools/ google.golang.org/protobuf/cmd/protoc-gen-go connectrpc.com/connect/cmd/protoc-gen-connect-go
 	@for p in $(PROTOS); do \

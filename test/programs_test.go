@@ -19,8 +19,7 @@ var assumed = map[string]bool{
 	"go": true, "git": true, "make": true, "apt-get": true, "apt-cache": true,
 	"fence_strip": true, "fence_none": true,
 	"journalctl": true, // every server has systemd, and the tests bring a journalctl of their own
-	"sshd":       true, // its package starts a server, and one test is skipped without it
-	"fio":        true, // make soak-volumes installs it, and one scenario is skipped without it
+	"sshd":       true, // only .ci/run installs it, because its package starts a server
 	"chronyc":    true, // its package starts a server; the test has a script in its place
 }
 
