@@ -17,7 +17,7 @@ func TestNamesOfAnyScript(t *testing.T) {
 		d.must(newRole(good))
 	}
 	for bad, why := range map[string]string{
-		"": "empty", " a": "must begin with", "a ": "ends with a space", "a  b": "two spaces in a row", "-a": "must begin with", "../x": "must begin with",
+		"": "empty", " a": "begin", "a ": "ends with a space", "a  b": "two spaces in a row", "-a": "begin", "../x": "begin",
 		"a/b": "'/'", "a,b": "','", "a|b": "'|'", "a:b": "':'", "a\nb": "'\\n'", "a\u202eb": "contains", "a\u00a0b": "contains", "a\xffb": "UTF-8",
 		strings.Repeat("ы", 65): "65 characters", strings.Repeat("数", 43): "129 bytes",
 	} {

@@ -71,7 +71,7 @@ func TestNetworkIsSet(t *testing.T) {
 	d := networked(t)
 	none := pb.NetworkRole_NETWORK_ROLE_NONE
 	d.refused(netset("Cluster Network 9", "", 0, 1), "no network")
-	d.refused(netset("192.168.100.0/24", "", none, 0), "192.168.100.200 lies on")
+	d.refused(netset("192.168.100.0/24", "", none, 0), "192.168.100.200 is on")
 	d.State().Cluster.Address = ""
 	d.refused(netset("192.168.100.0/24", "", none, 0), "no other network for the cluster") // s3 has this one alone
 	d.must(netset("192.168.101.0/24", "Migration", 0, 20000))

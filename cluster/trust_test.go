@@ -33,7 +33,7 @@ func certificates(s *pb.State) (out []string) {
 // that nobody ever meets a certificate that he does not trust.
 func TestAuthorityIsReplacedStepByStep(t *testing.T) {
 	d := newDB(t)
-	d.refused(authority("new", ""), "which")
+	d.refused(authority("new", ""), "no CA ID")
 	if TrustStep(d.State()) != nil || Signers(d.State()) != nil {
 		t.Fatal("a cluster of before has something to do")
 	}

@@ -104,7 +104,7 @@ func TestVirtualNetworkStaysWhileItIsUsed(t *testing.T) {
 	if got := MachinesOn(d.State(), external); !slices.Equal(got, []string{"sql"}) {
 		t.Fatalf("on it: %v", got)
 	}
-	d.refused(vnetRemove(external), "the virtual network External Virtual Network is used by sql: give")
+	d.refused(vnetRemove(external), "the virtual network External Virtual Network is used by sql: first assign")
 	report = proto.CloneOf(report)
 	report.Id = 0
 	report.GetGroupReport().Status.Cards = &pb.Cards{Networks: []string{"br9"}}

@@ -18,13 +18,13 @@ import (
 
 const introduction = `# API
 
-All that ` + "`clusterctl`" + ` does goes through this API, and other programs can use it too. This page is made of ` + "`cluster/api/apipb/api.proto`" + ` by ` + "`make generate`" + `. [Scripting](scripting.md) has the exit statuses and the JSON of ` + "`clusterctl`" + `, which suit most scripts better.
+` + "`clusterctl`" + ` manages the cluster through this API, and other programs can use it too. Some commands also do work of their own, for which there is no call: for example, ` + "`backup export`" + ` reads a backup target and serves it over NBD, and ` + "`vm import`" + ` can run sshfs to reach another host. This page is generated from ` + "`cluster/api/apipb/api.proto`" + ` by ` + "`make generate`" + `. [Scripting](scripting.md) has the exit statuses and the JSON of ` + "`clusterctl`" + `, which suit most scripts better.
 
-The API speaks [Connect](https://connectrpc.com/docs/protocol/), gRPC and gRPC-Web. Root on a node needs no more than curl for calls that have one answer:
+The API speaks [Connect](https://connectrpc.com/docs/protocol/), gRPC and gRPC-Web. Root on a node needs no more than curl for calls that have a single response:
 
     curl --unix-socket /run/quorate/clusterd.sock -H 'Content-Type: application/json' -d '{}' http://clusterd/quorate.api.v1.ClusterService/Status
 
-From other computers it is at port 7400 of each node, by TLS with the certificate of a [user](security.md). What readers may call, operators may too; administrators may call both, and root on a node everything. In JSON, names are written as ` + "`sinceMs`" + ` or ` + "`since_ms`" + `, 64-bit numbers are strings, and fields with no value are left out. Times are in milliseconds since 1970, and sizes in bytes, unless a name says otherwise.
+Remote clients reach the API at port 7400 of each node, over TLS with the certificate of a [user](security.md). Each role includes the previous one: reader, operator, administrator, root on a node. In JSON, names are written as ` + "`sinceMs`" + ` or ` + "`since_ms`" + `, 64-bit numbers are strings, and fields with no value are left out. Times are in milliseconds since 1970, and sizes in bytes, unless a name says otherwise.
 
 `
 
@@ -32,15 +32,31 @@ func main() {
 	protogen.Options{}.Run(func(p *protogen.Plugin) error {
 		p.SupportedFeatures = uint64(pluginpb.CodeGeneratorResponse_FEATURE_PROTO3_OPTIONAL)
 		for _, f := range p.Files {
-			if f.Generate {
-				page(p.NewGeneratedFile("api.md", ""), f)
+			if !f.Generate {
+				continue
 			}
+			if names := undescribed(f); len(names) > 0 {
+				return fmt.Errorf("%s: add a leading comment that describes these calls: %s", f.Desc.Path(), strings.Join(names, ", "))
+			}
+			page(p.NewGeneratedFile("api.md", ""), f)
 		}
 		return nil
 	})
 }
 
-// page writes the calls that people may make, and the messages that these need.
+// undescribed returns the calls that have no leading comment.
+func undescribed(f *protogen.File) (names []string) {
+	for _, s := range f.Services {
+		for _, m := range s.Methods {
+			if strings.TrimSpace(string(m.Comments.Leading)) == "" {
+				names = append(names, string(m.Desc.Name()))
+			}
+		}
+	}
+	return names
+}
+
+// page writes the calls that users may make, and their messages.
 func page(out *protogen.GeneratedFile, f *protogen.File) {
 	out.P(strings.TrimSuffix(introduction, "\n"))
 	var needed []*protogen.Message
@@ -55,7 +71,7 @@ func page(out *protogen.GeneratedFile, f *protogen.File) {
 			rows = append(rows, fmt.Sprintf("| %s | %s | %s → %s | %s |", m.Desc.Name(), who, kind(m.Input, m.Desc.IsStreamingClient()), kind(m.Output, m.Desc.IsStreamingServer()), text(m.Comments)))
 		}
 		if len(rows) > 0 {
-			out.P("## ", s.Desc.FullName(), "\n\n", text(s.Comments), "\n\n| call | for | request → answer | what it does |\n| --- | --- | --- | --- |")
+			out.P("## ", s.Desc.FullName(), "\n\n", text(s.Comments), "\n\n| call | for | request → response | what it does |\n| --- | --- | --- | --- |")
 			out.P(strings.Join(rows, "\n"), "\n")
 		}
 	}
@@ -77,7 +93,7 @@ func page(out *protogen.GeneratedFile, f *protogen.File) {
 	}
 }
 
-// callers are the people who may make a call; empty: only nodes make it.
+// callers returns the lowest role that may make a call, or "" if the call is internal.
 func callers(m *protogen.Method) string {
 	switch c := proto.GetExtension(m.Desc.Options(), accesspb.E_Allow).(*accesspb.Callers); {
 	case c.GetReader():
@@ -92,7 +108,7 @@ func callers(m *protogen.Method) string {
 	return ""
 }
 
-// reached are messages and all that are in them, by name.
+// reached returns the given messages and all that they contain, sorted by name.
 func reached(from []*protogen.Message) (out []*protogen.Message) {
 	seen := map[protoreflect.FullName]bool{}
 	for len(from) > 0 {
@@ -147,10 +163,10 @@ func typeOf(f *protogen.Field) string {
 	return name
 }
 
-// literal is what Markdown would take for markup.
+// literal matches the characters that must be escaped in Markdown.
 var literal = regexp.MustCompile(`[|<>*_\[\]]`)
 
-// text is what the comments say, on one line.
+// text returns the comments as one line of Markdown.
 func text(c protogen.CommentSet) string {
 	all := strings.Join(strings.Fields(string(c.Leading)+" "+string(c.Trailing)), " ")
 	parts := strings.Split(all, "`")
