@@ -116,7 +116,7 @@ func (i Interface) Add(addr netip.Addr, subnet netip.Prefix) error {
 func (i Interface) Ensure(addr netip.Addr, subnet netip.Prefix, ours []netip.Addr) (missing bool, err error) {
 	missing, err = i.add(addr, subnet.Bits(), unix.IFA_F_NODAD)
 	if err == nil && !missing && addr.Is4() {
-		err = i.behind(addr, subnet, ours)
+		err = i.moveBehindOwn(addr, subnet, ours)
 	}
 	return missing, err
 }

@@ -57,7 +57,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// over does something at the other end.
+// over runs do in the other namespace.
 func (w *wire) over(do func()) {
 	w.t.Helper()
 	check(w.t, netns.Set(w.there))
@@ -89,7 +89,7 @@ var cases = map[string]struct {
 	"IPv6": {netip.MustParsePrefix("2001:db8::/64"), netip.MustParseAddr("2001:db8::200")},
 }
 
-func TestAddressIsHeldAndLetGo(t *testing.T) {
+func TestAddressIsAddedAndRemoved(t *testing.T) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			w := lay(t)
@@ -121,7 +121,8 @@ func TestAddressIsHeldAndLetGo(t *testing.T) {
 	}
 }
 
-// TestAddressOfAHungNodeIsTakenOver: its kernel still answers, and its MAC is known.
+// TestAddressOfAHungNodeIsTakenOver covers a hung node whose kernel still responds, and whose MAC is
+// tolerated.
 func TestAddressOfAHungNodeIsTakenOver(t *testing.T) {
 	c := cases["IPv4"]
 	w := lay(t)
@@ -134,12 +135,11 @@ func TestAddressOfAHungNodeIsTakenOver(t *testing.T) {
 	}
 	contested, err := i.Probe(t.Context(), c.addr, Hasty, []string{w.other.String()})
 	if !contested || err != nil {
-		t.Fatalf("%v, %v", contested, err)
+		t.Fatalf("Probe with a tolerated MAC = %v, %v; want true, nil", contested, err)
 	}
 }
 
-// TestAnnouncementMovesTheNeighbours: whoever knew the old place learns the new one
-// at once.
+// TestAnnouncementMovesTheNeighbours checks that an announcement updates the neighbours' caches immediately.
 func TestAnnouncementMovesTheNeighbours(t *testing.T) {
 	c := cases["IPv4"]
 	w := lay(t)
@@ -175,12 +175,12 @@ func TestAnnouncementMovesTheNeighbours(t *testing.T) {
 func TestNoInterface(t *testing.T) {
 	lay(t)
 	if _, err := Find(netip.MustParsePrefix("198.51.100.0/24")); !errors.Is(err, ErrNoInterface) {
-		t.Fatal(err)
+		t.Fatalf("Find = %v, want ErrNoInterface", err)
 	}
 }
 
-// TestAddressesOfTheClusterDoNotChangePlaces: while the node's own address is away, those that stay are
-// left alone. Each has come to stand first by that, and none is the node's.
+// TestAddressesOfTheClusterDoNotChangePlaces checks that cluster addresses are not reordered while the node's
+// own address is missing.
 func TestAddressesOfTheClusterDoNotChangePlaces(t *testing.T) {
 	lay(t)
 	check(t, os.WriteFile("/proc/sys/net/ipv4/conf/eth0/promote_secondaries", []byte("1"), 0o600))

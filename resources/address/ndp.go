@@ -29,7 +29,7 @@ func (i Interface) probe6(ctx context.Context, addr netip.Addr) (net.HardwareAdd
 	if _, err := i.add(addr, addr.BitLen(), 0); err != nil {
 		return nil, err
 	}
-	failed, err := i.settled(ctx, addr)
+	failed, err := i.awaitDAD(ctx, addr)
 	if rerr := Remove(addr); err != nil || rerr != nil {
 		return nil, errors.Join(err, rerr)
 	}
@@ -42,8 +42,8 @@ func (i Interface) probe6(ctx context.Context, addr netip.Addr) (net.HardwareAdd
 	return nil, &ConflictError{Address: addr}
 }
 
-// settled waits until the kernel knows whether the address is a duplicate.
-func (i Interface) settled(ctx context.Context, addr netip.Addr) (failed bool, err error) {
+// awaitDAD waits until the kernel knows whether the address is a duplicate.
+func (i Interface) awaitDAD(ctx context.Context, addr netip.Addr) (failed bool, err error) {
 	for {
 		flags, err := i.flags(addr)
 		switch {

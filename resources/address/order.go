@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// behind moves an IPv4 address that is the first of its network on the interface behind the node's own
-// one. If the own address disappears and returns, for example after a change of the node's network
-// configuration, Linux may make the next address of that network the first one (promote_secondaries).
-// The own address would then come after it, and no longer be recognised as the node's.
-func (i Interface) behind(addr netip.Addr, subnet netip.Prefix, ours []netip.Addr) error {
+// moveBehindOwn moves an IPv4 address that has become the primary address of its network behind the node's
+// own address. If the node's address is removed and re-added, for example by a network reconfiguration, Linux
+// may promote the next address of that network (promote_secondaries). The node's address would then be
+// secondary, and no longer be recognised as the node's.
+func (i Interface) moveBehindOwn(addr netip.Addr, subnet netip.Prefix, ours []netip.Addr) error {
 	link, err := netlink.LinkByIndex(i.Index)
 	if err != nil {
 		return fmt.Errorf("interface %s: %w", i.Name, err)
@@ -37,7 +37,7 @@ func (i Interface) behind(addr netip.Addr, subnet netip.Prefix, ours []netip.Add
 			first = &a
 		}
 	}
-	// If the next one is not promoted, all others would be removed with this one.
+	// Without promotion, deleting the primary address would delete all secondaries too.
 	if first == nil || !own || !promotes("all") && !promotes(i.Name) {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (i Interface) behind(addr netip.Addr, subnet netip.Prefix, ours []netip.Add
 	return err
 }
 
-// promotes tells whether the next address of a network replaces the first one when that is removed.
+// promotes reports whether promote_secondaries is enabled for an interface.
 func promotes(of string) bool {
 	b, err := os.ReadFile("/proc/sys/net/ipv4/conf/" + of + "/promote_secondaries")
 	return err == nil && string(bytes.TrimSpace(b)) == "1"

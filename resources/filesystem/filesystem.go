@@ -1,14 +1,14 @@
-// Package filesystem mounts the disks of groups of resources: file systems (ext4, XFS) in an image
-// on a shared volume or on a whole LUN, mounted only on the node that has the group.
+// Package filesystem mounts the disks of resource groups: file systems (ext4, XFS) in an image on a shared
+// volume or on a whole LUN, mounted only on the node that owns the group.
 //
-// It keeps no state: a mount outlives clusterd and is found again in the kernel's list. clusterd
-// decides who may mount; the gate below the mount makes sure that a node without a lease can no
-// longer write. clusterd calls it, and noded, which removes the mounts after a lost lease (EndAll).
+// It keeps no state: a mount outlives clusterd and is found again in the mount table. clusterd decides which
+// node may mount; the gate below the mount ensures that a node without a lease cannot write. clusterd calls
+// it, and so does noded, which removes the mounts after a lost lease (EndAll).
 //
-// Traps: a lazy umount does not end the use of a file system. A process with an open file continues
-// to write, and by then another node may have the image. So a file system that cannot be unmounted
-// is shut down first, and the device is waited for. The last umount of a file system whose volume
-// is gone waits until its I/O is answered: noded, which answers it, must not wait for that.
+// Caveats: a lazy umount does not stop the use of a file system. A process with an open file continues to
+// write, and by then another node may own the image. So a file system that cannot be unmounted is shut down
+// first, and its device is drained. The last umount of a file system whose volume is gone blocks until its
+// I/O completes, so noded, which serves that I/O, must not wait for the umount.
 package filesystem
 
 import (
@@ -119,7 +119,7 @@ func (f Filesystem) Start(ctx context.Context) error {
 	return fmt.Errorf("%s has no file system that can be mounted; it contains %s", f.Image, cmp.Or(holds, "nothing"))
 }
 
-// signature tells what an image contains, as disk.Signature does.
+// signature identifies the contents of an image, as disk.Signature does.
 func signature(image string) (string, error) {
 	f, err := os.Open(image)
 	if err != nil {
@@ -150,7 +150,7 @@ func check(ctx context.Context, image string) error {
 // busyPause is the time until the next attempt if an umount found open files.
 const busyPause = 100 * time.Millisecond
 
-// Stop unmounts it. If files are open, it waits for ctx.
+// Stop unmounts the file system. While files are open, it retries until ctx is done.
 func (f Filesystem) Stop(ctx context.Context) error {
 	for {
 		m, err := mountedAt(f.Mount)
@@ -162,9 +162,9 @@ func (f Filesystem) Stop(ctx context.Context) error {
 			return fmt.Errorf("unmount %s: %w", f.Mount, err)
 		}
 		if err == nil {
-			continue // another one may be below
+			continue // another mount may be underneath
 		}
-		localServer.letGo(m, time.Now())
+		localServer.releaseClients(m, time.Now())
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("unmount %s: some files are still open: %w", f.Mount, ctx.Err())
@@ -173,8 +173,8 @@ func (f Filesystem) Stop(ctx context.Context) error {
 	}
 }
 
-// Check tells whether it is mounted; an error means that it cannot be written to. Unless the check
-// is a quick one, it also returns freed space to the image once a day.
+// Check reports whether the file system is mounted; an error means that it is not writable. Unless quick is
+// set, Check also trims the file system once a day.
 func (f Filesystem) Check(_ context.Context, quick bool) (bool, error) {
 	m, err := mountedAt(f.Mount)
 	switch {
@@ -244,7 +244,7 @@ func (m *mount) String() string {
 	return m.image
 }
 
-// end shuts it down without further writes, waits for those in progress, and unmounts it.
+// end shuts the file system down, waits for the writes in progress, and unmounts it.
 func (m *mount) end() error {
 	there, err := m.shutdown()
 	if err != nil && !errors.Is(err, unix.EIO) { // this means that it was already shut down
@@ -253,7 +253,7 @@ func (m *mount) end() error {
 	if err == nil && !there {
 		return nil
 	}
-	turn := m.turn() // a late trim might hit data of the next node
+	turn := m.trimLock() // a late trim might hit data of the next node
 	turn.Lock()
 	defer turn.Unlock()
 	device, err := os.OpenFile(m.device, os.O_RDWR, 0)
@@ -266,7 +266,7 @@ func (m *mount) end() error {
 	if err := drain(device); err != nil {
 		return errors.Join(err, device.Close())
 	}
-	localServer.letGo(m, time.Now())
+	localServer.releaseClients(m, time.Now())
 	err = unix.Unmount(m.at, unix.MNT_DETACH)
 	if errors.Is(err, unix.EINVAL) { // another process has done it meanwhile: noded or clusterd
 		err = nil
@@ -274,8 +274,8 @@ func (m *mount) end() error {
 	return errors.Join(device.Close(), err)
 }
 
-// shutdown stops all further writes of the file system. It returns false if the file system is no
-// longer mounted there. What is there then is another one, perhaps the node's own.
+// shutdown stops all further writes of the file system. It returns false if the mount point now belongs to
+// another file system, which may be the node's own.
 func (m *mount) shutdown() (there bool, err error) {
 	dir, there, err := m.open()
 	if err != nil || !there {

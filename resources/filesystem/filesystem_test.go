@@ -62,7 +62,7 @@ func runs(t *testing.T, f Filesystem, want bool) {
 	}
 }
 
-func TestWhatWasWrittenIsThereAtTheNextMount(t *testing.T) {
+func TestDataSurvivesRemount(t *testing.T) {
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) { isThereAtTheNextMount(t, kind) })
 	}
@@ -83,11 +83,11 @@ func isThereAtTheNextMount(t *testing.T, kind string) {
 	must(t, Create(ctx, f.Image, 64<<20)) // it is there, and stays
 	must(t, f.Start(ctx))
 	if b, err := os.ReadFile(filepath.Join(f.Mount, "x")); string(b) != "kept" {
-		t.Errorf("%q, %v", b, err)
+		t.Errorf("ReadFile after a remount = %q, %v; want \"kept\"", b, err)
 	}
 }
 
-// TestNothingIsWrittenAfterForce, not even by who has a file open.
+// TestNothingIsWrittenAfterForce checks that not even a process with an open file can write after Force.
 func TestNothingIsWrittenAfterForce(t *testing.T) {
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) { nothingAfterForce(t, kind) })
@@ -103,7 +103,7 @@ func nothingAfterForce(t *testing.T, kind string) {
 	short, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
 	defer cancel()
 	if err := f.Stop(short); err == nil || !strings.Contains(err.Error(), "files are still open") {
-		t.Errorf("%v", err)
+		t.Errorf("Stop with an open file = %v, want an error about open files", err)
 	}
 	volume := filepath.Dir(filepath.Dir(f.Image))
 	if got := Mounted(volume); !slices.Equal(got, []string{f.Mount}) {
@@ -123,8 +123,9 @@ func nothingAfterForce(t *testing.T, kind string) {
 	must(t, f.Start(ctx)) // as another node would
 }
 
-// TestManyMayEndItAtOnce: noded does when its lease is lost, while clusterd forces a stop.
-func TestManyMayEndItAtOnce(t *testing.T) {
+// TestConcurrentShutdown covers noded shutting a file system down after a lost lease while clusterd forces a
+// stop.
+func TestConcurrentShutdown(t *testing.T) {
 	f, ctx := made(t)
 	for range 20 {
 		must(t, f.Start(ctx))
@@ -140,7 +141,8 @@ func TestManyMayEndItAtOnce(t *testing.T) {
 	}
 }
 
-// TestSyncedIsThereAfterForce, by the journal, and a file system without one is refused.
+// TestSyncedIsThereAfterForce checks that synced data survives Force, and that an image without a file system
+// is rejected.
 func TestSyncedIsThereAfterForce(t *testing.T) {
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
@@ -153,7 +155,7 @@ func TestSyncedIsThereAfterForce(t *testing.T) {
 			must(t, f.Force(ctx))
 			must(t, f.Start(ctx))
 			if b, err := os.ReadFile(filepath.Join(f.Mount, "x")); string(b) != "kept" {
-				t.Errorf("%q, %v", b, err)
+				t.Errorf("ReadFile after Force = %q, %v; want \"kept\"", b, err)
 			}
 			must(t, f.Stop(ctx))
 			must(t, os.Truncate(f.Image, 0))
@@ -165,8 +167,8 @@ func TestSyncedIsThereAfterForce(t *testing.T) {
 	}
 }
 
-// TestOnlyItselfIsShutDown: who comes late to a file system that was unmounted meanwhile does not shut
-// down the one below, which may be the node's own.
+// TestOnlyItselfIsShutDown checks that a late shutdown of an unmounted file system does not hit the file
+// system underneath, which may be the node's own.
 func TestOnlyItselfIsShutDown(t *testing.T) {
 	below, ctx := made(t)
 	must(t, below.Start(ctx))
@@ -181,7 +183,8 @@ func TestOnlyItselfIsShutDown(t *testing.T) {
 	runs(t, below, true)
 }
 
-// TestFreedSpaceIsGivenBack to the image, once a day, and no unmount waits long for it.
+// TestFreedSpaceIsGivenBack checks that the file system is trimmed once a day, and that a trim does not delay
+// an unmount for long.
 func TestFreedSpaceIsGivenBack(t *testing.T) {
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
@@ -223,9 +226,9 @@ func TestFreedSpaceIsGivenBack(t *testing.T) {
 	}
 }
 
-// TestImageIsNotForEverybody: neither a new one, nor one that an earlier version made. Machines are
-// users of the node too.
-func TestImageIsNotForEverybody(t *testing.T) {
+// TestImageIsNotWorldReadable covers new images and those of an earlier version. VMs run as users of the node
+// too.
+func TestImageIsNotWorldReadable(t *testing.T) {
 	f, ctx := made(t)
 	for _, before := range []os.FileMode{0, 0o644} {
 		if before != 0 {

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// TestClientsThatHaveFilesOpenAreForgotten, and no others.
-func TestClientsThatHaveFilesOpenAreForgotten(t *testing.T) {
+// TestOnlyClientsWithOpenFilesAreExpired checks that only NFS clients with files open on the file system are
+// expired.
+func TestOnlyClientsWithOpenFilesAreExpired(t *testing.T) {
 	nfsd, now := t.TempDir(), time.Unix(1_800_000_000, 0)
 	must(t, os.WriteFile(filepath.Join(nfsd, "unlock_filesystem"), nil, 0o600))
 	for client, states := range map[string]string{
@@ -25,7 +26,7 @@ func TestClientsThatHaveFilesOpenAreForgotten(t *testing.T) {
 	flush := filepath.Join(nfsd, "nfsd.fh", "flush")
 	must(t, os.MkdirAll(filepath.Dir(flush), 0o700))
 	must(t, os.WriteFile(flush, []byte("1799999999\n"), 0o600))
-	s.letGo(m, now)
+	s.releaseClients(m, now)
 	if b, err := os.ReadFile(flush); err != nil || string(b) != "1799999999\n" {
 		t.Errorf("the caches were emptied twice within a second: %q, %v", b, err)
 	}
@@ -35,7 +36,7 @@ func TestClientsThatHaveFilesOpenAreForgotten(t *testing.T) {
 	}
 	for name, want := range map[string]string{"unlock_filesystem": "/srv/files\n", "clients/3/ctl": "expire\n", "clients/4/ctl": "", "clients/5/ctl": ""} {
 		if told, err := os.ReadFile(filepath.Join(nfsd, name)); err != nil || string(told) != want {
-			t.Errorf("%s: %q, %v", name, told, err)
+			t.Errorf("%s contains %q, %v; want %q", name, told, err, want)
 		}
 	}
 }

@@ -31,9 +31,9 @@ var trimming atomic.Bool
 // turns has a lock for each device, by its numbers.
 var turns sync.Map
 
-// turn is held while a piece is trimmed, which a shutdown of the file system does not interrupt,
-// and from the shutdown until the file system is unmounted.
-func (m *mount) turn() *sync.Mutex {
+// trimLock returns the device's lock. It is held while a piece is trimmed, which a file system shutdown does
+// not interrupt, and from the shutdown until the unmount.
+func (m *mount) trimLock() *sync.Mutex {
 	turn, _ := turns.LoadOrStore([2]int{m.major, m.minor}, new(sync.Mutex))
 	return turn.(*sync.Mutex)
 }
@@ -66,7 +66,7 @@ func (m *mount) trimWhenDue(now time.Time) {
 
 // trim is FITRIM of one piece (ioctl_fstrim in util-linux's fstrim(8)). It returns whether there is more.
 func (m *mount) trim(at uint64) (more bool, err error) {
-	turn := m.turn()
+	turn := m.trimLock()
 	turn.Lock()
 	defer turn.Unlock()
 	dir, there, err := m.open()

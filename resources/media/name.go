@@ -13,12 +13,11 @@ import (
 // maxName is the longest name of a file, in bytes (NAME_MAX in limits.h).
 const maxName = 255
 
-// ErrBadName means that a name is not allowed for a medium.
+// ErrBadName means that a name is not allowed for a media file.
 var ErrBadName = errors.New("not a valid name for a medium")
 
-// NameOf returns the name of a medium from the path of a file, of Linux or Windows. It removes what
-// editors and scripts leave around names (spaces, line ends, a byte-order mark), and composes
-// letters that macOS has written in two parts.
+// NameOf derives a media file name from a Linux or Windows path. It trims spaces, line ends and byte-order
+// marks, and composes the letters that macOS stores decomposed (NFC).
 func NameOf(path string) (string, error) {
 	name := path[strings.LastIndexAny(path, `/\`)+1:]
 	name = strings.TrimFunc(name, func(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' })
@@ -28,8 +27,8 @@ func NameOf(path string) (string, error) {
 	return name, CheckName(name)
 }
 
-// CheckName returns an ErrBadName if a name is not allowed for a medium: one that leads out of the
-// directory, that ls hides, or that a terminal shows differently.
+// CheckName returns ErrBadName for a name that escapes the directory, is hidden by ls, or is displayed
+// misleadingly by a terminal.
 func CheckName(name string) error {
 	bad := func(why string, args ...any) error {
 		return fmt.Errorf("%q is %w: %s", shortened(name), ErrBadName, fmt.Sprintf(why, args...))
@@ -56,8 +55,8 @@ func CheckName(name string) error {
 	return nil
 }
 
-// invisible tells whether a character changes how its neighbours are shown, or separates lines.
-// Joiners are allowed, because they are parts of words in some scripts.
+// invisible reports whether a character changes how its neighbours are shown, or separates lines. Joiners are
+// allowed, because they are parts of words in some scripts.
 func invisible(r rune) bool {
 	const zeroWidthNonJoiner, zeroWidthJoiner = '\u200C', '\u200D'
 	return unicode.In(r, unicode.Cf, unicode.Zl, unicode.Zp) && r != zeroWidthNonJoiner && r != zeroWidthJoiner

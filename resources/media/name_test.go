@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestNamesAsPeopleHaveThem: from paths of Linux and Windows, with what editors and scripts leave
-// around them.
+// TestNamesAsPeopleHaveThem checks names from Linux and Windows paths, with stray whitespace and byte-order
+// marks.
 func TestNamesAsPeopleHaveThem(t *testing.T) {
 	for given, want := range map[string]string{
 		"debian-12.iso":                       "debian-12.iso",
@@ -49,8 +49,8 @@ func TestNamesAsPeopleHaveThem(t *testing.T) {
 	}
 }
 
-// TestNameStaysInItsFolder: whatever is given, what is taken for a name is one file of the folder,
-// which ls shows and a terminal shows as it is.
+// TestNameStaysInItsFolder checks that any accepted name is a visible, printable file name within the
+// directory.
 func TestNameStaysInItsFolder(t *testing.T) {
 	dir := t.TempDir()
 	part := rapid.OneOf(rapid.String(), rapid.SampledFrom([]string{"..", ".", "/", `\`, " ", "\x00", "\r\n", "a", "Б", "\u202e", "%", "~", "*"}))

@@ -1,13 +1,12 @@
-// Package media stores installation media and disk images as files in one directory.
+// Package media stores ISO images and disk images as files in one directory.
 //
-// It owns the files, their names and the uploads: an upload is written under a hidden name, and
-// appears when it is complete. clusterd calls it, decides who may do it, and knows which machines
-// use a medium.
+// It owns the files, their names and the uploads: an upload is written under a hidden name, and appears when
+// it is complete. clusterd calls it, authorizes the requests, and knows which VMs use an image.
 //
-// Traps: others may also write to the directory, so nothing is accessed by its path: the directory
-// is opened once, and each file by its name in it, without following links. A process that uses a
-// medium holds a lock on it, as QEMU does on every node. Whoever replaces or removes a medium takes
-// that lock first. Not every file system has locks.
+// Caveats: other users may write to the directory too, so nothing is accessed by path: the directory is
+// opened once, and each file relative to it, without following links. A process that uses an image holds a
+// lock on it, as QEMU does on every node. Replacing or removing an image takes that lock first. Not every
+// file system supports locks.
 package media
 
 import (
@@ -25,8 +24,8 @@ import (
 var (
 	// ErrExists means that a medium of that name exists.
 	ErrExists = errors.New("a medium with this name already exists")
-	// ErrInUse means that a machine has the medium open.
-	ErrInUse = errors.New("it is in use: a machine has it in its drive, or another program has it open")
+	// ErrInUse means that a VM or another program has the image open.
+	ErrInUse = errors.New("it is in use: a VM has it in its drive, or another program has it open")
 	// ErrNoRoom means that the medium does not fit.
 	ErrNoRoom = errors.New("there is not enough space")
 )
@@ -67,8 +66,8 @@ func (s Store) open() (*os.File, error) {
 	return os.NewFile(uintptr(fd), s.Folder), nil
 }
 
-// at opens a file of a directory, without following a link.
-func at(dir *os.File, name string, flags int, mode uint32) (*os.File, error) {
+// openAt opens a file of a directory, without following a link.
+func openAt(dir *os.File, name string, flags int, mode uint32) (*os.File, error) {
 	if flags&unix.O_CREAT == 0 {
 		flags |= unix.O_NONBLOCK // otherwise opening a pipe waits (fifo(7))
 	}
@@ -126,7 +125,7 @@ func stat(dir *os.File, name string) (Medium, error) {
 	if err := unix.Fstatat(int(dir.Fd()), name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return Medium{}, none
 	}
-	f, err := at(dir, name, unix.O_RDONLY, 0)
+	f, err := openAt(dir, name, unix.O_RDONLY, 0)
 	if err != nil {
 		return Medium{}, err
 	}
@@ -142,7 +141,7 @@ func stat(dir *os.File, name string) (Medium, error) {
 	return Medium{Name: name, Size: info.Size(), Modified: info.ModTime(), Kind: kind}, nil
 }
 
-// Remove removes a medium that nobody has open.
+// Remove removes an image, unless it is in use.
 func (s Store) Remove(name string) error {
 	if err := CheckName(name); err != nil {
 		return err
@@ -165,7 +164,7 @@ func (s Store) Remove(name string) error {
 
 // hold locks a file until it is closed. The error is ErrInUse if another process holds a lock.
 func hold(dir *os.File, name string) (*os.File, error) {
-	f, err := at(dir, name, unix.O_RDWR, 0)
+	f, err := openAt(dir, name, unix.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}

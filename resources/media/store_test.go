@@ -52,7 +52,7 @@ func entries(t *testing.T, s Store) (names []string) {
 	return names
 }
 
-// TestMediumIsWhatWasSent, whatever its length and in whatever pieces it comes.
+// TestMediumIsWhatWasSent checks that an upload is stored intact, for any length and chunk size.
 func TestMediumIsWhatWasSent(t *testing.T) {
 	s := newStore(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -71,8 +71,8 @@ func TestMediumIsWhatWasSent(t *testing.T) {
 	}
 }
 
-// TestUnfinishedUploadIsNotSeen: while it goes on, when it is given up, when it came damaged or cut
-// short; and what a crash left is removed, and nothing that goes on.
+// TestUnfinishedUploadIsNotSeen checks that running, aborted, damaged and truncated uploads are not listed,
+// and that Clean removes only crash leftovers.
 func TestUnfinishedUploadIsNotSeen(t *testing.T) {
 	s := newStore(t)
 	begin := func() *Upload {
@@ -84,7 +84,7 @@ func TestUnfinishedUploadIsNotSeen(t *testing.T) {
 			t.Fatal(err)
 		}
 		if list, err := s.List(); len(list) != 0 || err != nil {
-			t.Fatalf("%v, %v", list, err)
+			t.Fatalf("List during an upload = %v, %v; want nothing", list, err)
 		}
 		return u
 	}
@@ -115,7 +115,7 @@ func TestUnfinishedUploadIsNotSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	if list, err := s.List(); len(list) != 1 || err != nil || list[0].Name != "a.iso" || list[0].Size != 4 || list[0].Kind != KindRaw {
-		t.Errorf("%+v, %v", list, err)
+		t.Errorf("List = %+v, %v; want only a.iso, raw, with 4 bytes", list, err)
 	}
 }
 
@@ -154,18 +154,18 @@ func TestMediumThatIsOpenStays(t *testing.T) {
 	}
 }
 
-// TestNoRoomIsSaidBefore anything is sent.
-func TestNoRoomIsSaidBefore(t *testing.T) {
+// TestBeginChecksFreeSpace checks that a lack of space is reported before any data is sent.
+func TestBeginChecksFreeSpace(t *testing.T) {
 	s := newStore(t)
 	if _, err := s.Begin("a.iso", 1<<60, false); !errors.Is(err, ErrNoRoom) {
-		t.Error(err)
+		t.Errorf("Begin of a huge image = %v, want ErrNoRoom", err)
 	}
 	if got := entries(t, s); len(got) != 0 {
 		t.Errorf("left in the folder: %q", got)
 	}
 }
 
-// TestLinksLeadNowhere: who may write into the folder, or in place of it, reaches no other file.
+// TestLinksLeadNowhere checks that a link in the directory, or in its place, gives no access to other files.
 func TestLinksLeadNowhere(t *testing.T) {
 	s := newStore(t)
 	secret := filepath.Join(t.TempDir(), "secret")
@@ -199,9 +199,9 @@ func TestLinksLeadNowhere(t *testing.T) {
 	}
 }
 
-// TestMediumIsNoMachine: a folder that has a file of settings by its own name is a machine's, and that
-// has the files which they name.
-func TestMediumIsNoMachine(t *testing.T) {
+// TestUploadCannotCreateVMSettings checks that an upload cannot turn the directory into a VM's directory,
+// which would grant access to the files that the settings name.
+func TestUploadCannotCreateVMSettings(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "iso")
 	s := Store{Folder: filepath.Join(t.TempDir(), "link"), MayBeLink: true}
 	if err := errors.Join(os.Mkdir(folder, 0o700), os.Symlink(folder, s.Folder)); err != nil {

@@ -25,10 +25,10 @@ const (
 	// alignment is what address, position and length of a direct write must be multiples of, in
 	// bytes: disks have blocks of up to 4096.
 	alignment = 4096
-	// looksEvery is after how many bytes the free space is checked again.
-	looksEvery = 64 << 20
-	// mostKept is the most space that uploads leave free for machines, in bytes.
-	mostKept = 1 << 30
+	// spaceCheckInterval is the number of bytes between checks of the free space.
+	spaceCheckInterval = 64 << 20
+	// maxReserved is the maximum space that uploads leave free for VMs, in bytes.
+	maxReserved = 1 << 30
 )
 
 // Upload is an upload in progress. It ends with Commit or Abort.
@@ -46,9 +46,8 @@ type Upload struct {
 	sum    hash.Hash
 }
 
-// Begin prepares the upload of a medium with this number of bytes, or 0 if the size is unknown. It
-// refuses a name that is in use, unless that medium may be replaced and nobody has it open, and a
-// medium for which there is not enough space.
+// Begin starts the upload of an image of size bytes, or 0 if the size is unknown. It fails if there is not
+// enough space, or if the name exists, unless replace is set and the existing image is not in use.
 func (s Store) Begin(name string, size int64, replace bool) (*Upload, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
@@ -63,7 +62,7 @@ func (s Store) Begin(name string, size int64, replace bool) (*Upload, error) {
 		held, err = u.replaces()
 	}
 	if err == nil {
-		err = errors.Join(closed(held), room(dir, size))
+		err = errors.Join(closed(held), checkFreeSpace(dir, size))
 	}
 	if err == nil {
 		err = u.create()
@@ -74,8 +73,8 @@ func (s Store) Begin(name string, size int64, replace bool) (*Upload, error) {
 	return u, nil
 }
 
-// noSettings refuses a file that would make the directory look like a machine's folder: the
-// settings file of a machine has the folder's name, and the machine gets all files that it names.
+// noSettings rejects a file that would make the directory look like a VM's directory. A VM's settings file is
+// named after its directory, and the VM gets access to all files that the settings name.
 func noSettings(dir *os.File, name string) error {
 	lies, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", dir.Fd()))
 	if err == nil && name == filepath.Base(lies)+".yaml" {
@@ -113,14 +112,14 @@ func (u *Upload) replaces() (*os.File, error) {
 	return hold(u.dir, u.name)
 }
 
-// room refuses what would fill the file system. It leaves some space to machines, which pause if
-// there is none: a twentieth, and at most a GiB.
-func room(dir *os.File, size int64) error {
+// checkFreeSpace rejects an upload that would fill the file system. It reserves a twentieth, and at most 1
+// GiB, for VMs, which pause when the space runs out.
+func checkFreeSpace(dir *os.File, size int64) error {
 	var st unix.Statfs_t
 	if err := unix.Fstatfs(int(dir.Fd()), &st); err != nil {
 		return fmt.Errorf("read the free space in %s: %w", dir.Name(), err)
 	}
-	free, kept := int64(st.Bavail)*st.Bsize, min(mostKept, int64(st.Blocks)*st.Bsize/20)
+	free, kept := int64(st.Bavail)*st.Bsize, min(maxReserved, int64(st.Blocks)*st.Bsize/20)
 	if free-kept < size { // the media of a volume are in its root
 		free = max(free, trash.AvailableBeside(dir.Name()))
 	}
@@ -139,9 +138,9 @@ func room(dir *os.File, size int64) error {
 func (u *Upload) create() error {
 	for {
 		u.tmp = unfinished + rand.Text()
-		f, err := at(u.dir, u.tmp, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_DIRECT, 0o640)
+		f, err := openAt(u.dir, u.tmp, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_DIRECT, 0o640)
 		if errors.Is(err, unix.EINVAL) { // a file system without direct writes
-			f, err = at(u.dir, u.tmp, unix.O_CREAT|unix.O_RDWR, 0o640)
+			f, err = openAt(u.dir, u.tmp, unix.O_CREAT|unix.O_RDWR, 0o640)
 		}
 		if err != nil {
 			return err
@@ -184,7 +183,7 @@ func (u *Upload) flush() error {
 		return err
 	}
 	u.n = 0
-	if u.size-u.looked < looksEvery {
+	if u.size-u.looked < spaceCheckInterval {
 		return nil
 	}
 	u.looked = u.size
@@ -197,7 +196,7 @@ func (u *Upload) flush() error {
 	if err := unix.Fstat(int(u.f.Fd()), &st); err != nil {
 		return fmt.Errorf("check %s: %w", u.f.Name(), err)
 	}
-	return room(u.dir, min(0, u.size-st.Blocks*512)) // space that the file got in advance is not used yet
+	return checkFreeSpace(u.dir, min(0, u.size-st.Blocks*512)) // space that the file got in advance is not used yet
 }
 
 // Commit gives the medium its name when it is complete, with this size and SHA-256. It is then durable.

@@ -56,10 +56,10 @@ func (n Name) Start(ctx context.Context) error {
 // Stop removes the registration.
 func (n Name) Stop(ctx context.Context) error { return n.update(ctx, n.cleared()) }
 
-// Force does nothing: the name then points to an address that nobody has.
+// Force does nothing: the name is left pointing to an unused address.
 func (n Name) Force(context.Context) error { return nil }
 
-// Check asks the server. If the server does not answer, the name counts as registered.
+// Check queries the server. If the server does not respond, the name is considered registered.
 func (n Name) Check(ctx context.Context, _ bool) (bool, error) {
 	var have []netip.Addr
 	for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA} {

@@ -13,7 +13,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// secret is a key's.
+// secret is the TSIG key's secret.
 const secret = "c2VjcmV0LW9mLXRoZS10ZXN0cw=="
 
 // zone is a server with one zone, which takes signed updates (RFC 2136 section 3.4).
@@ -110,7 +110,7 @@ func TestServerThatRefusesIsQuoted(t *testing.T) {
 	} {
 		err := Name{Host: c.host, Server: server, Key: c.key, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.5")}}.Start(ctx)
 		if err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v", c.host, err)
+			t.Errorf("Start for %s = %v, want an error with %q", c.host, err, c.says)
 		}
 	}
 	away := Name{Host: "shop.example.com", Server: "127.0.0.1:1"}

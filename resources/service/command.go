@@ -18,7 +18,7 @@ type Command struct {
 	StartWith, StopWith, CheckWith string
 }
 
-func (c Command) cell() cell { return c.Host.cell(c.Group, c.Resource) }
+func (c Command) cell() cgroup { return c.Host.cell(c.Group, c.Resource) }
 
 // env tells the commands for which resource they run.
 func (c Command) env() []string {
@@ -40,9 +40,9 @@ func (c Command) Start(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("the start command: %w", err)
 	case status != 0:
-		return refusal("the start command", status, out)
+		return exitError("the start command", status, out)
 	case c.CheckWith == "" && !c.cell().populated():
-		return fmt.Errorf("the start command returned and left no process running; if that is intended, set a check command: %s", cmp.Or(said(out), "it printed nothing"))
+		return fmt.Errorf("the start command returned and left no process running; if that is intended, set a check command: %s", cmp.Or(outputTail(out), "it printed nothing"))
 	}
 	return c.Host.note(c.Group, c.Resource, true)
 }
@@ -62,8 +62,8 @@ func (c Command) Stop(ctx context.Context) error {
 	return c.cell().end(ctx)
 }
 
-// Check tells whether it runs; an error means that it runs but does not work. A quick check only
-// looks for its processes, if it has any.
+// Check reports whether the service is running; an error means that it is running but unhealthy. A quick
+// check only looks for the service's processes, if it has any.
 func (c Command) Check(ctx context.Context, quick bool) (bool, error) {
 	there := c.cell().populated()
 	switch {
@@ -84,21 +84,21 @@ func (c Command) Check(ctx context.Context, quick bool) (bool, error) {
 // Force ends all processes.
 func (c Command) Force(ctx context.Context) error { return c.cell().end(ctx) }
 
-// short runs a command next to the service, and ends what it leaves running.
+// short runs a command in a separate cgroup, and kills any processes that the command leaves behind.
 func (c Command) short(ctx context.Context, what, command string) error {
 	out, err := c.Host.scratch()
 	if err != nil {
 		return err
 	}
 	defer out.Close()
-	beside := c.Host.beside(c.Group, c.Resource)
+	beside := c.Host.helperCgroup(c.Group, c.Resource)
 	status, err := process{cell: beside, argv: shell(command), env: c.env(), out: out}.run(ctx)
 	err = errors.Join(err, beside.clear())
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", what, err)
 	case status != 0:
-		return refusal(what, status, out)
+		return exitError(what, status, out)
 	}
 	return nil
 }

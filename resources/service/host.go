@@ -27,7 +27,7 @@ var ErrNoCgroups = errors.New("this node has no writable cgroups of version 2, w
 
 // Host is the node on which services run.
 type Host struct {
-	// Cgroup is the directory of the cgroup of all that clusterd starts, Slice that of all that
+	// Cgroup is the cgroup directory for the processes that clusterd starts, and Slice the one for those that
 	// systemd starts.
 	Cgroup, Slice string
 	// Permits is the directory of the files that allow systemd to start units.
@@ -55,8 +55,8 @@ func Find(run, logs string) (Host, error) {
 	return h, ErrNoCgroups
 }
 
-// Prepare creates the cgroup for all services. Only noded calls it: without noded, nobody would end
-// the services, so none may start.
+// Prepare creates the cgroup for all services. Only noded calls it: without noded, services could not be
+// killed when the lease expires, so none may start.
 func (h Host) Prepare() error {
 	if err := os.Mkdir(h.Cgroup, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%w: %w", ErrNoCgroups, err)
@@ -134,7 +134,7 @@ func (h Host) End(ctx context.Context, group string) error {
 	}
 	for _, e := range entries {
 		if e.IsDir() && strings.HasPrefix(e.Name(), group+separator) {
-			errs = append(errs, cell(filepath.Join(h.Cgroup, e.Name())).end(ctx))
+			errs = append(errs, cgroup(filepath.Join(h.Cgroup, e.Name())).end(ctx))
 		}
 	}
 	return errors.Join(errs...)
@@ -143,24 +143,24 @@ func (h Host) End(ctx context.Context, group string) error {
 // separator separates the names of a group and its resource; neither can contain it.
 const separator = ":"
 
-// cell is the cgroup of one resource.
-type cell string
+// cgroup is the cgroup directory of one resource.
+type cgroup string
 
-func (h Host) cell(group, resource string) cell {
-	return cell(filepath.Join(h.Cgroup, group+separator+resource))
+func (h Host) cell(group, resource string) cgroup {
+	return cgroup(filepath.Join(h.Cgroup, group+separator+resource))
 }
 
-// beside is a cgroup for commands that check or stop a resource. They do not count as processes of
-// the resource.
-func (h Host) beside(group, resource string) cell {
+// helperCgroup returns a new cgroup for a command that checks or stops a resource. Its processes are not
+// considered part of the resource.
+func (h Host) helperCgroup(group, resource string) cgroup {
 	return h.cell(group, fmt.Sprintf("%s%s%d.%d", resource, separator, os.Getpid(), besides.Add(1)))
 }
 
 // besides numbers these cgroups, because a cgroup may outlast its command.
 var besides atomic.Uint64
 
-// clear ends what a short command has left next to a resource, and waits for a moment.
-func (c cell) clear() error {
+// clear kills the processes that a short command has left, and waits briefly for them to exit.
+func (c cgroup) clear() error {
 	ctx, cancel := context.WithTimeout(context.Background(), reapLimit)
 	defer cancel()
 	return c.end(ctx)
@@ -168,7 +168,7 @@ func (c cell) clear() error {
 
 // open creates the cgroup, and returns its descriptor to start a process in it. An empty cgroup is
 // created again, because Linux 6.18 kills whatever is started in one that was killed before.
-func (c cell) open() (*os.File, error) {
+func (c cgroup) open() (*os.File, error) {
 	_ = unix.Rmdir(string(c))
 	if err := os.Mkdir(string(c), 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -179,10 +179,10 @@ func (c cell) open() (*os.File, error) {
 	return os.Open(string(c))
 }
 
-func (c cell) populated() bool { return populated(string(c)) }
+func (c cgroup) populated() bool { return populated(string(c)) }
 
 // signal sends a signal to every process.
-func (c cell) signal(s unix.Signal) {
+func (c cgroup) signal(s unix.Signal) {
 	pids, _ := below(string(c))
 	for _, pid := range pids {
 		_ = unix.Kill(pid, s)
@@ -193,7 +193,7 @@ func (c cell) signal(s unix.Signal) {
 const killWait = 5 * time.Millisecond
 
 // end kills all remaining processes, waits until they are gone, and removes the cgroup.
-func (c cell) end(ctx context.Context) error {
+func (c cgroup) end(ctx context.Context) error {
 	if _, err := os.Stat(string(c)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -207,7 +207,7 @@ func (c cell) end(ctx context.Context) error {
 }
 
 // gone waits until killed processes have ended.
-func (c cell) gone(ctx context.Context) error {
+func (c cgroup) gone(ctx context.Context) error {
 	if err := c.empty(ctx); err != nil {
 		return fmt.Errorf("killed processes do not end, because the kernel waits for a disk or a server: %w", err)
 	}
@@ -215,7 +215,7 @@ func (c cell) gone(ctx context.Context) error {
 }
 
 // empty waits until no process is left.
-func (c cell) empty(ctx context.Context) error {
+func (c cgroup) empty(ctx context.Context) error {
 	tick := time.NewTicker(killWait)
 	defer tick.Stop()
 	for c.populated() {
@@ -262,7 +262,7 @@ func names(pids []int) string {
 	return strings.Join(out, ", ")
 }
 
-// populated tells whether a cgroup, or one below it, has a process.
+// populated reports whether a cgroup or one of its descendants has a process.
 func populated(dir string) bool {
 	b, err := os.ReadFile(filepath.Join(dir, "cgroup.events"))
 	return err == nil && strings.Contains(string(b), "populated 1")

@@ -88,7 +88,7 @@ func (a Agent) env(ctx context.Context, action, level string) []string {
 }
 
 // act runs an action of the agent, and returns its exit status with its output.
-func (a Agent) act(ctx context.Context, in cell, action, level string, out *os.File) (int, error) {
+func (a Agent) act(ctx context.Context, in cgroup, action, level string, out *os.File) (int, error) {
 	if _, err := os.Stat(a.path()); err != nil {
 		return -1, fmt.Errorf("the agent %s is not installed on this node: %s is missing, which is usually in the package resource-agents", a.Name, a.path())
 	}
@@ -103,7 +103,7 @@ func (a Agent) act(ctx context.Context, in cell, action, level string, out *os.F
 }
 
 func (a Agent) refusal(action string, status int, out *os.File) error {
-	err := refusal(action+" of "+a.Name, status, out)
+	err := exitError(action+" of "+a.Name, status, out)
 	if means := ocfMeans[status]; means != "" {
 		return fmt.Errorf("%s: %w", means, err)
 	}
@@ -131,7 +131,7 @@ func (a Agent) short(ctx context.Context, action, level string) (status int, sai
 		return -1, nil, err
 	}
 	defer out.Close()
-	beside := a.Host.beside(a.Group, a.Resource)
+	beside := a.Host.helperCgroup(a.Group, a.Resource)
 	status, err = a.act(ctx, beside, action, level, out)
 	err = errors.Join(err, beside.clear())
 	return status, a.refusal(action, status, out), err
@@ -206,12 +206,12 @@ func (a Agent) Validate(ctx context.Context) error {
 		return err
 	}
 	defer out.Close()
-	asks := a.Host.beside(a.Group, a.Resource)
+	asks := a.Host.helperCgroup(a.Group, a.Resource)
 	status, err := a.act(ctx, asks, "meta-data", ocfLightest, out)
 	if err = errors.Join(err, asks.clear()); err != nil {
 		return err
 	}
-	text, err := whole(out)
+	text, err := readOutput(out)
 	if err != nil {
 		return err
 	}

@@ -54,20 +54,20 @@ func TestAgentsSayWhatIsWrong(t *testing.T) {
 	a := agentOf(t, h, "heartbeat:anything", map[string]string{"binfil": "/bin/sleep"})
 	err := a.Validate(ctx)
 	if err == nil || !strings.Contains(err.Error(), "requires the parameter binfile=") || !strings.Contains(err.Error(), "no parameter binfil; it has binfile") {
-		t.Errorf("%v", err)
+		t.Errorf("Validate = %v, want the missing and the unknown parameter", err)
 	}
 	a.Name, a.Parameters = "heartbeat:pgsql", map[string]string{"pgctl": "/no/such/program"}
 	if err := a.Start(ctx); err == nil || !strings.Contains(err.Error(), "not installed on this node: start of heartbeat:pgsql returned 5") {
-		t.Errorf("%v", err)
+		t.Errorf("Start without the program = %v, want exit status 5 explained", err)
 	}
 	a.Name = "heartbeat:none-such"
 	if err := a.Start(ctx); err == nil || !strings.Contains(err.Error(), "is not installed on this node") {
-		t.Errorf("%v", err)
+		t.Errorf("Start of a missing agent = %v, want \"not installed\"", err)
 	}
 }
 
-// TestAgentsAreToldWhatACheckIs: one that recurs has its interval, else agents take it for a probe,
-// and none is more thorough than somebody has asked for.
+// TestAgentsAreToldWhatACheckIs checks that a recurring check passes its interval, since agents otherwise
+// treat it as a probe, and that no check exceeds the requested level.
 func TestAgentsAreToldWhatACheckIs(t *testing.T) {
 	h := newHost(t)
 	ctx, cancel := within()
@@ -101,7 +101,7 @@ func TestAgentsAreToldWhatACheckIs(t *testing.T) {
 	must(t, a.Stop(ctx))
 	a.CheckLevel = "thorough"
 	if err := a.Validate(ctx); err == nil || !strings.Contains(err.Error(), "OCF_CHECK_LEVEL=thorough is not a valid check level") {
-		t.Errorf("%v", err)
+		t.Errorf("Validate = %v, want an invalid check level", err)
 	}
 }
 

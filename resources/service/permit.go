@@ -96,15 +96,15 @@ func (h Host) revokeAll() error {
 
 // unitCell is the cgroup in which systemd runs a unit. systemd adds a _ before names that could be
 // those of the kernel's files.
-func (h Host) unitCell(unit string) cell {
+func (h Host) unitCell(unit string) cgroup {
 	escaped := filepath.Join(h.Slice, "_"+unit)
 	if _, err := os.Stat(escaped); err == nil {
-		return cell(escaped)
+		return cgroup(escaped)
 	}
-	return cell(filepath.Join(h.Slice, unit))
+	return cgroup(filepath.Join(h.Slice, unit))
 }
 
-// sweep ends what is in the slice without a permit: units that systemd was about to start when the
+// sweep kills the processes in the slice that have no permit: units that systemd was about to start when the
 // permits were removed.
 func (h Host) sweep() error {
 	entries, err := os.ReadDir(h.Slice)
@@ -163,7 +163,7 @@ func (h Host) guard(ctx context.Context, unit string) error {
 	path, text := h.dropInOf(unit), fmt.Sprintf(dropIn, h.permitOf(unit))
 	if have, err := os.ReadFile(path); err != nil || string(have) != text {
 		// Stopped first, because without a permit its own stop command could not run.
-		if _, err := h.unpermitted(ctx, unit); err != nil {
+		if _, err := h.stopIfUnpermitted(ctx, unit); err != nil {
 			return err
 		}
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -173,10 +173,10 @@ func (h Host) guard(ctx context.Context, unit string) error {
 			return err
 		}
 	}
-	p, err := h.unpermitted(ctx, unit)
+	p, err := h.stopIfUnpermitted(ctx, unit)
 	if err == nil && p["NeedDaemonReload"] == "yes" {
 		if _, err = h.Systemd.Run(ctx, "systemctl", "daemon-reload"); err == nil {
-			p, err = h.unpermitted(ctx, unit)
+			p, err = h.stopIfUnpermitted(ctx, unit)
 		}
 	}
 	if err == nil && p["LoadState"] == "loaded" && p["Slice"] != sliceName {
@@ -185,8 +185,8 @@ func (h Host) guard(ctx context.Context, unit string) error {
 	return err
 }
 
-// unpermitted stops a unit that runs without a permit. It returns systemd's state of the unit.
-func (h Host) unpermitted(ctx context.Context, unit string) (map[string]string, error) {
+// stopIfUnpermitted stops a unit that runs without a permit. It returns systemd's state of the unit.
+func (h Host) stopIfUnpermitted(ctx context.Context, unit string) (map[string]string, error) {
 	p, err := h.Systemd.show(ctx, unit, "LoadState", "LoadError", "ActiveState", "Slice", "NeedDaemonReload")
 	if err != nil || ended(p["ActiveState"]) {
 		return p, err

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// TestPostgreSQLRunsAsTheManualSays: what docs/groups.md has one type makes a database, and a
-// resource that starts, works and stops. It has a folder of its own here, and a port.
+// TestPostgreSQLRunsAsTheManualSays runs the commands from docs/groups.md, with a private directory and port,
+// and checks that the resource starts, works and stops.
 func TestPostgreSQLRunsAsTheManualSays(t *testing.T) {
 	page, err := os.ReadFile("../../docs/groups.md")
 	must(t, err)
@@ -39,7 +39,7 @@ func TestPostgreSQLRunsAsTheManualSays(t *testing.T) {
 		case !is:
 			line = strings.ReplaceAll(line, "listen_addresses = '*'", "listen_addresses = '127.0.0.1'")
 			if out, err := exec.CommandContext(ctx, "/bin/sh", "-c", line).CombinedOutput(); err != nil {
-				t.Fatalf("%s: %v: %s", line, err, out)
+				t.Fatalf("running %q failed: %v: %s", line, err, out)
 			}
 		case strings.Contains(ours, "--type ocf"):
 			for word := range strings.FieldsSeq(ours) {

@@ -19,7 +19,7 @@ import (
 
 // process is a program that runs to its end in a cell. Processes that it leaves behind stay there.
 type process struct {
-	cell cell
+	cell cgroup
 	argv []string
 	env  []string // added to the environment of this process
 	out  *os.File // stdout and stderr
@@ -65,8 +65,8 @@ func (p process) run(ctx context.Context) (int, error) {
 	return 0, nil
 }
 
-// said is the end of a program's output, in one line.
-func said(f *os.File) string {
+// outputTail returns the end of a program's output, as one line.
+func outputTail(f *os.File) string {
 	const most = 300
 	info, err := f.Stat()
 	if err != nil {
@@ -84,8 +84,8 @@ func said(f *os.File) string {
 	return strings.TrimSpace(strings.Join(lines, "; "))
 }
 
-// whole is the complete output of a short program.
-func whole(f *os.File) (string, error) {
+// readOutput is the complete output of a short program.
+func readOutput(f *os.File) (string, error) {
 	const most = 1 << 20
 	b, err := io.ReadAll(io.NewSectionReader(f, 0, most))
 	return string(b), err
@@ -133,9 +133,9 @@ func (h Host) scratch() (*os.File, error) {
 	return f, os.Remove(f.Name())
 }
 
-// refusal describes an exit status other than 0.
-func refusal(what string, status int, f *os.File) error {
-	if text := said(f); text != "" {
+// exitError describes an exit status other than 0.
+func exitError(what string, status int, f *os.File) error {
+	if text := outputTail(f); text != "" {
 		return fmt.Errorf("%s returned %d: %s", what, status, text)
 	}
 	return fmt.Errorf("%s returned %d without any output", what, status)

@@ -29,7 +29,7 @@ func newHost(t *testing.T) Host {
 		ctx, cancel := within()
 		defer cancel()
 		for _, dir := range []string{h.Cgroup, h.Slice} {
-			must(t, cell(dir).empty(ctx))
+			must(t, cgroup(dir).empty(ctx))
 			must(t, remove(dir))
 		}
 	})
@@ -71,10 +71,10 @@ func TestCommandStartsIsWatchedAndStops(t *testing.T) {
 	must(t, runs(true, true))
 	must(t, runs(true, false))
 	if b, err := os.ReadFile(h.LogPath("shop", "web")); err != nil || string(b) != "begins\n" {
-		t.Errorf("%q, %v", b, err)
+		t.Errorf("log = %q, %v; want the start command's output", b, err)
 	}
 	if names, err := h.Populated(); err != nil || !slices.Equal(names, []string{"shop"}) {
-		t.Errorf("%v, %v", names, err)
+		t.Errorf("Populated() = %v, %v; want [shop]", names, err)
 	}
 	must(t, os.Remove(dir+"/works"))
 	must(t, runs(true, true))
@@ -98,7 +98,7 @@ func TestCommandThatFailsSaysWhy(t *testing.T) {
 	} {
 		err := Command{Host: h, Group: "shop", Resource: "web", StartWith: command}.Start(ctx)
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", command, err)
+			t.Errorf("Start with %q = %v, want an error with %q", command, err, want)
 		}
 	}
 }
@@ -120,7 +120,7 @@ func TestStopThatFailsIsForced(t *testing.T) {
 	}
 }
 
-// TestNothingRunsAfterShut: what is started late, by a clusterd that hung, never runs.
+// TestNothingRunsAfterShut checks that a process that a hung clusterd starts after Shut never runs.
 func TestNothingRunsAfterShut(t *testing.T) {
 	h := newHost(t)
 	ctx, cancel := within()
@@ -161,6 +161,6 @@ func TestNothingStartsWithoutNoded(t *testing.T) {
 	h.Cgroup += "-none"
 	err := Command{Host: h, Group: "shop", Resource: "web", StartWith: "sleep 1000 &"}.Start(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "noded has not created") {
-		t.Errorf("%v", err)
+		t.Errorf("Start without the cgroup = %v, want an error that names noded", err)
 	}
 }

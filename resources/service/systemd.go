@@ -73,5 +73,5 @@ func loaded(unit string, p map[string]string) error {
 	return fmt.Errorf("systemd cannot load %s (%s): %s", unit, p["LoadState"], strings.Trim(why, `"`))
 }
 
-// ended tells whether a unit in this ActiveState has no process of systemd, and will not get one.
+// ended reports whether a unit in this ActiveState is stopped, and not about to start.
 func ended(state string) bool { return state == "inactive" || state == "failed" }

@@ -31,7 +31,7 @@ func (u Unit) state(ctx context.Context) (map[string]string, error) {
 	return u.Host.Systemd.show(ctx, u.Name, "LoadState", "LoadError", "ActiveState", "SubState", "Result", "ExecMainStatus", "InvocationID")
 }
 
-// Start asks systemd to start it, and returns when systemd reports that it runs.
+// Start asks systemd to start the unit, and returns when systemd reports that it is running.
 func (u Unit) Start(ctx context.Context) error {
 	if err := u.Host.guard(ctx, u.Name); err != nil {
 		return err
@@ -47,15 +47,15 @@ func (u Unit) Start(ctx context.Context) error {
 	case err != nil && loaded(u.Name, p) != nil && unseen == nil:
 		return loaded(u.Name, p)
 	case err != nil:
-		return u.said(ctx, err, p)
+		return u.withJournal(ctx, err, p)
 	case unseen == nil && ended(p["ActiveState"]):
-		return u.said(ctx, errors.New("it ended immediately after its start"), p)
+		return u.withJournal(ctx, errors.New("it ended immediately after its start"), p)
 	}
 	return unseen
 }
 
-// said adds the last output of the unit to an error, if the journal has it.
-func (u Unit) said(ctx context.Context, err error, p map[string]string) error {
+// withJournal adds the unit's last output from the journal to an error.
+func (u Unit) withJournal(ctx context.Context, err error, p map[string]string) error {
 	if id := p["InvocationID"]; id != "" {
 		const lines = "2"
 		text, _ := u.Host.Systemd.Run(ctx, "journalctl", "--quiet", "--no-pager", "--output=cat", "--lines="+lines, "_SYSTEMD_INVOCATION_ID="+id)
@@ -66,7 +66,7 @@ func (u Unit) said(ctx context.Context, err error, p map[string]string) error {
 	return err
 }
 
-// Stop asks systemd to stop it, and ends the remaining processes.
+// Stop asks systemd to stop the unit, and kills the remaining processes.
 func (u Unit) Stop(ctx context.Context) error {
 	// Twice, because the node may be shutting down, or being drained for that: the first command,
 	// which also stops what depends on the unit, would wait until that is done.
@@ -83,13 +83,13 @@ func (u Unit) Stop(ctx context.Context) error {
 	return u.Host.revoke(ctx, u.Name)
 }
 
-// Force ends all its processes without the help of systemd.
+// Force kills all of the unit's processes without the help of systemd.
 func (u Unit) Force(ctx context.Context) error { return u.Host.revoke(ctx, u.Name) }
 
-// Check returns systemd's state of it. A thorough check also runs the check command.
+// Check reports whether systemd considers the unit active. A thorough check also runs the check command.
 func (u Unit) Check(ctx context.Context, quick bool) (bool, error) {
 	if _, err := os.Stat(u.Host.permitOf(u.Name)); errors.Is(err, os.ErrNotExist) {
-		return false, nil // other states are not the group's
+		return false, nil // without a permit, the unit is not running for the group
 	}
 	p, err := u.state(ctx)
 	if err != nil {
@@ -100,7 +100,7 @@ func (u Unit) Check(ctx context.Context, quick bool) (bool, error) {
 	case "inactive":
 		return false, nil
 	case "failed":
-		return true, u.said(ctx, fmt.Errorf("it failed (%s, status %s)", p["Result"], p["ExecMainStatus"]), p)
+		return true, u.withJournal(ctx, fmt.Errorf("it failed (%s, status %s)", p["Result"], p["ExecMainStatus"]), p)
 	default:
 		return true, fmt.Errorf("its start or stop was interrupted: it is %s (%s)", p["ActiveState"], p["SubState"])
 	}

@@ -13,14 +13,13 @@ import (
 	"time"
 )
 
-// systemd is a twin of systemd's: it has units whose program is a sleep, reads the drop-ins of the
-// cluster's when it is told to, and keeps to them.
+// systemd is a fake systemd. Its units run sleep, and it reads and obeys the cluster's drop-ins on a reload.
 type systemd struct {
 	h Host
 
 	mu    sync.Mutex
 	units map[string]map[string]string // their properties
-	// hangs is closed when it goes on.
+	// hangs, if set, blocks the fake until it is closed.
 	hangs chan struct{}
 }
 
@@ -110,7 +109,7 @@ func (s *systemd) dropIn(name string) string {
 	return string(b)
 }
 
-// start is what systemd does whoever wants it to; s.mu is held.
+// start starts a unit as systemd does for any requester. The caller holds s.mu.
 func (s *systemd) start(p map[string]string, name string) error {
 	if loaded(name, p) != nil {
 		return fmt.Errorf("Unit %s not found.", name) //nolint:revive,staticcheck // as systemd says it
@@ -134,11 +133,11 @@ func (s *systemd) spawn(name string) error {
 	defer errors.Join(os.Remove(out.Name()), out.Close())
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	_, err = process{cell: cell(filepath.Join(s.h.Slice, name)), argv: shell("sleep 1000 &"), out: out}.run(ctx)
+	_, err = process{cell: cgroup(filepath.Join(s.h.Slice, name)), argv: shell("sleep 1000 &"), out: out}.run(ctx)
 	return err
 }
 
-// byHand is what an administrator types, a timer does, or Restart= in a unit.
+// byHand simulates a request from an administrator, a timer, or Restart= in a unit.
 func (s *systemd) byHand(verb, unit string) error {
 	_, err := s.run(context.Background(), "systemctl", verb, unit)
 	return err
@@ -174,7 +173,7 @@ func TestUnitStartsByAPermitAlone(t *testing.T) {
 		}
 	}
 	if names, err := h.Populated(); err != nil || !slices.Equal(names, []string{"shop"}) {
-		t.Errorf("%v, %v", names, err)
+		t.Errorf("Populated() = %v, %v; want [shop]", names, err)
 	}
 	must(t, u.Stop(ctx))
 	refused("after the group has stopped")
@@ -186,11 +185,12 @@ func TestUnitStartsByAPermitAlone(t *testing.T) {
 	must(t, s.byHand("start", u.Name)) // it is nobody's
 	must(t, s.byHand("stop", u.Name))
 	if left, err := os.ReadDir(h.Systemd.Units); err != nil || len(left) != 0 {
-		t.Errorf("%v, %v", left, err)
+		t.Errorf("the units directory has %v, %v; want no drop-ins", left, err)
 	}
 }
 
-// TestUnitEndsWithTheLease: whatever starts it afterwards is refused, a clusterd that comes late too.
+// TestUnitEndsWithTheLease checks that a unit is killed with the lease, and that all later starts are
+// rejected, including one by a late clusterd.
 func TestUnitEndsWithTheLease(t *testing.T) {
 	h := newHost(t)
 	s := newSystemd(&h, t)
@@ -220,7 +220,8 @@ func TestUnitEndsWithTheLease(t *testing.T) {
 	must(t, u.Stop(ctx))
 }
 
-// TestSystemdHangs: a unit ends all the same, and what systemd was about to start does too.
+// TestSystemdHangs checks that a unit is killed even if systemd hangs, as is a unit that systemd was about to
+// start.
 func TestSystemdHangs(t *testing.T) {
 	h := newHost(t)
 	s := newSystemd(&h, t)
@@ -266,12 +267,12 @@ func TestUnitsThatGroupsCannotHave(t *testing.T) {
 		}
 		s.install("x.service", all...)
 		if err := (Unit{Host: h, Name: "x.service"}).Validate(ctx); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: %v", properties, err)
+			t.Errorf("Validate with %s = %v, want %q", properties, err, want)
 		}
 	}
 	for _, err := range []error{(Unit{Host: h, Name: "z.service"}).Validate(ctx), (Unit{Host: h, Name: "z.service"}).Start(ctx)} {
 		if err == nil || !strings.Contains(err.Error(), "there is no unit z.service: install the package that contains it") {
-			t.Errorf("%v", err)
+			t.Errorf("error for a missing unit = %v, want advice to install its package", err)
 		}
 	}
 	s.install("other.service")
@@ -280,7 +281,7 @@ func TestUnitsThatGroupsCannotHave(t *testing.T) {
 		return strings.Replace(out, "Slice="+sliceName, "Slice=mine.slice", 1), err // by a drop-in that comes later
 	}
 	if err := (Unit{Host: h, Name: "other.service"}).Start(ctx); err == nil || !strings.Contains(err.Error(), "would run in mine.slice") {
-		t.Errorf("%v", err)
+		t.Errorf("Start in another slice = %v, want an error that names the slice", err)
 	}
 	h.Systemd = localSystemd()
 	if _, err := os.Stat("/run/systemd/system"); err != nil {

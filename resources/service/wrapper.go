@@ -23,7 +23,7 @@ var (
 	wrapperParts    = []string{"Wants", "Requires", "ConsistsOf", "PropagatesReloadTo", "PropagatesStopTo"}
 )
 
-// wrapped tells whether a unit is a wrapper, and of which services.
+// wrapped reports whether a unit is a wrapper, and which services it wraps.
 func wrapped(unit string, p map[string]string) (is bool, parts []string) {
 	if p["RemainAfterExit"] != "yes" {
 		return false, nil

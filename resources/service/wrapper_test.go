@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// TestUnitsThatOnlyStandForOthersAreRefused, with the one to take. The properties are those that
-// systemd tells of Debian's units.
-func TestUnitsThatOnlyStandForOthersAreRefused(t *testing.T) {
+// TestWrapperUnitsAreRefused checks that a wrapper is rejected with the unit to use instead. The properties
+// are those that systemd reports for Debian's units.
+func TestWrapperUnitsAreRefused(t *testing.T) {
 	const idle = "ExecStart={ path=/bin/true ; argv[]=/bin/true ; ignore_errors=no ; start_time=[n/a] }"
 	remains := []string{"Type=oneshot", "RemainAfterExit=yes"}
 	unit := func(more ...string) []string { return append(append([]string{}, remains...), more...) }
@@ -51,6 +51,6 @@ func TestEveryProgramOfAUnitIsLookedAt(t *testing.T) {
 	defer cancel()
 	s.install("x.service", "Type=oneshot", "RemainAfterExit=yes", "ExecStart={ path=/usr/bin/docker ; argv[]=docker start db ; }\nExecStart={ path=/usr/bin/touch ; argv[]=touch /run/x ; }")
 	if err := (Unit{Host: h, Name: "x.service"}).Validate(ctx); err == nil || !strings.Contains(err.Error(), "with /usr/bin/docker") {
-		t.Errorf("%v", err)
+		t.Errorf("Validate = %v, want an error that names docker", err)
 	}
 }

@@ -13,9 +13,9 @@ import (
 // maxLinks limits the links in a path, as the kernel does (path_resolution(7)).
 const maxLinks = 40
 
-// straight refuses a path with a link that somebody other than root has created: whoever can write
-// to a share above this one could have any directory of the server exported.
-func straight(path string) error {
+// checkLinks rejects a path with a link that a user other than root created. Otherwise any user who can write
+// to a parent share could get any directory of the server exported.
+func checkLinks(path string) error {
 	rest, at := strings.Split(strings.Trim(filepath.Clean(path), "/"), "/"), "/"
 	for links := 0; len(rest) > 0; {
 		next := filepath.Join(at, rest[0])

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestShareDoesNotFollowOthersLinks: root's own lead where they did.
+// TestShareDoesNotFollowOthersLinks checks that only links created by root are followed.
 func TestShareDoesNotFollowOthersLinks(t *testing.T) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
@@ -18,8 +18,8 @@ func TestShareDoesNotFollowOthersLinks(t *testing.T) {
 		"a": true, "a/new/one": true, "roots": true, "roots/new": true, "a/../a": true,
 		"a/theirs": false, "a/theirs/ssh": false, "roots/theirs": false, "loop": false,
 	} {
-		if err := straight(dir + "/" + path); (err == nil) != ok {
-			t.Errorf("%s: %v", path, err)
+		if err := checkLinks(dir + "/" + path); (err == nil) != ok {
+			t.Errorf("checking the links in %s = %v, want accepted = %v", path, err, ok)
 		}
 	}
 }

@@ -1,14 +1,14 @@
-// Package share exports directories of groups over NFS, with the kernel's server and exportfs(8) of
+// Package share exports directories of groups over NFS, with the kernel's server and exportfs(8) from
 // Debian's nfs-kernel-server.
 //
-// It keeps no state: exports outlive clusterd, and are found again in the server's list by their
-// file system ID, which begins with a mark. The ID depends only on the path, so that the file
-// handles of clients are valid on every node. clusterd calls it, and noded, which removes the
-// exports after a lost lease (Server.EndAll).
+// It keeps no state: exports outlive clusterd, and are found again in the server's list by their file system
+// ID, which has a fixed prefix. The ID depends only on the path, so that clients' file handles are valid on
+// every node. clusterd calls it, and so does noded, which removes the exports after a lost lease
+// (Server.EndAll).
 //
-// Traps: a restart of the NFS server removes all exports that are not in /etc/exports, so also
-// these; the checks notice that. Files that clients have open or locked keep a file system busy
-// after its export was removed: package filesystem makes the server release them.
+// Caveats: a restart of the NFS server removes all exports that are not in /etc/exports, including these; the
+// checks detect that. Files that clients have open or locked keep a file system busy after its export was
+// removed; package filesystem makes the server release them.
 package share
 
 import (
@@ -62,10 +62,10 @@ func (s Share) fsid() string {
 
 // Start exports the directory, and creates it if it does not exist.
 func (s Share) Start(ctx context.Context) error {
-	if err := s.Server.runs(); err != nil {
+	if err := s.Server.checkRunning(); err != nil {
 		return err
 	}
-	if err := straight(s.Path); err != nil {
+	if err := checkLinks(s.Path); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(s.Path, 0o755); err != nil {
@@ -86,10 +86,10 @@ func (s Share) Start(ctx context.Context) error {
 // Stop removes the export.
 func (s Share) Stop(ctx context.Context) error { return s.Server.end(ctx, s.fsid()) }
 
-// Force does the same: there is no stronger way.
+// Force is the same as Stop.
 func (s Share) Force(ctx context.Context) error { return s.Stop(ctx) }
 
-// Check tells whether it is exported; an error means that the server does not serve it. A quick
+// Check reports whether the directory is exported; an error means that the server does not serve it. A quick
 // check sends no request to the server.
 func (s Share) Check(ctx context.Context, quick bool) (bool, error) {
 	have, err := s.Server.exports(ctx, s.fsid())
@@ -101,10 +101,10 @@ func (s Share) Check(ctx context.Context, quick bool) (bool, error) {
 	case len(have) < len(s.Clients):
 		return true, fmt.Errorf("it is exported to only %d of %d clients", len(have), len(s.Clients))
 	}
-	if err := s.Server.runs(); err != nil || quick {
+	if err := s.Server.checkRunning(); err != nil || quick {
 		return true, err
 	}
-	return true, s.Server.answers(ctx)
+	return true, s.Server.ping(ctx)
 }
 
 // EndAll removes all exports of the cluster.
@@ -170,8 +170,8 @@ func (s Server) exportfs(ctx context.Context, args ...string) (string, error) {
 	return string(out), nil
 }
 
-// runs returns why the server does not run.
-func (s Server) runs() error {
+// checkRunning returns why the server does not run.
+func (s Server) checkRunning() error {
 	b, err := os.ReadFile(filepath.Join(s.Control, "threads"))
 	if n := string(bytes.TrimSpace(b)); err != nil || n == "0" {
 		return errors.New("the NFS server is not running on this node: see `systemctl status nfs-server` (package nfs-kernel-server)")
@@ -182,10 +182,10 @@ func (s Server) runs() error {
 // answerLimit is how long the server may take to answer an empty request.
 const answerLimit = 10 * time.Second
 
-// answers calls the server's null procedure (RFC 5531 section 8, RFC 8881 section 17.1). The server
-// does not answer if all its threads wait, for example for a disk. A server that refuses
-// connections here is configured to listen elsewhere.
-func (s Server) answers(ctx context.Context) error {
+// ping calls the server's null procedure (RFC 5531 section 8, RFC 8881 section 17.1). The server does not
+// respond if all its threads are blocked, for example on a disk. A refused connection means that the server
+// is configured to listen elsewhere.
+func (s Server) ping(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", s.Address)

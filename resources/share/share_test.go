@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// program stands in for exportfs(8): its list is the file beside it, in the form that the real one
-// prints. "bad" is no client to it.
+// program is a fake exportfs(8). It keeps its list in a file next to it, in the real output format, and
+// rejects the client "bad".
 const program = `#!/bin/sh
 list=$(dirname "$0")/list; touch "$list"
 entry() { # [ADDRESS]/LENGTH:PATH or CLIENT:PATH

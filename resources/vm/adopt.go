@@ -11,12 +11,12 @@ import (
 	"quorate/resources/vm/appliance"
 )
 
-// Adopt returns the settings of a machine that another program has described, and what cannot be
-// taken over. Its cards have the names of their former networks, and no MAC address if they had none.
+// Adopt converts another program's description of a VM to settings, and lists what cannot be imported. NICs
+// keep the names of their former networks, and have no MAC address if they had none.
 //
-// The machine boots as it is: it gets virtio devices only where it had them, because its system may
-// lack their drivers. Otherwise its disks are on SATA, as far as there are places, and its cards
-// are E1000E, for which Windows and Linux have drivers.
+// The VM must boot unchanged, so it gets virtio devices only where it had them: the guest may lack the
+// drivers. Otherwise disks are on SATA, as far as there are free ports, and NICs are E1000E, for which
+// Windows and Linux have drivers.
 func Adopt(m appliance.Machine) (Settings, []string) {
 	left := m.Left
 	s := Settings{

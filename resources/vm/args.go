@@ -21,26 +21,26 @@ type invocation struct {
 	accel    Accel
 	taps     []*os.File           // one for each network
 	layers   [][]layer            // the base images of each disk
-	files    judged               // named in the settings
-	firmware firmware.Description // of a machine with UEFI
-	tpm      *os.File             // the socket of its TPM; nil: it has none
+	files    allowedFiles         // named in the settings
+	firmware firmware.Description // set for a VM with UEFI
+	tpm      *os.File             // the TPM's socket; nil without a TPM
 	incoming bool
 	vhost    string // the kernel's vhost-net; empty: the usual device
 }
 
-// fromInside is the machine's folder as QEMU finds it: through its first descriptor, so that QEMU
-// needs no permission for the folders above.
+// fromInside is the path by which QEMU reaches the VM's run directory: through its first inherited
+// descriptor, so that QEMU needs no permission for the parent directories.
 const fromInside = paths("/proc/self/fd/3")
 
 // escape doubles commas, which separate QEMU's options.
 func escape(s string) string { return strings.ReplaceAll(s, ",", ",,") }
 
-// args returns the command line without the binary, and the files for it. A machine always starts paused.
-func (v invocation) args() ([]string, *handed) {
-	s, p, files := v.settings, fromInside, &handed{files: v.files}
+// args returns the command line without the binary, and the files to pass to QEMU. A VM always starts paused.
+func (v invocation) args() ([]string, *passedFiles) {
+	s, p, files := v.settings, fromInside, &passedFiles{files: v.files}
 	files.add(func() (*os.File, error) { return hostfile.Open(string(v.paths), unix.O_PATH|unix.O_DIRECTORY) })
-	// The note puts the machine's folder into the command line. By it, an earlier version of noded
-	// recognises the machines that it must end.
+	// The note puts the VM's run directory into the command line, where an earlier version of noded looks for
+	// it to find the VMs that it must kill.
 	log, a := files.set(v.paths.consoleLog(), v.paths.consoleLog(), unix.O_WRONLY|unix.O_APPEND|unix.O_CREAT)
 	machine, flash := v.firmwareArgs(files)
 	a = append(append(a, flash...),
@@ -86,7 +86,7 @@ func (v invocation) args() ([]string, *handed) {
 }
 
 // boot is QEMU's path of a file that it boots.
-func (v invocation) boot(files *handed, path string) string {
+func (v invocation) boot(files *passedFiles, path string) string {
 	path = resolve(v.folder, path)
 	return fmt.Sprintf("/proc/self/fd/%d", files.add(func() (*os.File, error) { return hostfile.InMemory(files.files.at(path)) }))
 }
@@ -101,10 +101,10 @@ const granularity = 64 << 10
 // diskFlags are the flags with which QEMU opens a disk: it refuses a descriptor with others.
 const diskFlags = unix.O_RDWR | unix.O_DIRECT
 
-// diskArgs are the options for the disks. Disks bypass the host's cache, and are
-// locked against a second writer. At an I/O error the machine is paused, so that the guest does not
-// see the error. Space that the guest trims is removed from the image.
-func (v invocation) diskArgs(files *handed) []string {
+// diskArgs returns the options for the disks. Disks bypass the host's cache, and are locked against a second
+// writer. An I/O error pauses the VM, so that the guest does not see the error. Space that the guest trims is
+// removed from the image.
+func (v invocation) diskArgs(files *passedFiles) []string {
 	var a []string
 	for i, d := range v.settings.Disks {
 		id, base := fmt.Sprintf("disk%d", v.settings.number(i)), ""
@@ -132,7 +132,7 @@ func (v invocation) diskArgs(files *handed) []string {
 
 // layerArgs are the options for the base images of a disk, the last one first, and the option with
 // which the disk names the nearest one.
-func layerArgs(files *handed, disk string, all []layer) (a []string, base string) {
+func layerArgs(files *passedFiles, disk string, all []layer) (a []string, base string) {
 	for i, l := range slices.Backward(all) {
 		id := fmt.Sprintf("%s-b%d", disk, i+1)
 		path, set := files.set(id, l.path, unix.O_RDONLY|unix.O_DIRECT)
@@ -151,8 +151,8 @@ func (v invocation) accelOption() string {
 	return "tcg,thread=multi"
 }
 
-// clock is the option for the hardware clock. Local time is that of the node on which the machine
-// starts; it moves with the clock.
+// clock returns the option for the hardware clock. Local time is that of the node on which the VM starts, and
+// the clock migrates with the VM.
 func (v invocation) clock() string {
 	if v.settings.Clock == LocalClock {
 		return "base=localtime"

@@ -12,10 +12,10 @@ import (
 // DiskNumber is the number in the names of the block nodes of the disk with that index.
 func (s Settings) DiskNumber(disk int) int { return s.number(disk) }
 
-// OpenDisk opens a disk of a machine that is off, and its base images, for reading: the lowest
-// first. It opens only what a start would open, and hangs if the volume does.
+// OpenDisk opens a disk of a stopped VM and its base images for reading, lowest first. It opens only files
+// that a start would open, and hangs if the volume does.
 func (h *Host) OpenDisk(folder string, d Disk) (files []*os.File, formats []string, err error) {
-	named, err := h.judge(folder, d.Path)
+	named, err := h.checkAccess(folder, d.Path)
 	if err != nil {
 		return nil, nil, err
 	}

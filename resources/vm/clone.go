@@ -19,27 +19,27 @@ import (
 	"quorate/resources/vm/swtpm"
 )
 
-// Clone describes a machine that is made of another one.
+// Clone describes a VM that is copied from another VM.
 type Clone struct {
-	// From is the folder of a machine that is off, To the one that the clone gets.
+	// From is the directory of the stopped source VM, and To that of the clone.
 	From, To string
-	// Seed writes the medium for the clone's first boot, instead of that of the other machine, whose
-	// path is old, or empty if there is none. nil: the clone gets none.
+	// Seed writes the clone's cloud-init ISO image. old is the path of the source's image, or empty if it has
+	// none. If Seed is nil, no image is written.
 	Seed func(path, old string, s Settings) error
 	// Copied is called with the progress, in bytes.
 	Copied func(done, total int64)
-	// Flatten writes the disks of a machine with checkpoints to the clone's folder, as single files.
+	// Flatten writes each disk of a VM with checkpoints to the clone's directory as a single file.
 	Flatten func(ctx context.Context, folder string, copied func(done, total int64)) error
-	// Frozen tells that Flatten writes the disks and the TPM of a checkpoint, so that the other machine may run.
+	// Frozen means that Flatten writes the disks and the TPM of a checkpoint, so that the source VM may keep
+	// running.
 	Frozen bool
 }
 
-// Seeded tells whether the machine has a medium for its first boot that Create has made.
+// Seeded reports whether the VM has a cloud-init ISO image that Create generated.
 func (s Settings) Seeded() bool { return s.ISO == seedFile || s.Drivers == seedFile }
 
-// Make copies the machine's disks, settings, firmware variables and TPM. The clone has a UUID and
-// addresses of its own. It appears complete or not at all, as with Create. As long as it is made, the
-// other machine cannot start.
+// Make copies the VM's disks, settings, firmware variables and TPM. The clone gets its own UUID and MAC
+// addresses, and appears atomically, as with Create. The source VM cannot start meanwhile.
 func (c Clone) Make(ctx context.Context) (Settings, error) {
 	old, text, err := c.settings()
 	if err != nil {
@@ -57,7 +57,7 @@ func (c Clone) Make(ctx context.Context) (Settings, error) {
 		return Settings{}, fmt.Errorf("%w: %s; choose another name", ErrExists, c.To)
 	}
 	if !c.Frozen {
-		unlock, err := keepOff(c.From, old)
+		unlock, err := preventStart(c.From, old)
 		if err != nil {
 			return Settings{}, err
 		}
@@ -65,7 +65,7 @@ func (c Clone) Make(ctx context.Context) (Settings, error) {
 	}
 	volumeRoot := filepath.Dir(c.To)
 	sweep(volumeRoot)
-	tmp, end, err := begin(volumeRoot, s.Name)
+	tmp, end, err := beginCreate(volumeRoot, s.Name)
 	if err != nil {
 		return Settings{}, err
 	}
@@ -83,7 +83,7 @@ func (c Clone) Make(ctx context.Context) (Settings, error) {
 	return s, syncPath(volumeRoot)
 }
 
-// settings are those of the other machine, and the text of the clone's, with what its author wrote.
+// settings returns the source's settings, and the text of the clone's settings with the comments preserved.
 func (c Clone) settings() (old Settings, text []byte, err error) {
 	if old, err = Load(c.From); err != nil {
 		return old, nil, err
@@ -112,9 +112,9 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 	return old, text, err
 }
 
-// fill copies everything to the clone's folder, durably.
+// fill copies everything to the clone's directory, durably.
 func (c Clone) fill(ctx context.Context, home *Home, old, s Settings, text []byte) error {
-	if err := home.room(); err != nil {
+	if err := home.checkFreeSpace(); err != nil {
 		return err
 	}
 	skip, err := Place{Settings: old, Folder: c.From}.notCloned()
@@ -145,7 +145,7 @@ func (c Clone) fill(ctx context.Context, home *Home, old, s Settings, text []byt
 			c.Copied(done, total)
 		}
 	}
-	if err := home.walk(skip, func(path, rel string, d fs.DirEntry) error { return home.take(ctx, path, rel, d, false) }); err != nil {
+	if err := home.walk(skip, func(path, rel string, d fs.DirEntry) error { return home.copyEntry(ctx, path, rel, d, false) }); err != nil {
 		return err
 	}
 	if c.Flatten != nil {
@@ -171,8 +171,8 @@ func (c Clone) fill(ctx context.Context, home *Home, old, s Settings, text []byt
 	return syncTree(home.to)
 }
 
-// notCloned are the entries of a machine's folder that a clone does not get: what does not belong to
-// the machine, its settings, its medium for the first boot, and saved states.
+// notCloned returns the entries of a VM's directory that are not copied to a clone: foreign files, the
+// settings, the cloud-init image, and saved states.
 func (p Place) notCloned() (map[string]bool, error) {
 	foreign, err := p.Foreign()
 	if err != nil {
@@ -195,7 +195,7 @@ func (p Place) notCloned() (map[string]bool, error) {
 	return skip, err
 }
 
-// walk visits everything in the old folder, except these entries at its top.
+// walk visits everything in the old directory, except the top-level entries in skip.
 func (h *Home) walk(skip map[string]bool, visit func(path, rel string, d fs.DirEntry) error) error {
 	return filepath.WalkDir(h.from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -222,8 +222,9 @@ const (
 	lockWrite   = 1 // BLK_PERM_WRITE
 )
 
-// keepOff keeps a machine from starting on any node, until unlock. The error is ErrLocked if it runs.
-func keepOff(folder string, s Settings) (unlock func(), err error) {
+// preventStart keeps a VM from starting on any node until unlock is called. It returns ErrLocked if the VM is
+// running.
+func preventStart(folder string, s Settings) (unlock func(), err error) {
 	if s.Overlays, err = OverlaysIn(folder); err != nil {
 		return nil, err
 	}

@@ -16,17 +16,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrExists means that there already is a machine, or something else, of that name on the volume.
+// ErrExists means that the volume already has a VM or another entry with that name.
 var ErrExists = errors.New("the name is already in use")
 
-// ErrSpec means that a machine cannot be created as described by a spec.
+// ErrSpec means that a VM cannot be created as specified.
 var ErrSpec = errors.New("the machine cannot be created like this")
 
-// Spec describes a machine to create.
+// Spec describes a VM to create.
 type Spec struct {
-	// Name is the name of the machine and its folder.
+	// Name is the name of the VM and its directory.
 	Name string
-	// MemoryMiB and CPUs are the machine's memory, in MiB, and processors.
+	// MemoryMiB is the VM's memory in MiB, and CPUs its number of vCPUs.
 	MemoryMiB int64
 	CPUs      int
 	// CPUModel and MachineType may be empty for the defaults.
@@ -38,23 +38,23 @@ type Spec struct {
 	Image string
 	// Opened is the image if it is already open; Image is then its name.
 	Opened *os.File
-	// ISO is a medium to install from; it is not copied.
+	// ISO is an ISO image to install from; it is not copied.
 	ISO string
-	// Networks are the networks of the machine's cards.
+	// Networks are the networks of the VM's NICs.
 	Networks []string
 	// Hardware is the rest of the machine's hardware.
 	Hardware Hardware
-	// Seed writes a medium for the first boot of the machine with these settings. It goes into the
-	// first CD drive that ISO and Hardware.Drivers leave empty. nil: there is none.
+	// Seed writes a cloud-init ISO image for the VM with these settings. The image goes into the first CD
+	// drive that ISO and Hardware.Drivers leave empty. It may be nil.
 	Seed func(path string, s Settings) error
 	// Copied is called with the progress of copying the image, in bytes. It may be nil.
 	Copied func(done, total int64)
 }
 
-// seedFile is the medium for the first boot, in the machine's folder.
+// seedFile is the name of the cloud-init ISO image in the VM's directory.
 const seedFile = "cloud-init.iso"
 
-// seeded adds the medium for the first boot to the settings.
+// seeded adds the cloud-init ISO image to the settings.
 func (s Spec) seeded(out Settings) Settings {
 	switch {
 	case s.Seed == nil:
@@ -82,10 +82,10 @@ func (s Spec) settings() Settings {
 	for _, n := range s.Networks {
 		out.Networks = append(out.Networks, Network{Name: n, MAC: newMAC()})
 	}
-	return s.seeded(s.Hardware.fit(out))
+	return s.seeded(s.Hardware.applyTo(out))
 }
 
-// draft is a machine that is about to be created.
+// draft is a VM that is about to be created.
 type draft struct {
 	Settings
 	// variables is the file with the variables of its firmware; empty: it has none.
@@ -108,13 +108,13 @@ func (s Settings) drafted(copied func(done, total int64)) (draft, error) {
 	return draft{s, variables, make([]*qemuimg.Source, len(s.Disks)), copied, nil}, nil
 }
 
-// CheckNew returns an ErrSpec if no machine can be created on this node with these settings.
+// CheckNew returns ErrSpec if a VM with these settings cannot be created on this node.
 func (s Settings) CheckNew() error {
 	_, err := s.withMACs().drafted(nil)
 	return err
 }
 
-// withMACs generates the MAC addresses of the cards that have none.
+// withMACs generates MAC addresses for the NICs that have none.
 func (s Settings) withMACs() Settings {
 	s.Networks = slices.Clone(s.Networks)
 	for i, n := range s.Networks {
@@ -123,9 +123,9 @@ func (s Settings) withMACs() Settings {
 	return s
 }
 
-// Create makes the folder <volumeRoot>/<Name> with the settings file and a disk, blank or copied
-// from an image. It appears complete or not at all: it is written as .<Name>.new-*, which may be
-// left by a crash; the next Create on that volume removes it.
+// Create makes the directory <volumeRoot>/<Name> with the settings file and a disk, blank or copied from an
+// image. The directory appears atomically: it is first written as .<Name>.new-*. If a crash leaves that
+// behind, the next Create on the volume removes it.
 func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error) {
 	s := spec.settings()
 	if spec.Image != "" && spec.DiskSize == 0 {
@@ -144,7 +144,7 @@ func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error)
 			return Settings{}, fmt.Errorf("the installation medium: %w", err)
 		}
 	}
-	if err := unused(volumeRoot, s.Name); err != nil {
+	if err := checkNameUnused(volumeRoot, s.Name); err != nil {
 		return Settings{}, err
 	}
 	if spec.Image != "" {
@@ -158,15 +158,15 @@ func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error)
 	return d.make(ctx, volumeRoot)
 }
 
-// Import is Create for a machine that comes from elsewhere: with these settings, and with an image
-// for each disk. A disk whose image has no File is empty, and its Size is that of the settings.
+// Import is like Create for an imported VM, with the given settings and one image per disk. A disk whose
+// image has no File is empty, and has the Size in the settings.
 func Import(ctx context.Context, volumeRoot string, s Settings, images []Image, copied func(done, total int64)) (Settings, error) {
 	s.Disks = slices.Clone(s.Disks)
 	d, err := s.withMACs().drafted(copied)
 	if err != nil {
 		return Settings{}, err
 	}
-	if err := unused(volumeRoot, s.Name); err != nil {
+	if err := checkNameUnused(volumeRoot, s.Name); err != nil {
 		return Settings{}, err
 	}
 	for i, img := range images {
@@ -183,8 +183,8 @@ func Import(ctx context.Context, volumeRoot string, s Settings, images []Image, 
 	return d.make(ctx, volumeRoot)
 }
 
-// unused returns an ErrExists if a volume has something with a machine's name.
-func unused(volumeRoot, name string) error {
+// checkNameUnused returns ErrExists if the volume has an entry with the VM's name.
+func checkNameUnused(volumeRoot, name string) error {
 	folder := filepath.Join(volumeRoot, name)
 	if _, err := os.Lstat(folder); err == nil {
 		return fmt.Errorf("%w: %s; choose another name", ErrExists, folder)
@@ -197,7 +197,7 @@ func unused(volumeRoot, name string) error {
 // make creates the machine's folder.
 func (d draft) make(ctx context.Context, volumeRoot string) (Settings, error) {
 	sweep(volumeRoot)
-	tmp, end, err := begin(volumeRoot, d.Name)
+	tmp, end, err := beginCreate(volumeRoot, d.Name)
 	if err != nil {
 		return Settings{}, err
 	}
@@ -212,7 +212,7 @@ func (d draft) make(ctx context.Context, volumeRoot string) (Settings, error) {
 	if err := publish(tmp, folder); err != nil {
 		return Settings{}, errors.Join(err, removeIncomplete(tmp))
 	}
-	// Not earlier: a folder without its lock is never cleaned up.
+	// Remove the lock last: a directory without it is never cleaned up.
 	if err := os.Remove(filepath.Join(folder, makingLock)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Settings{}, fmt.Errorf("vm: %s was created: %w", d.Name, err)
 	}
@@ -254,7 +254,7 @@ func (d draft) fill(ctx context.Context, dir string) error {
 	return errors.Join(syncPath(path), syncPath(dir))
 }
 
-// publish gives a complete folder its name, unless the name is in use by now.
+// publish renames a complete directory to its final name, unless that name is in use.
 func publish(tmp, folder string) error {
 	err := unix.Renameat2(unix.AT_FDCWD, tmp, unix.AT_FDCWD, folder, unix.RENAME_NOREPLACE)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) {
@@ -273,7 +273,7 @@ func publish(tmp, folder string) error {
 	return nil
 }
 
-// syncPath makes a file, or the entries of a folder, durable.
+// syncPath makes a file, or the entries of a directory, durable.
 func syncPath(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

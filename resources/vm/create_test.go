@@ -205,11 +205,11 @@ func TestInstalledMachineStartsWithoutItsMedium(t *testing.T) {
 // TestWhatACrashLeftIsRemoved when the next machine is made, and not what somebody still makes.
 func TestWhatACrashLeftIsRemoved(t *testing.T) {
 	root := t.TempDir()
-	left, end, err := begin(root, "left")
+	left, end, err := beginCreate(root, "left")
 	if err != nil {
 		t.Fatal(err)
 	}
-	made, endOther, err := begin(root, "made")
+	made, endOther, err := beginCreate(root, "made")
 	if err != nil {
 		t.Fatal(err)
 	}

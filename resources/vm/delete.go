@@ -12,14 +12,14 @@ import (
 	"quorate/internal/durable"
 )
 
-// deletedFolder matches the name that a deleted machine's folder has until all its files are removed.
+// deletedFolder matches the name that a deleted VM's directory has until all its files are removed.
 var deletedFolder = regexp.MustCompile(`^\..+\.deleted-[a-z2-7]{8}$`)
 
-// ownFile matches the files besides those in the settings that Quorate makes in a machine's folder.
+// ownFile matches the files that Quorate creates in a VM's directory, other than those named in the settings.
 var ownFile = regexp.MustCompile(`^(saved-[0-9]+\.state|firmware\.fd|tpm|cloud-init\.iso|\.storage-move|\.making.*)$`)
 
-// Foreign returns what is in the machine's folder and does not belong to the machine, with a slash
-// after the names of directories.
+// Foreign returns the entries of the VM's directory that do not belong to the VM. Directory names end in a
+// slash.
 func (p Place) Foreign() ([]string, error) {
 	own := map[string]bool{filepath.Base(SettingsPath(p.Folder)): true}
 	for _, path := range p.Files() {
@@ -47,7 +47,7 @@ func (p Place) Foreign() ([]string, error) {
 	return out, nil
 }
 
-// DisksElsewhere returns the machine's disks that are not in its folder.
+// DisksElsewhere returns the VM's disks that are outside its directory.
 func (p Place) DisksElsewhere() []string {
 	var out []string
 	for _, d := range p.Disks {
@@ -62,7 +62,7 @@ func (p Place) DisksElsewhere() []string {
 func (p Place) Bases() []string {
 	var out []string
 	for _, d := range p.Disks {
-		below, _ := layers(judged{}, p.Folder, d)
+		below, _ := layers(allowedFiles{}, p.Folder, d)
 		for _, l := range below {
 			out = append(out, filepath.Clean(l.path))
 		}
@@ -70,9 +70,8 @@ func (p Place) Bases() []string {
 	return out
 }
 
-// Delete removes the folder of a machine that is off, with everything in it. First the folder gets
-// another name, so that a crash leaves the machine whole or not at all; the next Create or Delete on
-// that volume removes what is left.
+// Delete removes the directory of a stopped VM with all its contents. It first renames the directory, so that
+// a crash leaves the VM either intact or gone; the next Create or Delete on that volume removes any remains.
 func Delete(folder string) error {
 	if info, err := os.Lstat(folder); err != nil {
 		return fmt.Errorf("vm: %w", err)

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Places on the PCI bus of a machine whose devices have slots. Devices of earlier versions get the
-// first free places there, which are below these.
+// PCI addresses in a VM whose devices have slots. Devices of earlier versions get the first free addresses,
+// which are lower than these.
 const (
 	scsiPlace = "0x1b"
 	portPlace = 0x1c // two places have eight ports each
@@ -29,7 +29,7 @@ func (s Settings) number(disk int) int {
 	return first[d.bus()] + d.Slot
 }
 
-// cardNumber is number for a card.
+// cardNumber is like number, for a NIC.
 func (s Settings) cardNumber(card int) int {
 	if slot := s.Networks[card].Slot; slot != 0 {
 		return 100 + slot
@@ -37,15 +37,14 @@ func (s Settings) cardNumber(card int) int {
 	return card
 }
 
-// slotted tells whether any device of the machine has a slot.
+// slotted reports whether any device of the VM has a slot.
 func (s Settings) slotted() bool {
 	return slices.ContainsFunc(s.Disks, func(d Disk) bool { return d.Slot != 0 }) || slices.ContainsFunc(s.Networks, func(n Network) bool { return n.Slot != 0 })
 }
 
-// busArgs are the options for the places of devices: a PCI Express port for each slot, into which a
-// device can be plugged while the machine runs (docs/pcie.txt of QEMU), and a SCSI controller.
-// Ports without room for I/O addresses suffice for all devices that a machine can have, and that
-// room is small.
+// busArgs returns the options for the buses: a SCSI controller, and a PCI Express root port per slot for
+// hot-plugging (docs/pcie.txt of QEMU). The ports reserve no I/O address space, which is scarce and which no
+// supported device needs.
 func (s Settings) busArgs() (a []string) {
 	if !s.slotted() && s.SCSIDrive == 0 {
 		return nil
@@ -53,8 +52,8 @@ func (s Settings) busArgs() (a []string) {
 	for i := 0; s.slotted() && i < pciSlots; i++ {
 		a = append(a, "-device", fmt.Sprintf("pcie-root-port,id=port%d,chassis=%d,slot=%d,addr=0x%x.%d,multifunction=on,io-reserve=0", i+1, i+1, i+1, portPlace+i/8, i%8))
 	}
-	// The number of queues follows from that of processors if it is not given, and a migration fails
-	// if they differ.
+	// Without num_queues, the number of queues follows the vCPU count, and a migration fails if the two sides
+	// differ.
 	return append(a, "-device", fmt.Sprintf("virtio-scsi-pci,id=scsi0,num_queues=%d,addr=%s", s.CPUs, scsiPlace))
 }
 
@@ -81,9 +80,9 @@ func (s Settings) diskDevice(i int) []string {
 	return []string{"-device", device + rest}
 }
 
-// driveArgs are the options for the CD drives and their media: the first one from which the guest
-// can be installed, and one for drivers.
-func (v invocation) driveArgs(files *handed) (a []string) {
+// driveArgs returns the options for the CD drives and their ISO images: one drive for the installer, and one
+// for drivers.
+func (v invocation) driveArgs(files *passedFiles) (a []string) {
 	drive := func(name, file, device string) {
 		if file == "" {
 			a = append(a, "-device", device)
@@ -113,8 +112,8 @@ func (s Settings) driveDevice(drive int, port string) string {
 	return "ide-cd,bus=" + port
 }
 
-// cardArgs are the options for the network cards.
-func (v invocation) cardArgs(files *handed) (a []string) {
+// cardArgs returns the options for the NICs.
+func (v invocation) cardArgs(files *passedFiles) (a []string) {
 	for i, n := range v.settings.Networks {
 		number := v.settings.cardNumber(i)
 		tap := files.add(func() (*os.File, error) { return v.taps[i], nil })
@@ -127,7 +126,7 @@ func (v invocation) cardArgs(files *handed) (a []string) {
 	return a
 }
 
-// cardDevice is the option for a card's device.
+// cardDevice returns the -device option of a NIC.
 func (s Settings) cardDevice(i int) string {
 	n, number := s.Networks[i], s.cardNumber(i)
 	options := fmt.Sprintf("netdev=net%d,mac=%s", number, n.MAC)
@@ -143,7 +142,7 @@ func (s Settings) cardDevice(i int) string {
 	return "virtio-net-pci," + options + s.offered()
 }
 
-// processors is the option for the machine's processors.
+// processors returns the -smp option for the VM's vCPUs.
 func (s Settings) processors() string {
 	if s.Sockets == 0 {
 		return fmt.Sprintf("cpus=%d", s.CPUs)

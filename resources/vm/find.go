@@ -10,11 +10,10 @@ import (
 	"go.uber.org/zap"
 )
 
-// Find returns all machines that have a process on this node, including those that hang, and cleans
-// up after those that have ended. Machines that are just being started or cleaned up are returned
-// only by name, because that may take as long as their disks do. It sends no request to any QEMU,
-// and never waits. Known are machines that were found or started earlier, by name; it may be nil.
-// They are returned again while their processes live.
+// Find returns all VMs that have a process on this node, including hung ones, and cleans up after those that
+// have exited. VMs that are being started or cleaned up are returned only by name in busy, because that can
+// block on their disks. Find sends no request to any QEMU, and never blocks. known, which may be nil, holds
+// previously found or started VMs by name; they are returned again while their processes are alive.
 func (h *Host) Find(known map[string]*Machine) (found []*Machine, busy []string, err error) {
 	dirs, err := os.ReadDir(h.o.RunDir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -41,8 +40,8 @@ func (h *Host) Find(known map[string]*Machine) (found []*Machine, busy []string,
 	return found, busy, errors.Join(errs...)
 }
 
-// Lookup returns the machine of that name if it has a process on this node, or nil after cleaning
-// up. It waits for a Start of the machine that is in progress, until ctx ends.
+// Lookup returns the named VM if it has a process on this node, or nil after cleaning up. It waits for a
+// Start in progress, until ctx is done.
 func (h *Host) Lookup(ctx context.Context, name string) (*Machine, error) {
 	return h.lookup(name, nil, func(p paths) (func(), error) { return p.hold(ctx) })
 }
@@ -70,7 +69,7 @@ func (h *Host) lookup(name string, known *Machine, hold func(paths) (func(), err
 	if _, err := os.Stat(p.record()); errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
-	h.o.Log.Info("machine has ended; clearing up", zap.String("vm", name))
+	h.o.Log.Info("VM has exited; cleaning up", zap.String("vm", name))
 	return nil, h.tidy(p)
 }
 
@@ -93,6 +92,6 @@ func (h *Host) open(name string) (*Machine, error) {
 	return m, nil
 }
 
-// ConsoleLog is the file with the output of a machine's serial console on this node. It stays when
-// the machine ends, and is continued when it starts again.
+// ConsoleLog returns the path of a VM's serial console log on this node. The log is kept when the VM stops,
+// and appended to when it starts again.
 func (h *Host) ConsoleLog(name string) string { return h.paths(name).consoleLog() }

@@ -14,17 +14,17 @@ import (
 	"quorate/resources/vm/firmware"
 )
 
-// ErrNoFirmware means that this node lacks a firmware that a machine needs.
+// ErrNoFirmware means that this node lacks a firmware that a VM needs.
 var ErrNoFirmware = firmware.ErrMissing
 
-// variablesFile is the file in a machine's folder with the variables of its firmware, such as the
-// boot order and the keys for Secure Boot. It is a disk of the bus Flash.
+// variablesFile is the file in a VM's directory with the firmware variables, such as the boot order and the
+// Secure Boot keys. It is a disk on the Flash bus.
 const variablesFile = "firmware.fd"
 
-// firmwareArgs are the options of the firmware. Its code is that of this node, which must be of the
-// same size on all nodes; its variables are a disk of the machine. With Secure Boot, only code in
-// system management mode can write to the variables.
-func (v invocation) firmwareArgs(files *handed) (machine string, a []string) {
+// firmwareArgs returns the firmware options. The firmware code comes from this node, and must have the same
+// size on all nodes; the variables are one of the VM's disks. With Secure Boot, only code in system
+// management mode can write to the variables.
+func (v invocation) firmwareArgs(files *passedFiles) (machine string, a []string) {
 	i := v.settings.variables()
 	if i < 0 {
 		return v.settings.MachineType, nil
@@ -45,8 +45,8 @@ func (s Settings) variables() int {
 	return slices.IndexFunc(s.Disks, func(d Disk) bool { return d.Bus == Flash })
 }
 
-// withVariables adds the disk with the firmware's variables to the settings of a new machine, if it
-// needs one, and returns the file from which the disk is copied.
+// withVariables adds the firmware variables disk to a new VM's settings if necessary, and returns the
+// template file to copy it from.
 func (s Settings) withVariables() (Settings, string, error) {
 	if s.Firmware != UEFI || s.variables() >= 0 {
 		return s, "", nil

@@ -32,9 +32,9 @@ func ReadSize(f *os.File, format string) (int64, error) {
 	return int64(h.Size), err
 }
 
-// openDisk opens the file of a disk of the machine in folder, if the machine may access it.
+// openDisk opens the file of a disk of the VM in folder, if the VM may access it.
 func (h *Host) openDisk(folder string, d Disk, flags int) (*os.File, error) {
-	files, err := h.judge(folder, d.Path)
+	files, err := h.checkAccess(folder, d.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (h *Host) openDisk(folder string, d Disk, flags int) (*os.File, error) {
 	return hostfile.Open(files.at(resolve(folder, d.Path)), flags)
 }
 
-// SizeOf returns the size that a disk of the machine in folder really has, in bytes.
+// SizeOf returns the actual size of a disk of the VM in folder, in bytes.
 func (h *Host) SizeOf(folder string, d Disk) (int64, error) {
 	f, err := h.openDisk(folder, d, unix.O_RDONLY)
 	if err != nil {
@@ -52,8 +52,8 @@ func (h *Host) SizeOf(folder string, d Disk) (int64, error) {
 	return ReadSize(f, d.Format)
 }
 
-// Grow enlarges a disk of the machine in folder, which is off, to its size in the settings, durably.
-// It never makes a disk smaller.
+// Grow durably enlarges a disk of the stopped VM in folder to its size in the settings. It never shrinks a
+// disk.
 func (h *Host) Grow(ctx context.Context, folder string, d Disk) error {
 	f, err := h.openDisk(folder, d, unix.O_RDWR)
 	if err != nil {
@@ -67,7 +67,7 @@ func (h *Host) Grow(ctx context.Context, folder string, d Disk) error {
 		err = errors.Join(f.Truncate(d.Size), f.Sync())
 	default:
 		var base layer
-		if base, err = baseOf(judged{}, qemuimg.SamePath(f)); err == nil && base.path != "" {
+		if base, err = baseOf(allowedFiles{}, qemuimg.SamePath(f)); err == nil && base.path != "" {
 			err = fmt.Errorf("it is based on another image, %s: enlarge it while the machine runs", base.path)
 		}
 		if err == nil {

@@ -8,10 +8,10 @@ import (
 	"quorate/resources/vm/hostfile"
 )
 
-// handed are the files that QEMU gets already open when it starts, because it has no permission to
-// open them. Files of the host's file systems are passed as sets of descriptors (-add-fd of QEMU).
-type handed struct {
-	files judged
+// passedFiles are the open files that QEMU inherits, because it has no permission to open them itself. Host
+// files are passed as descriptor sets (QEMU's -add-fd).
+type passedFiles struct {
+	files allowedFiles
 	open  []func() (*os.File, error)
 	sets  map[string]string // the file of each set, by QEMU's path of it
 }
@@ -21,14 +21,14 @@ type handed struct {
 const firstHanded = 3
 
 // add returns the number that the descriptor will have.
-func (f *handed) add(open func() (*os.File, error)) int {
+func (f *passedFiles) add(open func() (*os.File, error)) int {
 	f.open = append(f.open, open)
 	return firstHanded + len(f.open) - 1
 }
 
 // set adds a file of the host, and returns QEMU's path of it and the option that creates it.
 // query-fdsets returns note for it.
-func (f *handed) set(note, path string, flags int) (inside string, option []string) {
+func (f *passedFiles) set(note, path string, flags int) (inside string, option []string) {
 	n := f.add(func() (*os.File, error) { return hostfile.OpenPrivate(f.files.at(path), flags) })
 	inside = fdSet(n)
 	if f.sets == nil {
@@ -42,7 +42,7 @@ func (f *handed) set(note, path string, flags int) (inside string, option []stri
 func fdSet(id int) string { return fmt.Sprintf("/dev/fdset/%d", id) }
 
 // named replaces QEMU's names of files in a text by their paths.
-func (f *handed) named(text string) string {
+func (f *passedFiles) named(text string) string {
 	var pairs []string
 	for inside, path := range f.sets {
 		pairs = append(pairs, inside+"]", path+"]", inside+"'", path+"'") // as QEMU quotes them
@@ -51,7 +51,7 @@ func (f *handed) named(text string) string {
 }
 
 // openAll opens the files.
-func (f *handed) openAll() (files []*os.File, err error) {
+func (f *passedFiles) openAll() (files []*os.File, err error) {
 	for _, open := range f.open {
 		file, err := open()
 		if err != nil {

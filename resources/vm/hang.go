@@ -9,15 +9,15 @@ import (
 	"quorate/resources/vm/process"
 )
 
-// starved is the share of time spent waiting for a processor from which a thread counts as starved.
+// starved is the fraction of time spent waiting for a CPU above which a thread is considered starved.
 const starved = 0.8
 
-// errEnding means that a machine's process was killed but has not ended, because the kernel waits
-// for one of its threads: data that this thread has sent to a disk may still be written.
+// errEnding means that a VM's process was killed but has not exited, because one of its threads is blocked in
+// the kernel. Data that this thread has sent to a disk may still be written.
 var errEnding = fmt.Errorf("%w: it was killed, but has not ended yet", ErrBusy)
 
-// Hangs tells whether QEMU answers nothing until ctx ends although nothing blocks it. If one of its
-// threads waits for a disk, or hardly gets a processor, QEMU is slow but does not hang.
+// Hangs reports whether QEMU fails to respond before ctx is done although nothing blocks it. If one of its
+// threads is waiting for a disk or starved of CPU, QEMU is considered slow, not hung.
 func (m *Machine) Hangs(ctx context.Context) bool {
 	began, before := time.Now(), m.proc.Threads()
 	if _, err := m.Status(ctx); err == nil {
@@ -32,8 +32,8 @@ func (m *Machine) Hangs(ctx context.Context) bool {
 	return true
 }
 
-// Ending tells whether a machine's process on this node was killed and still exists. Until it is
-// gone, the machine cannot run anywhere.
+// Ending reports whether a VM's process on this node was killed and still exists. Until the process is gone,
+// the VM cannot run anywhere.
 func (h *Host) Ending(name string) bool {
 	p, err := h.paths(name).find()
 	if p == nil {

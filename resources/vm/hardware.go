@@ -41,22 +41,22 @@ const (
 	BootNetwork = "network"
 )
 
-// Places of devices. Cards and virtio disks share the slots of the PCI bus.
+// Number of slots per bus. NICs and virtio disks share the PCI slots.
 const (
 	pciSlots  = 16
 	sataSlots = 4 // of the chipset's six ports; the two CD drives have the others
 	scsiSlots = 16
 )
 
-// Limits of what describes a machine to people.
+// Limits of a VM's description, tags and VLANs.
 const (
 	maxDescription = 4096 // bytes
 	maxTags        = 32
 	maxVLAN        = 4094 // IEEE 802.1Q-2018, 9.6: 4095 is reserved
 )
 
-// Hardware is what a new machine gets beside its memory, processors, disk and cards. For what is
-// empty, the default follows from the guest's system.
+// Hardware is a new VM's configuration other than its memory, vCPUs, disk and NICs. Empty fields get defaults
+// that depend on the guest OS.
 type Hardware struct {
 	OS         string
 	Firmware   string
@@ -67,20 +67,20 @@ type Hardware struct {
 	Sockets    int
 	DiskBus    string
 	CardModel  string
-	// Drivers is a medium for the second CD drive; it is not copied.
+	// Drivers is an ISO image for the second CD drive; it is not copied.
 	Drivers string
 	// OnShutdown, Description and Tags are as in Settings.
 	OnShutdown, Description string
 	Tags                    []string
-	// Legacy makes a machine that nodes of an earlier version can run: its devices have no slots.
+	// Legacy creates a VM that nodes of an earlier version can run: its devices have no slots.
 	Legacy bool
 }
 
-// fit returns the settings of a new machine with this hardware. Windows gets what its installation
-// medium has drivers for, and what Windows 11 and Windows Server 2025 require.
-func (h Hardware) fit(s Settings) Settings {
+// applyTo returns the settings of a new VM with this hardware. Windows gets devices for which its installer
+// has drivers, and what Windows 11 and Windows Server 2025 require.
+func (h Hardware) applyTo(s Settings) Settings {
 	for _, value := range []*string{&h.OS, &h.Firmware, &h.Clock, &h.Boot, &h.DiskBus, &h.CardModel, &h.OnShutdown} {
-		*value = word(*value)
+		*value = normalizeValue(*value)
 	}
 	windows := h.OS == "windows"
 	byOS := func(forWindows, otherwise string) string {
@@ -127,8 +127,8 @@ func (s Settings) ForBoot() Settings {
 	return s
 }
 
-// word reads one of the known values as people write it, such as UEFI or Stay_off.
-func word(value string) string {
+// normalizeValue converts a value such as UEFI or Stay_off to its canonical spelling.
+func normalizeValue(value string) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimSpace(value)), "_", "-")
 }
 
@@ -208,8 +208,7 @@ func (s Settings) validateHardware() (faults []error) {
 	return faults
 }
 
-// FreeSlot returns the first free place for a disk on a bus; cards are on the bus virtio. 0: there
-// is none.
+// FreeSlot returns the first free slot on a bus, or 0 if there is none. NICs use the virtio bus.
 func (s Settings) FreeSlot(bus string) int {
 	taken := map[int]bool{}
 	for _, d := range s.Disks {
@@ -226,7 +225,7 @@ func (s Settings) FreeSlot(bus string) int {
 	return 0
 }
 
-// Emulated is the hardware of a machine that not every node can emulate.
+// Emulated returns the VM's hardware features that not every node can emulate.
 func (s Settings) Emulated() (out []string) {
 	if s.Firmware == UEFI {
 		out = append(out, resources.HardwareUEFI)
@@ -240,10 +239,10 @@ func (s Settings) Emulated() (out []string) {
 	return out
 }
 
-// Needs is the hardware of a new machine that not every node can emulate.
+// Needs returns the new VM's hardware features that not every node can emulate.
 func (s Spec) Needs() []string { return s.settings().Emulated() }
 
-// Emulates is which of that hardware this node can emulate.
+// Emulates returns the optional hardware features that this node can emulate.
 func Emulates() (out []string) {
 	if _, err := firmware.Find(firmware.Dirs, DefaultMachineType, false); err == nil {
 		out = append(out, resources.HardwareUEFI)

@@ -21,11 +21,11 @@ import (
 	"quorate/internal/trash"
 )
 
-// moveMark is the file in a machine's folder that names the storage move which created the folder,
-// or which is leaving it: a folder is never removed for another move.
+// moveMark is the file in a VM's directory that names the storage move that created the directory or is
+// leaving it. A directory is only ever removed for the move that it names.
 const moveMark = ".storage-move"
 
-// Home is a new folder for a machine, to which its files are copied.
+// Home is a new directory to which a VM's files are copied.
 type Home struct {
 	settings Settings
 	from, to string
@@ -36,9 +36,8 @@ type Home struct {
 	Bandwidth int64
 }
 
-// NewHome describes the new folder to for the machine with these settings, which is stored in from,
-// for the move with that number. It creates nothing yet. The error names what cannot be moved;
-// running tells whether the machine runs.
+// NewHome describes the storage move with the given number of a VM from the directory from to the directory
+// to. It creates nothing yet. running says whether the VM is running. The error names what cannot be moved.
 func NewHome(s Settings, from, to string, move uint64, running bool) (*Home, error) {
 	for what, path := range s.files() {
 		inside := !filepath.IsAbs(path)
@@ -71,8 +70,7 @@ func (s Settings) files() map[string]string {
 	return out
 }
 
-// FilesBeside are the files that the machine's QEMU opens and that are not in its folder, so that a
-// node may have some and not others.
+// FilesBeside returns the files outside the VM's directory that its QEMU opens. Not every node may have them.
 func (s Settings) FilesBeside() []string {
 	var out []string
 	for _, path := range s.files() {
@@ -109,15 +107,15 @@ func (s Settings) diskAt(rel string) (Disk, bool) {
 	return Disk{}, false
 }
 
-// making is the name of the folder until it is complete.
+// making returns the directory's temporary name.
 func making(to string, move uint64) string {
 	return filepath.Join(filepath.Dir(to), fmt.Sprintf(".%s.move-%d", filepath.Base(to), move))
 }
 
-// Make creates the folder and copies the contents of the old one. With blank, the disks get their
-// size but no data, which a mirror copies later. It returns ErrExists if the name is in use.
+// Make creates the directory and copies the contents of the old one. With blank, the disks are created empty,
+// for a mirror to fill later. It returns ErrExists if the name is in use.
 func (h *Home) Make(ctx context.Context, blank bool) error {
-	if err := h.room(); err != nil {
+	if err := h.checkFreeSpace(); err != nil {
 		return err
 	}
 	tmp := making(h.to, h.move)
@@ -138,7 +136,7 @@ func (h *Home) Make(ctx context.Context, blank bool) error {
 		if err != nil || rel == "." || rel == moveMark || durable.IsTemporary(d) {
 			return err
 		}
-		return h.take(ctx, path, rel, d, blank)
+		return h.copyEntry(ctx, path, rel, d, blank)
 	})
 }
 
@@ -160,8 +158,8 @@ func (h *Home) DataSize() (need int64, err error) {
 	return need, nil
 }
 
-// room checks whether the volume has enough free space, as far as that is known.
-func (h *Home) room() error {
+// checkFreeSpace checks that the volume has enough free space, as far as that is known.
+func (h *Home) checkFreeSpace() error {
 	need, err := h.DataSize()
 	if err != nil {
 		return err
@@ -176,8 +174,8 @@ func (h *Home) room() error {
 	return nil
 }
 
-// take copies one entry of the folder.
-func (h *Home) take(ctx context.Context, path, rel string, d fs.DirEntry, blank bool) error {
+// copyEntry copies one entry of the directory.
+func (h *Home) copyEntry(ctx context.Context, path, rel string, d fs.DirEntry, blank bool) error {
 	to := filepath.Join(h.to, rel)
 	info, err := d.Info()
 	if err != nil {
@@ -205,7 +203,7 @@ func (h *Home) take(ctx context.Context, path, rel string, d fs.DirEntry, blank 
 		err = h.copyFile(ctx, path, to)
 	}
 	if err == nil {
-		err = likeBefore(to, info)
+		err = copyOwnerAndMode(to, info)
 	}
 	return wrapped(err)
 }
@@ -217,8 +215,8 @@ func wrapped(err error) error {
 	return nil
 }
 
-// likeBefore restores owner and mode of what was copied.
-func likeBefore(path string, info fs.FileInfo) error {
+// copyOwnerAndMode gives a copy the owner and mode of the original.
+func copyOwnerAndMode(path string, info fs.FileInfo) error {
 	st := info.Sys().(*syscall.Stat_t)
 	if err := os.Lchown(path, int(st.Uid), int(st.Gid)); err != nil {
 		return err
@@ -264,8 +262,8 @@ func (h *Home) copyFile(ctx context.Context, from, to string) error {
 	return errors.Join(err, dst.Close())
 }
 
-// Settle makes everything in the folder durable, and marks the old folder with the move's number:
-// from here on the machine may use the new one.
+// Settle makes the new directory's contents durable, and marks the old directory with the move's number. From
+// then on the VM may use the new directory.
 func (h *Home) Settle() error {
 	err := mark(h.from, h.move)
 	if durable.IsFull(err) {
@@ -317,9 +315,9 @@ func markByTime(folder string, move uint64) error {
 	return errors.Join(syncPath(path), syncPath(folder))
 }
 
-// RemoveHome removes the folder that a move created or has left, with its contents. A folder
-// without the move's number is removed only if it is empty. What is removed is what was opened: another folder that
-// gets the name meanwhile is not touched.
+// RemoveHome removes the directory that a storage move created or has left, with its contents. A directory
+// without the move's number is removed only if it is empty. Removal goes through an open descriptor, so
+// another directory that takes the name meanwhile is not touched.
 func RemoveHome(folder string, move uint64) error {
 	if err := os.RemoveAll(making(folder, move)); err != nil {
 		return fmt.Errorf("vm: remove the remains of a move: %w", err)
@@ -335,7 +333,7 @@ func RemoveHome(folder string, move uint64) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		settings := filepath.Base(SettingsPath(folder))
 		if info, err := root.Lstat(settings); err == nil && info.ModTime().Equal(timeMark(move)) {
-			return emptied(root, folder, settings)
+			return removeMarkedDir(root, folder, settings)
 		}
 		// A crash between the removal of the mark and that of the directory leaves it empty. Rmdir removes no other.
 		if unix.Rmdir(folder) == nil {
@@ -348,11 +346,11 @@ func RemoveHome(folder string, move uint64) error {
 	if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err != nil || n != move {
 		return nil //nolint:nilerr // it does not have this number
 	}
-	return emptied(root, folder, moveMark)
+	return removeMarkedDir(root, folder, moveMark)
 }
 
-// emptied removes a folder's entries, the one with the mark last, and then the folder.
-func emptied(root *os.Root, folder, marked string) error {
+// removeMarkedDir removes a directory's entries, the marked one last, and then the directory.
+func removeMarkedDir(root *os.Root, folder, marked string) error {
 	entries, err := fs.ReadDir(root.FS(), ".")
 	for _, e := range entries {
 		if err == nil && e.Name() != marked {

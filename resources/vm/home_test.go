@@ -126,7 +126,7 @@ func TestOnlyTheFolderOfTheMoveIsRemoved(t *testing.T) {
 	if _, err := Create(t.Context(), filepath.Dir(from), spec("sql01")); err != nil {
 		t.Fatal(err)
 	}
-	if err := emptied(root, from, moveMark); err == nil {
+	if err := removeMarkedDir(root, from, moveMark); err == nil {
 		t.Error("a folder that is another's was removed")
 	}
 	if _, err := Load(from); err != nil {

@@ -13,7 +13,7 @@ import (
 	"quorate/resources/vm/internal/scope"
 )
 
-// Accel is how a machine's processors are executed.
+// Accel is the QEMU accelerator that executes a VM's vCPUs.
 type Accel string
 
 // The accelerators.
@@ -28,11 +28,11 @@ const DefaultRunDir = "/run/quorate/machines"
 
 // Options are the options of a Host. Zero fields get defaults.
 type Options struct {
-	// RunDir has a folder for each running machine. It must be on a file system that is emptied at
-	// boot, and its path must be short: paths of sockets can have at most 107 characters.
+	// RunDir has a directory for each running VM. It must be on a file system that is emptied at boot, and
+	// its path must be short: socket paths can have at most 107 characters.
 	RunDir string
-	// LogDir is the folder for the logs of machines, created by MountLogs. Without it they are in
-	// RunDir, and may fill that.
+	// LogDir is the directory for VM logs, created by MountLogs. Without it the logs are in RunDir, and may
+	// fill it.
 	LogDir string
 	// Binary is the QEMU program to start; empty: the first one in the usual places.
 	Binary string
@@ -43,15 +43,14 @@ type Options struct {
 	Bridges func(network string) (bridge string, err error)
 	// VLANs returns the untagged VLAN of a network (0: none) and its tagged ones, ascending. nil: no network has VLANs.
 	VLANs func(network string) (untagged uint32, trunk []uint32)
-	// Open opens a file that the settings of the machine in folder name, or one that a disk needs,
-	// and refuses files that the machine may not access; O_PATH is sufficient. nil: machines may
-	// access all files.
+	// Open opens a file that the settings or a disk of the VM in folder refer to, and rejects files that the
+	// VM may not access; O_PATH is sufficient. If nil, VMs may access all files.
 	Open func(folder, path string) (*os.File, error)
 	// QMPTimeout limits each request to a QEMU.
 	QMPTimeout time.Duration
-	// StartTimeout is how long a new QEMU may take until it answers.
+	// StartTimeout is how long a new QEMU may take to respond.
 	StartTimeout time.Duration
-	// Log gets what is done to machines. nil logs nothing.
+	// Log receives the operations on VMs. Nil disables logging.
 	Log *zap.Logger
 }
 
@@ -100,8 +99,8 @@ func (o Options) Validate() error {
 	return errors.Join(faults...)
 }
 
-// Host starts and finds the machines of this node. Its methods may be called by several goroutines,
-// and by several processes, at once.
+// Host starts and finds the VMs of this node. It is safe for concurrent use by several goroutines and several
+// processes.
 type Host struct {
 	o Options
 	// opening has the machines whose files are being opened, by their paths.

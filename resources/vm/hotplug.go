@@ -17,10 +17,10 @@ import (
 // up to 8 s: it waits 5 s for somebody to press the button of the slot again.
 const (
 	releaseTimeout = 20 * time.Second
-	releaseLook    = 50 * time.Millisecond
+	releasePoll    = 50 * time.Millisecond
 )
 
-// Reasons why a running machine gets a change only at its next start.
+// Reasons why a change to a running VM takes effect only at its next start.
 const (
 	whyNoPorts  = "it was started without places for further devices"
 	whySATA     = "sata disks cannot be added or removed meanwhile"
@@ -31,7 +31,7 @@ const (
 	whySATASize = "its guest does not see the new size of a sata disk yet"
 )
 
-// current is the record of the machine as it is now.
+// current returns the VM's current record.
 func (m *Machine) current() record {
 	if r := m.changed.Load(); r != nil {
 		return *r
@@ -39,8 +39,8 @@ func (m *Machine) current() record {
 	return m.record
 }
 
-// rerecord changes the record of the machine.
-func (m *Machine) rerecord(change func(*record)) error {
+// updateRecord changes and saves the VM's record.
+func (m *Machine) updateRecord(change func(*record)) error {
 	r := m.current()
 	change(&r)
 	if err := r.save(m.paths); err != nil {
@@ -50,17 +50,17 @@ func (m *Machine) rerecord(change func(*record)) error {
 	return nil
 }
 
-// rerecordDevices records the devices of the machine: those of the settings.
+// rerecordDevices stores the disks and NICs of s in the VM's record.
 func (m *Machine) rerecordDevices(s Settings) error {
-	return m.rerecord(func(r *record) { r.Settings.Disks, r.Settings.Networks = s.Disks, s.Networks })
+	return m.updateRecord(func(r *record) { r.Settings.Disks, r.Settings.Networks = s.Disks, s.Networks })
 }
 
 // diskID and cardID are the identifiers of devices that have a slot.
 func (s Settings) diskID(i int) string { return fmt.Sprintf("disk%d-dev", s.number(i)) }
 func (s Settings) cardID(i int) string { return fmt.Sprintf("net%d-dev", s.cardNumber(i)) }
 
-// plugged returns the settings without the devices that QEMU does not have. The record has more of
-// them after a crash during a change, and when a guest has released a device late.
+// plugged returns the settings without the devices that QEMU does not have. The record may list extra devices
+// after a crash during a change, or when a guest has released a device late.
 func (s Settings) plugged(ctx context.Context, q *qmp.Monitor) (Settings, error) {
 	if !s.slotted() {
 		return s, nil
@@ -103,14 +103,14 @@ func deviceOptions(option string) map[string]any {
 	return out
 }
 
-// present returns the settings with the devices that the machine has now.
+// present returns the settings with the devices that the VM currently has.
 func (m *Machine) present(ctx context.Context) (s Settings, err error) {
-	err = m.ask(ctx, func(q *qmp.Monitor) error { s, err = m.Settings().plugged(ctx, q); return err })
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) error { s, err = m.Settings().plugged(ctx, q); return err })
 	return s, err
 }
 
-// AddDisk adds a disk to the running machine, at the place that it has in the settings. why is set if
-// the machine gets it only at its next start. After an error, the machine does not have it.
+// AddDisk hot-plugs a disk into the slot given in its settings. why is set if the VM gets the disk only at
+// its next start. After an error, the VM does not have the disk.
 func (m *Machine) AddDisk(ctx context.Context, d Disk) (why string, err error) {
 	present, err := m.present(ctx)
 	switch {
@@ -121,7 +121,7 @@ func (m *Machine) AddDisk(ctx context.Context, d Disk) (why string, err error) {
 	case d.bus() == SATA:
 		return whySATA, nil
 	}
-	files, err := m.host.judge(m.Folder(), d.Path)
+	files, err := m.host.checkAccess(m.Folder(), d.Path)
 	if err != nil {
 		return "", err
 	}
@@ -139,12 +139,12 @@ func (m *Machine) AddDisk(ctx context.Context, d Disk) (why string, err error) {
 	with := present
 	with.Disks = append(slices.Clone(present.Disks), d)
 	i := len(with.Disks) - 1
-	// First the record: the target of a migration can have a device that the source lacks, and
-	// nothing works without one that the source has.
+	// Update the record first: a migration target may have a device that the source lacks, but must have
+	// every device that the source has.
 	if err := m.rerecordDevices(with); err != nil {
 		return "", err
 	}
-	err = m.ask(ctx, func(q *qmp.Monitor) error {
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		if err := closeUnused(ctx, q, diskNode); err != nil { // a change that was cut off may have left it open
 			return err
 		}
@@ -153,19 +153,19 @@ func (m *Machine) AddDisk(ctx context.Context, d Disk) (why string, err error) {
 		}
 		return q.DeviceAdd(ctx, deviceOptions(with.diskDevice(i)[1]))
 	})
-	return m.settled(ctx, with.diskID(i), err, func(q *qmp.Monitor) error {
+	return m.hotplugResult(ctx, with.diskID(i), err, func(q *qmp.Monitor) error {
 		return errors.Join(closeUnused(ctx, q, diskNode), m.rerecordDevices(present))
 	})
 }
 
-// settled returns the result of adding a device, with the error of the attempt. undo removes what
-// the attempt has left.
-func (m *Machine) settled(ctx context.Context, id string, err error, undo func(*qmp.Monitor) error) (why string, _ error) {
+// hotplugResult determines whether a device was added, given the attempt's error. undo cleans up after a
+// failed attempt.
+func (m *Machine) hotplugResult(ctx context.Context, id string, err error, undo func(*qmp.Monitor) error) (why string, _ error) {
 	if err == nil {
 		return "", nil
 	}
 	there := false
-	silent := m.ask(ctx, func(q *qmp.Monitor) error { // QEMU answers in order: so this shows what became of the attempt
+	silent := m.withMonitor(ctx, func(q *qmp.Monitor) error { // QEMU responds in order, so this shows the attempt's outcome
 		has, err := q.QueryDevices(ctx)
 		there = has[id]
 		return err
@@ -176,14 +176,14 @@ func (m *Machine) settled(ctx context.Context, id string, err error, undo func(*
 	case there:
 		return "", nil
 	}
-	return "", errors.Join(err, m.ask(ctx, undo))
+	return "", errors.Join(err, m.withMonitor(ctx, undo))
 }
 
-// release makes the guest release a device, and waits for that. why is set if the guest has not done
-// so: it still may, and otherwise the device is gone at the next start.
+// release asks the guest to release a device, and waits. why is set if the guest has not released it; it
+// still may, and otherwise the device is gone at the next start.
 func (m *Machine) release(ctx context.Context, id string) (why string) {
 	why = whySilent
-	_ = m.ask(ctx, func(q *qmp.Monitor) error { // why says what an error means
+	_ = m.withMonitor(ctx, func(q *qmp.Monitor) error { // why says what an error means
 		has, err := q.QueryDevices(ctx)
 		if err != nil {
 			return err
@@ -194,7 +194,7 @@ func (m *Machine) release(ctx context.Context, id string) (why string) {
 		}
 		refused := q.DeviceDel(ctx, id) // also if it was asked before, and has not released it yet
 		why = whyUsed
-		tick := time.NewTicker(releaseLook)
+		tick := time.NewTicker(releasePoll)
 		defer tick.Stop()
 		for until := time.Now().Add(releaseTimeout); ; {
 			has, err := q.QueryDevices(ctx)
@@ -218,8 +218,7 @@ func (m *Machine) release(ctx context.Context, id string) (why string) {
 	return why
 }
 
-// RemoveDisk removes a disk from the running machine. why is set if it may be gone only at the next
-// start.
+// RemoveDisk hot-unplugs a disk. why is set if the disk may remain until the next start.
 func (m *Machine) RemoveDisk(ctx context.Context, path string) (why string, err error) {
 	present, err := m.present(ctx)
 	if err != nil {
@@ -237,15 +236,15 @@ func (m *Machine) RemoveDisk(ctx context.Context, path string) (why string, err 
 			return why, nil
 		}
 	}
-	if err := m.ask(ctx, func(q *qmp.Monitor) error { return closeUnused(ctx, q, diskNode) }); err != nil {
+	if err := m.withMonitor(ctx, func(q *qmp.Monitor) error { return closeUnused(ctx, q, diskNode) }); err != nil {
 		return whySilent, nil //nolint:nilerr // the device is gone, and its file is closed at the next start
 	}
 	present.Disks = slices.DeleteFunc(slices.Clone(present.Disks), func(d Disk) bool { return d.Path == path })
 	return "", m.rerecordDevices(present)
 }
 
-// GrowDisk enlarges a disk of the running machine to its size in the new settings. why is set if the
-// guest sees that only at the next start.
+// GrowDisk enlarges a disk of the running VM to its size in the new settings. why is set if the guest sees
+// the new size only at the next start.
 func (m *Machine) GrowDisk(ctx context.Context, d Disk) (why string, err error) {
 	present, err := m.present(ctx)
 	if err != nil {
@@ -255,7 +254,7 @@ func (m *Machine) GrowDisk(ctx context.Context, d Disk) (why string, err error) 
 	if i < 0 { // it waits for the next start
 		return "", m.host.Grow(ctx, m.Folder(), d)
 	}
-	err = m.ask(ctx, func(q *qmp.Monitor) error {
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		using, err := q.QueryBlock(ctx)
 		if err != nil {
 			return err
@@ -277,16 +276,16 @@ func (m *Machine) GrowDisk(ctx context.Context, d Disk) (why string, err error) 
 	return "", m.rerecordDevices(present)
 }
 
-// openImage has QEMU open the file of a disk as a block node. Of files, those that were checked are
-// opened.
-func (m *Machine) openImage(ctx context.Context, q *qmp.Monitor, node, path, format string, files judged) error {
+// openImage has QEMU open a disk's file as a block node. A file that was already checked is opened through
+// files.
+func (m *Machine) openImage(ctx context.Context, q *qmp.Monitor, node, path, format string, files allowedFiles) error {
 	return m.openLayer(ctx, q, node, path, files, map[string]any{"driver": format})
 }
 
 // openLayer is openImage with options for the node of the format.
-func (m *Machine) openLayer(ctx context.Context, q *qmp.Monitor, node, path string, files judged, options map[string]any) error {
+func (m *Machine) openLayer(ctx context.Context, q *qmp.Monitor, node, path string, files allowedFiles, options map[string]any) error {
 	direct := map[string]any{"direct": true}
-	file, err := m.give(ctx, q, node, path, files, diskFlags)
+	file, err := m.passFile(ctx, q, node, path, files, diskFlags)
 	if err == nil {
 		err = q.BlockdevAdd(ctx, map[string]any{
 			"driver": "file", "node-name": node + "-file", "aio": "threads", "locking": "on", "cache": direct, "discard": "unmap", "filename": file,

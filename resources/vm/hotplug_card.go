@@ -11,13 +11,13 @@ import (
 	"quorate/resources/vm/tap"
 )
 
-// NewCard is a card with a new address.
+// NewCard returns a NIC with a new MAC address.
 func NewCard(network string) Network { return Network{Name: network, MAC: newMAC()} }
 
-// Has tells whether the card has an address, in any notation.
+// Has reports whether the NIC has the given MAC address, in any notation.
 func (n Network) Has(address string) bool { return n.MAC == readMAC(address) }
 
-// AddCard adds a card to the running machine, as AddDisk adds a disk.
+// AddCard hot-plugs a NIC, as AddDisk does a disk.
 func (m *Machine) AddCard(ctx context.Context, n Network) (why string, err error) {
 	present, err := m.present(ctx)
 	if err != nil {
@@ -34,7 +34,7 @@ func (m *Machine) AddCard(ctx context.Context, n Network) (why string, err error
 		return "", err
 	}
 	name, backend := tapName(m.paths, with.cardNumber(i)), fmt.Sprintf("net%d", with.cardNumber(i))
-	if err := m.rerecord(func(r *record) {
+	if err := m.updateRecord(func(r *record) {
 		r.Settings.Disks, r.Settings.Networks = with.Disks, with.Networks
 		r.Taps = append(slices.DeleteFunc(slices.Clone(r.Taps), func(t string) bool { return t == name }), name)
 	}); err != nil {
@@ -42,7 +42,7 @@ func (m *Machine) AddCard(ctx context.Context, n Network) (why string, err error
 	}
 	err = tap.MakePort(name, port)
 	if err == nil {
-		err = m.ask(ctx, func(q *qmp.Monitor) error {
+		err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
 			f, err := tap.Open(name)
 			if err != nil {
 				return err
@@ -55,21 +55,21 @@ func (m *Machine) AddCard(ctx context.Context, n Network) (why string, err error
 			return q.DeviceAdd(ctx, deviceOptions(with.cardDevice(i)))
 		})
 	}
-	return m.settled(ctx, with.cardID(i), err, func(q *qmp.Monitor) error {
+	return m.hotplugResult(ctx, with.cardID(i), err, func(q *qmp.Monitor) error {
 		_ = q.NetdevDel(ctx, backend) // unless it was not created
 		return m.withoutCard(present, n.MAC, name)
 	})
 }
 
-// withoutCard removes a card from the record, and its tap.
+// withoutCard removes a NIC from the record, and deletes its tap.
 func (m *Machine) withoutCard(present Settings, mac, name string) error {
-	return errors.Join(tap.Remove([]string{name}), m.rerecord(func(r *record) {
+	return errors.Join(tap.Remove([]string{name}), m.updateRecord(func(r *record) {
 		r.Settings.Networks = slices.DeleteFunc(slices.Clone(present.Networks), func(n Network) bool { return n.MAC == mac })
 		r.Taps = slices.DeleteFunc(slices.Clone(r.Taps), func(t string) bool { return t == name })
 	}))
 }
 
-// RemoveCard removes a card from the running machine, as RemoveDisk removes a disk.
+// RemoveCard hot-unplugs a NIC, as RemoveDisk does a disk.
 func (m *Machine) RemoveCard(ctx context.Context, mac string) (why string, err error) {
 	present, err := m.present(ctx)
 	if err != nil {
@@ -86,13 +86,13 @@ func (m *Machine) RemoveCard(ctx context.Context, mac string) (why string, err e
 		return why, nil
 	}
 	number := present.cardNumber(i)
-	if err := m.ask(ctx, func(q *qmp.Monitor) error { return q.NetdevDel(ctx, fmt.Sprintf("net%d", number)) }); err != nil {
+	if err := m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.NetdevDel(ctx, fmt.Sprintf("net%d", number)) }); err != nil {
 		return whySilent, nil //nolint:nilerr // the card is gone, and the rest at the next start
 	}
 	return "", m.withoutCard(present, mac, tapName(m.paths, number))
 }
 
-// ConnectCard connects a card of the running machine to its network and VLAN in the new settings.
+// ConnectCard connects a NIC of the running VM to the network and VLAN in its new settings.
 func (m *Machine) ConnectCard(ctx context.Context, n Network) error {
 	present, err := m.present(ctx)
 	if err != nil {
@@ -120,6 +120,6 @@ func (m *Machine) ConnectCard(ctx context.Context, n Network) error {
 	if err := connect(n); err != nil {
 		return errors.Join(err, connect(was))
 	}
-	_ = m.Announce(ctx) // otherwise the switches learn it from the card's next frame
+	_ = m.Announce(ctx) // otherwise the switches learn the MAC from the NIC's next frame
 	return nil
 }

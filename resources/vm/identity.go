@@ -11,14 +11,14 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// A Place is a machine with its folder.
+// A Place is a VM's settings with its directory.
 type Place struct {
 	Settings
 	Folder string
 }
 
-// Shares returns what two machines have in common although it must be unique: the UUID, a card's
-// address or a disk. It is empty if there is nothing.
+// Shares describes a value that must be unique but that two VMs share: the UUID, a MAC address or a disk. It
+// returns "" if there is none.
 func (p Place) Shares(other Place) string {
 	if strings.EqualFold(p.UUID, other.UUID) {
 		return "the UUID " + p.UUID
@@ -32,7 +32,7 @@ func (p Place) Shares(other Place) string {
 	return p.SharedDisk(other)
 }
 
-// SharedDisk returns which disk of a machine another one has too, or nothing.
+// SharedDisk describes a disk that both VMs use, or returns "".
 func (p Place) SharedDisk(other Place) string {
 	for _, d := range p.Disks {
 		if slices.ContainsFunc(other.Disks, func(o Disk) bool { return resolve(p.Folder, d.Path) == resolve(other.Folder, o.Path) }) {
@@ -42,7 +42,7 @@ func (p Place) SharedDisk(other Place) string {
 	return ""
 }
 
-// cards returns the addresses of a machine's cards, all in one notation.
+// cards returns the MAC addresses of a VM's NICs, in canonical notation.
 func (s Settings) cards() map[string]bool {
 	out := map[string]bool{}
 	for _, n := range s.Networks {
@@ -53,8 +53,8 @@ func (s Settings) cards() map[string]bool {
 	return out
 }
 
-// RenewIdentity gives the machine in folder, which is a copy of another one, its own name, a new
-// UUID and new addresses for its cards. Its disks must already be its own.
+// RenewIdentity gives the copied VM in folder its own name, a new UUID and new MAC addresses. Its disks must
+// already be separate from the original's.
 func RenewIdentity(folder string) error {
 	s, err := Load(folder)
 	if err != nil {

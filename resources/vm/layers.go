@@ -24,10 +24,10 @@ const (
 	maxLayers = 64
 )
 
-// layers returns the base images of a disk, the nearest one first. An attacker who has broken out
-// of a guest may have written any name to the disk. So root opens only files in the machine's own
-// folder, or files that everybody may read.
-func layers(files judged, folder string, disk Disk) ([]layer, error) {
+// layers returns the base images of a disk, nearest first. An attacker who has escaped from a guest may have
+// written any backing file name to the disk. So root opens only files in the VM's own directory, or
+// world-readable files.
+func layers(files allowedFiles, folder string, disk Disk) ([]layer, error) {
 	var out []layer
 	for path, format := resolve(folder, disk.Path), disk.Format; format == "qcow2"; {
 		base, err := baseOf(files, path)
@@ -49,7 +49,7 @@ func layers(files judged, folder string, disk Disk) ([]layer, error) {
 }
 
 // baseOf returns the base image of an image.
-func baseOf(files judged, path string) (layer, error) {
+func baseOf(files allowedFiles, path string) (layer, error) {
 	f, err := hostfile.Open(files.at(path), unix.O_RDONLY)
 	if err != nil {
 		return layer{}, err
@@ -72,7 +72,7 @@ func baseOf(files judged, path string) (layer, error) {
 }
 
 // allowedBase returns the format of a base image, if the machine may access it.
-func allowedBase(files judged, folder string, base layer) (format string, err error) {
+func allowedBase(files allowedFiles, folder string, base layer) (format string, err error) {
 	f, err := hostfile.Open(files.at(base.path), unix.O_RDONLY)
 	if err != nil {
 		return "", err

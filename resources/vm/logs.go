@@ -18,8 +18,8 @@ func (h *Host) logDir(uuid string) string {
 	return filepath.Join(cmp.Or(h.o.LogDir, h.o.RunDir), logfile.DirPrefix+strings.ToLower(uuid))
 }
 
-// placeLogs gives a machine that is about to start the logs of its UUID: a machine keeps them when it is
-// renamed, and another machine of the same name does not get them.
+// placeLogs assigns a starting VM the logs of its UUID, so that a VM keeps its logs when it is renamed, and
+// another VM with the same name does not get them.
 func (h *Host) placeLogs(p paths, s Settings, folder string) error {
 	key := s.UUID
 	if strings.Contains(filepath.Base(filepath.Dir(folder)), makingMark) {

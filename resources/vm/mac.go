@@ -2,8 +2,8 @@ package vm
 
 import "strings"
 
-// readMAC converts the address of a card from the usual notations to QEMU's, 52:54:00:12:34:56.
-// Anything else stays unchanged.
+// readMAC converts a MAC address from the usual notations to QEMU's, 52:54:00:12:34:56. Other text is
+// returned unchanged.
 func readMAC(text string) string {
 	groups := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(":-. ", r) })
 	if n := len(groups); n != 1 && n != 2 && n != 3 && n != 6 {

@@ -21,8 +21,8 @@ import (
 // before a write that hangs.
 const killTimeout = 60 * time.Second
 
-// Machine is a QEMU process of this node. Its methods may be called by several goroutines at once.
-// Every request to QEMU ends within the host's QMPTimeout.
+// Machine is a VM's QEMU process on this node. It is safe for concurrent use. Every request to QEMU returns
+// within the host's QMPTimeout.
 type Machine struct {
 	host   *Host
 	paths  paths
@@ -31,27 +31,27 @@ type Machine struct {
 	// user is the user of the process; 0: root, because an earlier version started it.
 	user uint32
 
-	// changed replaces record if the machine has changed since it was found. It is read without
-	// waiting: mu may be held as long as a QEMU that hangs.
+	// changed replaces record once the VM has changed. It is read without mu, which may be held for as long
+	// as QEMU hangs.
 	changed atomic.Pointer[record]
 
 	mu struct {
 		sync.Mutex
 		monitor *qmp.Monitor // connected when first needed
-		cause   string       // why QEMU ended, as a former monitor said
+		cause   string       // the shutdown cause that an earlier monitor connection reported
 	}
 }
 
-// Name is the machine's name.
+// Name returns the VM's name.
 func (m *Machine) Name() string { return m.record.Settings.Name }
 
 // Settings are the settings with which the process was started, and the devices that it got since.
 func (m *Machine) Settings() Settings { return m.current().Settings }
 
-// Folder is the machine's folder on its volume.
+// Folder returns the VM's directory on its volume.
 func (m *Machine) Folder() string { return m.current().Folder }
 
-// Incoming tells whether the process was started as the target of a migration.
+// Incoming reports whether the process was started as the target of a migration.
 func (m *Machine) Incoming() bool { return m.record.Incoming }
 
 // PID is the process number.
@@ -60,12 +60,12 @@ func (m *Machine) PID() int { return m.proc.PID }
 // ConsolePath is the unix socket of the serial console; it serves one client.
 func (m *Machine) ConsolePath() string { return m.paths.console() }
 
-// ConsoleHeld tells whether another program has the serial console. It takes a second to say so, because
-// QEMU may not have noticed yet that the last one has closed it.
+// ConsoleHeld reports whether another program is connected to the serial console. A true result takes a
+// second, because QEMU may not have noticed yet that the last client has disconnected.
 func (m *Machine) ConsoleHeld(ctx context.Context) bool {
 	for range 5 {
 		held := false
-		err := m.ask(ctx, func(q *qmp.Monitor) (err error) { held, err = q.SocketHeld(ctx, "console"); return err })
+		err := m.withMonitor(ctx, func(q *qmp.Monitor) (err error) { held, err = q.SocketHeld(ctx, "console"); return err })
 		if err != nil || !held {
 			return false
 		}
@@ -78,8 +78,8 @@ func (m *Machine) ConsoleHeld(ctx context.Context) bool {
 	return true
 }
 
-// ConsoleLog is the file with the output of the serial console. It stays when the machine ends, and
-// is continued when it starts again.
+// ConsoleLog returns the path of the serial console log. The log is kept when the VM stops, and appended to
+// when it starts again.
 func (m *Machine) ConsoleLog() string { return m.paths.consoleLog() }
 
 // VNCPath is the unix socket of the screen.
@@ -94,23 +94,23 @@ func (m *Machine) AgentPath() string {
 	return m.paths.agent()
 }
 
-// AgentThere tells whether an agent in the guest has opened its port since the guest booted. The
-// port stays open if the guest hangs.
+// AgentThere reports whether the guest agent has opened its port since the guest booted. The port stays open
+// if the guest hangs.
 func (m *Machine) AgentThere(ctx context.Context) (there bool, err error) {
-	err = m.ask(ctx, func(q *qmp.Monitor) error { there, err = q.PortOpen(ctx, agentPort); return err })
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) error { there, err = q.PortOpen(ctx, agentPort); return err })
 	return there, err
 }
 
 // Reset restarts the guest without asking it.
 func (m *Machine) Reset(ctx context.Context) error {
-	return m.ask(ctx, func(q *qmp.Monitor) error { return q.SystemReset(ctx) })
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.SystemReset(ctx) })
 }
 
 // RelayPath is the socket between the migration's relay and this QEMU. The side that listens
 // creates it, with ListenRelay or AwaitRelay.
 func (m *Machine) RelayPath() string { return m.paths.relay() }
 
-// ListenRelay creates the socket to which QEMU sends the machine, and returns its path for QEMU.
+// ListenRelay creates the socket to which QEMU sends the migration stream, and returns its URI for QEMU.
 func (m *Machine) ListenRelay() (l net.Listener, uri string, err error) {
 	path := m.paths.relay()
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -128,17 +128,17 @@ func (m *Machine) ListenRelay() (l net.Listener, uri string, err error) {
 	return l, "unix:" + fromInside.relay(), nil
 }
 
-// AwaitRelay makes QEMU listen at RelayPath for an incoming machine.
+// AwaitRelay makes QEMU listen at RelayPath for an incoming migration.
 func (m *Machine) AwaitRelay(ctx context.Context) error {
 	uri := "unix:" + m.paths.relay()
 	if m.user != 0 {
 		uri = "unix:" + fromInside.relay()
 	}
-	err := m.lent(ctx, func() error {
-		return m.ask(ctx, func(q *qmp.Monitor) error { return q.MigrateIncoming(ctx, uri) })
+	err := m.withWritableRunDir(ctx, func() error {
+		return m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.MigrateIncoming(ctx, uri) })
 	})
 	if errors.Is(err, qmp.ErrClosed) {
-		return m.lastWords(err)
+		return m.withQEMUMessage(err)
 	}
 	return err
 }
@@ -168,8 +168,8 @@ func (m *Machine) Monitor(ctx context.Context) (*qmp.Monitor, error) {
 	return mon, nil
 }
 
-// ask executes one command.
-func (m *Machine) ask(ctx context.Context, do func(*qmp.Monitor) error) error {
+// withMonitor calls do with the VM's monitor.
+func (m *Machine) withMonitor(ctx context.Context, do func(*qmp.Monitor) error) error {
 	mon, err := m.Monitor(ctx)
 	if err != nil {
 		return err
@@ -182,7 +182,7 @@ func (m *Machine) ask(ctx context.Context, do func(*qmp.Monitor) error) error {
 
 // Status returns the state of the machine.
 func (m *Machine) Status(ctx context.Context) (s qmp.Status, err error) {
-	err = m.ask(ctx, func(q *qmp.Monitor) error { s, err = q.QueryStatus(ctx); return err })
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) error { s, err = q.QueryStatus(ctx); return err })
 	return s, err
 }
 
@@ -191,35 +191,36 @@ func (m *Machine) Cont(ctx context.Context) error {
 	if err := errors.Join(m.TakeTPM(ctx), context.Cause(ctx)); err != nil {
 		return err
 	}
-	return m.ask(ctx, func(q *qmp.Monitor) error { return q.Cont(ctx) })
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.Cont(ctx) })
 }
 
-// Pause stops the machine's processors.
+// Pause stops the VM's vCPUs.
 func (m *Machine) Pause(ctx context.Context) error {
-	return m.ask(ctx, func(q *qmp.Monitor) error { return q.Stop(ctx) })
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.Stop(ctx) })
 }
 
 // announcements are five within two seconds.
 var announcements = qmp.Announce{Initial: 50, Max: 550, Rounds: 5, Step: 100}
 
-// Announce tells the switches where the machine's cards are now: five times within two seconds.
+// Announce announces the VM's MAC addresses to the switches, five times within two seconds.
 func (m *Machine) Announce(ctx context.Context) error {
-	return m.ask(ctx, func(q *qmp.Monitor) error { return q.AnnounceSelf(ctx, announcements) })
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.AnnounceSelf(ctx, announcements) })
 }
 
 // PowerDown presses the power button; the guest may take its time, or ignore it.
 func (m *Machine) PowerDown(ctx context.Context) error {
-	return m.ask(ctx, func(q *qmp.Monitor) error { return q.SystemPowerdown(ctx) })
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.SystemPowerdown(ctx) })
 }
 
-// Gone tells whether the process has ended.
+// Gone reports whether the process has exited.
 func (m *Machine) Gone() bool {
 	gone, err := m.proc.Gone(0)
 	return err == nil && gone
 }
 
-// EndedByGuest tells whether the process has ended, or is about to, because the guest has shut down.
-// QEMU says that only to who is connected then. A machine that Kill has cleaned up has no cause.
+// EndedByGuest reports whether the process has exited, or is about to, because the guest shut down. QEMU
+// reports the cause only to a monitor that is connected at that time. After Kill has cleaned up, there is no
+// cause.
 func (m *Machine) EndedByGuest() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -227,7 +228,7 @@ func (m *Machine) EndedByGuest() bool {
 		return m.mu.cause == qmp.GuestShutdown
 	}
 	if m.Gone() {
-		<-m.mu.monitor.Done() // it ends with the process; until then not all that was said is read
+		<-m.mu.monitor.Done() // the monitor closes with the process; only then have all events been read
 	}
 	return m.mu.monitor.ShutdownCause() == qmp.GuestShutdown
 }
@@ -249,7 +250,7 @@ func (m *Machine) Stop(ctx context.Context, grace time.Duration) (forced bool, e
 	}
 	forced = !m.Gone()
 	if forced {
-		m.host.o.Log.Warn("the machine did not shut down in time: its power is cut", zap.String("vm", m.Name()), zap.Duration("grace", grace), zap.Error(err))
+		m.host.o.Log.Warn("the VM did not shut down in time; powering it off", zap.String("vm", m.Name()), zap.Duration("grace", grace), zap.Error(err))
 	}
 	return forced, m.Kill(ctx)
 }
@@ -257,7 +258,7 @@ func (m *Machine) Stop(ctx context.Context, grace time.Duration) (forced bool, e
 // Quit ends QEMU through its monitor after flushing its disks, and kills it if that does not end it
 // within the host's QMPTimeout. The guest is not asked.
 func (m *Machine) Quit(ctx context.Context) error {
-	err := m.ask(ctx, func(q *qmp.Monitor) error { return q.Quit(ctx) })
+	err := m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.Quit(ctx) })
 	if err == nil || errors.Is(err, qmp.ErrClosed) {
 		waitCtx, cancel := context.WithTimeout(ctx, m.host.o.QMPTimeout)
 		defer cancel()
@@ -280,7 +281,7 @@ func (m *Machine) Kill(ctx context.Context) error {
 		return errors.Join(err, holdErr)
 	}
 	defer release()
-	// Somebody may have started it again since then.
+	// The VM may have been restarted meanwhile.
 	again, findErr := m.paths.find()
 	if again != nil {
 		return errors.Join(err, again.Close())

@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// makingMark is part of a folder's name until the machine is complete.
+	// makingMark is part of a directory's name until the VM is complete.
 	makingMark = ".new-"
-	// makingLock is a file in it, locked by whoever creates the machine, on any node. If the file
-	// is not locked, the folder was left by a crash.
+	// makingLock is a file in an incomplete directory, locked by the process that is creating the VM, on any
+	// node. If the file is unlocked, the directory was left by a crash.
 	makingLock = ".making"
 )
 
-// begin creates the folder in which a machine is created. end is called when the folder has its
+// beginCreate creates the temporary directory in which a VM is built. Call end once the directory has its
 // final name, or is removed.
-func begin(volumeRoot, name string) (tmp string, end func() error, err error) {
+func beginCreate(volumeRoot, name string) (tmp string, end func() error, err error) {
 	if tmp, err = os.MkdirTemp(volumeRoot, "."+name+makingMark); err != nil {
 		return "", nil, fmt.Errorf("vm: the folder for %s: %w", name, err)
 	}
@@ -59,8 +59,8 @@ func isIncomplete(e os.DirEntry) bool {
 	return e.IsDir() && strings.HasPrefix(e.Name(), ".") && strings.Contains(e.Name(), makingMark)
 }
 
-// sweep removes machines that a crash has left incomplete, or deleted in part: a large image may
-// fill a volume. It ignores errors.
+// sweep removes VMs that a crash has left incomplete or partly deleted, since a large image may fill a
+// volume. It ignores errors.
 func sweep(volumeRoot string) { _ = removeAbandoned(volumeRoot) }
 
 // removeAbandoned is sweep, and returns why directories could not be removed.

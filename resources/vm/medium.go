@@ -15,24 +15,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// How long a guest may take to release a medium, and how often this is checked.
+// Timeout and poll interval for the guest's release of an ISO image.
 const (
 	ejectTimeout = 10 * time.Second
-	ejectLook    = 50 * time.Millisecond
+	ejectPoll    = 50 * time.Millisecond
 )
 
 var (
 	// ErrNoDrive means that a machine was started without a CD drive.
 	ErrNoDrive = errors.New("it has no CD drive yet: stop and start it to add one")
-	// ErrMediumInUse means that the guest does not release a medium.
+	// ErrMediumInUse means that the guest does not release the ISO image.
 	ErrMediumInUse = errors.New("the guest has locked its medium: eject it in the guest, or use --force")
 )
 
-// mediumNode is the name of a medium's block node. There are two while one replaces the other.
+// mediumNode matches the name of an ISO image's block node. There are two nodes while one image replaces the
+// other.
 var mediumNode = regexp.MustCompile(`^iso(-2)?$`)
 
-// SetMedium durably writes to the settings in folder with which medium the machine starts; none if
-// path is empty.
+// SetMedium durably sets the ISO image in the settings in folder. An empty path removes it.
 func SetMedium(folder, path string) error {
 	return edit(folder, func(fields *yaml.Node) { setField(fields, "iso", inFolder(folder, path)) })
 }
@@ -47,13 +47,13 @@ func inFolder(folder, path string) string {
 	return path
 }
 
-// Now returns the settings with which another process takes over this machine: those with which
-// this one was started, and the devices and the medium that it has now. QEMU reports which they are,
-// so that a crash cannot leave a wrong entry. Its file comes from root's record, because an
-// attacker who has broken out of the guest could name any file.
+// Now returns the settings with which another process can take over this VM: its start settings, with the
+// current devices and ISO image. These are queried from QEMU, so that a crash cannot leave a wrong entry. The
+// image's path comes from root's record, because an attacker who has escaped from the guest could name any
+// file.
 func (m *Machine) Now(ctx context.Context) (Settings, error) {
 	s := m.Settings()
-	err := m.ask(ctx, func(q *qmp.Monitor) (err error) {
+	err := m.withMonitor(ctx, func(q *qmp.Monitor) (err error) {
 		if s, err = s.plugged(ctx, q); err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func (m *Machine) Now(ctx context.Context) (Settings, error) {
 	return s, err
 }
 
-// medium is the file of a medium, in the form of the settings.
+// medium returns the path of an ISO image, as written in the settings.
 func (m *Machine) medium(node qmp.BlockNode) (string, error) {
 	if m.user == 0 {
 		return inFolder(m.Folder(), node.File), nil
@@ -86,7 +86,7 @@ func (m *Machine) medium(node qmp.BlockNode) (string, error) {
 	return inFolder(m.Folder(), path), err
 }
 
-// noteMedium records the file of a medium, as a link that nobody follows.
+// noteMedium records the path of an ISO image, as a symbolic link that is never followed.
 func (p paths) noteMedium(node, path string) error {
 	if err := os.Remove(p.medium(node)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -112,11 +112,10 @@ func drive(ctx context.Context, q trays) (qmp.Drive, error) {
 	return drives[0], nil
 }
 
-// ChangeMedium replaces the medium in the machine's drive, or removes it if path is empty. The
-// guest is asked to release the present medium; with force it cannot refuse. If it is repeated, it
-// completes an earlier attempt.
+// ChangeMedium replaces the ISO image in the VM's drive, or ejects it if path is empty. The guest is asked to
+// release the current image; with force it cannot refuse. A retry completes an earlier attempt.
 func (m *Machine) ChangeMedium(ctx context.Context, path string, force bool) error {
-	return m.ask(ctx, func(q *qmp.Monitor) error {
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		d, err := drive(ctx, q)
 		switch {
 		case path == "" && (errors.Is(err, ErrNoDrive) || err == nil && d.Medium.Name == "" && !d.Open):
@@ -132,12 +131,12 @@ func (m *Machine) ChangeMedium(ctx context.Context, path string, force bool) err
 			if next = "iso"; d.Medium.Name == next {
 				next = "iso-2"
 			}
-			files, err := m.host.judge(m.Folder(), path)
+			files, err := m.host.checkAccess(m.Folder(), path)
 			if err != nil {
 				return err
 			}
 			defer files.close()
-			file, err := m.give(ctx, q, next, path, files, unix.O_RDONLY)
+			file, err := m.passFile(ctx, q, next, path, files, unix.O_RDONLY)
 			if err == nil {
 				err = m.paths.noteMedium(next, path)
 			}
@@ -177,7 +176,7 @@ func openTray(ctx context.Context, q trays, id string, force bool) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, ejectTimeout, ErrMediumInUse)
 	defer cancel()
-	tick := time.NewTicker(ejectLook)
+	tick := time.NewTicker(ejectPoll)
 	defer tick.Stop()
 	for {
 		d, err := drive(ctx, q)

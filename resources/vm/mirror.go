@@ -30,8 +30,8 @@ const (
 	mirrorTimeout = 30 * time.Second
 )
 
-// ErrSplit means that some of a machine's disks are in a folder that it no longer uses: it must be
-// ended before it writes, and started in its present folder.
+// ErrSplit means that a VM has some disks open in a directory that is no longer its own. The VM must be
+// killed before it writes, and restarted in its current directory.
 var ErrSplit = errors.New("vm: the machine uses disks that are no longer its own")
 
 // diskNode is the name of a disk's block node, from the machine's start or from a later storage
@@ -52,15 +52,15 @@ func (m *Machine) movable() []int {
 	return out
 }
 
-// Mirrorable returns the settings for the copy of a running machine: the present ones, with the
-// actual sizes of its disks. The error names what a mirror would lose.
+// Mirrorable returns the settings for the copy of a running VM: the current settings, with the actual disk
+// sizes. The error names what a mirror would lose.
 func (m *Machine) Mirrorable(ctx context.Context) (Settings, error) {
 	s, err := m.Now(ctx)
 	if err != nil {
 		return s, err
 	}
 	s.Disks = slices.Clone(s.Disks)
-	return s, m.ask(ctx, func(q *qmp.Monitor) error {
+	return s, m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		using, err := q.QueryBlock(ctx)
 		if err != nil {
 			return err
@@ -87,17 +87,16 @@ func diskAt(nodes []qmp.BlockNode, disk int) int {
 	return slices.IndexFunc(nodes, func(n qmp.BlockNode) bool { return isNodeOf(n.Name, disk) })
 }
 
-// isNodeOf tells whether a block node belongs to the disk with that number.
+// isNodeOf reports whether a block node belongs to the disk with that number.
 func isNodeOf(node string, disk int) bool {
 	name := diskNode.FindStringSubmatch(node)
 	return name != nil && name[1] == fmt.Sprint(disk)
 }
 
-// Mirror starts to copy the disks of the machine's folder to the images in another one, for the
-// move with that number, with a limit in bytes per second (0: no limit). EndMirror must follow,
-// even after an error.
+// Mirror starts copying the disks in the VM's directory to the images in folder, for the storage move with
+// that number. speed is in bytes per second (0: no limit). EndMirror must follow, even after an error.
 func (m *Machine) Mirror(ctx context.Context, folder string, move uint64, speed int64) error {
-	return m.ask(ctx, func(q *qmp.Monitor) error {
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		using, err := q.QueryBlock(ctx)
 		if err != nil {
 			return err
@@ -127,11 +126,11 @@ func (m *Machine) mirror(ctx context.Context, q *qmp.Monitor, using []qmp.BlockN
 	return q.BlockdevMirror(ctx, qmp.Mirror{Job: fmt.Sprintf("%s%d-%d", mirrorJob, move, i), Device: using[at].Name, Target: target, Speed: speed, Top: top})
 }
 
-// Mirrored returns how much of the disks was copied, in bytes, and whether they are equal and stay
-// so. The error comes from a mirror that failed.
+// Mirrored returns the mirrors' progress in bytes, and whether all copies are in sync. The error comes from a
+// failed mirror.
 func (m *Machine) Mirrored(ctx context.Context) (copied, total int64, equal bool, err error) {
 	equal = true
-	err = m.ask(ctx, func(q *qmp.Monitor) error {
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		jobs, err := mirrors(ctx, q)
 		if err == nil && len(jobs) < len(m.movable()) {
 			err = errors.New("the mirror job of a disk no longer exists")
@@ -160,7 +159,7 @@ func mirrors(ctx context.Context, q *qmp.Monitor) ([]qmp.Job, error) {
 func (m *Machine) HoldMirror(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
 	defer cancel()
-	return m.ask(ctx, func(q *qmp.Monitor) error {
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		st, err := q.QueryStatus(ctx)
 		if err == nil && st.Running {
 			err = q.Stop(ctx)
@@ -209,23 +208,23 @@ func untilMirrors(ctx context.Context, q *qmp.Monitor, wanted func(qmp.Job) (boo
 	}
 }
 
-// EndMirror ends what Mirror began, for the move with that number, whatever the result. With lives,
-// the machine continues with the copies in its new folder; otherwise with its old disks. If it is
-// repeated, it completes the remaining steps. ErrSplit means that the machine must be ended.
+// EndMirror finishes or cancels the mirrors of the storage move with that number. If lives is set, the VM
+// continues with the copies in that directory; otherwise with its old disks. A retry completes the remaining
+// steps. ErrSplit means that the VM must be killed.
 func (m *Machine) EndMirror(ctx context.Context, move uint64, lives string) error {
 	ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
 	defer cancel()
 	goes := lives != "" && m.Folder() != lives // otherwise the process was started there
-	err := m.ask(ctx, func(q *qmp.Monitor) error {
+	err := m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		jobs, err := mirrors(ctx, q)
 		if err == nil && goes {
-			err = m.goOver(ctx, q, jobs, move)
+			err = m.switchToCopies(ctx, q, jobs, move)
 		}
 		if err == nil {
 			err = endMirrors(ctx, q)
 		}
 		if err == nil && len(jobs) > 0 {
-			err = goOn(ctx, q)
+			err = resumeIfPaused(ctx, q)
 		}
 		if err != nil {
 			return err
@@ -235,11 +234,11 @@ func (m *Machine) EndMirror(ctx context.Context, move uint64, lives string) erro
 	if err != nil || !goes {
 		return err
 	}
-	return m.rerecord(func(r *record) { r.Folder = lives })
+	return m.updateRecord(func(r *record) { r.Folder = lives })
 }
 
-// goOver switches the machine to the copies.
-func (m *Machine) goOver(ctx context.Context, q *qmp.Monitor, jobs []qmp.Job, move uint64) error {
+// switchToCopies switches the VM to the mirrored copies.
+func (m *Machine) switchToCopies(ctx context.Context, q *qmp.Monitor, jobs []qmp.Job, move uint64) error {
 	var err error
 	for _, j := range jobs {
 		if j.Status == qmp.JobPending && err == nil {
@@ -252,11 +251,11 @@ func (m *Machine) goOver(ctx context.Context, q *qmp.Monitor, jobs []qmp.Job, mo
 	if err != nil {
 		return errors.Join(ErrSplit, err)
 	}
-	return m.whole(ctx, q, move)
+	return m.checkAllMoved(ctx, q, move)
 }
 
-// goOn resumes a machine that HoldMirror has paused.
-func goOn(ctx context.Context, q *qmp.Monitor) error {
+// resumeIfPaused resumes a VM that HoldMirror has paused.
+func resumeIfPaused(ctx context.Context, q *qmp.Monitor) error {
 	st, err := q.QueryStatus(ctx)
 	if err == nil && st.Status == qmp.RunStatePaused {
 		err = q.Cont(ctx)
@@ -264,8 +263,8 @@ func goOn(ctx context.Context, q *qmp.Monitor) error {
 	return err
 }
 
-// whole tells whether all disks of the machine's folder are those of the move.
-func (m *Machine) whole(ctx context.Context, q *qmp.Monitor, move uint64) error {
+// checkAllMoved returns ErrSplit unless all disks in the VM's directory use the storage move's copies.
+func (m *Machine) checkAllMoved(ctx context.Context, q *qmp.Monitor, move uint64) error {
 	using, err := q.QueryBlock(ctx)
 	if err != nil {
 		return err
@@ -295,8 +294,8 @@ func endMirrors(ctx context.Context, q *qmp.Monitor) error {
 	})
 }
 
-// give passes a file for a new block node to QEMU, and returns QEMU's path of it.
-func (m *Machine) give(ctx context.Context, q *qmp.Monitor, node, path string, files judged, flags int) (string, error) {
+// passFile passes a file for a new block node to QEMU, and returns QEMU's path for it.
+func (m *Machine) passFile(ctx context.Context, q *qmp.Monitor, node, path string, files allowedFiles, flags int) (string, error) {
 	if m.user == 0 {
 		return path, nil
 	}
@@ -309,8 +308,8 @@ func (m *Machine) give(ctx context.Context, q *qmp.Monitor, node, path string, f
 	return fdSet(set), err
 }
 
-// closeUnused closes the images, of disks or media by their names, that the machine does not use,
-// and removes their files from QEMU.
+// closeUnused closes the unused block nodes whose names match images, and removes their descriptors from
+// QEMU.
 func closeUnused(ctx context.Context, q *qmp.Monitor, images *regexp.Regexp) error {
 	chains, err := q.QueryChains(ctx)
 	if err != nil {
@@ -329,7 +328,7 @@ func closeUnused(ctx context.Context, q *qmp.Monitor, images *regexp.Regexp) err
 	}
 	using := slices.Concat(chains...)
 	used := func(name string) bool { return slices.Contains(using, name) }
-	// An image before those that it is based on.
+	// Close each image before its base images.
 	slices.SortFunc(nodes, func(a, b qmp.BlockNode) int {
 		return cmp.Or(layerOf(b.Name)-layerOf(a.Name), strings.Compare(a.Name, b.Name))
 	})

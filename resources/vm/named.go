@@ -7,31 +7,30 @@ import (
 	"quorate/resources/vm/qemuimg"
 )
 
-// judged are the files that a machine may access, by their paths. Each is open, so that it stays
-// the file that was checked, whatever gets its name.
-type judged struct {
+// allowedFiles holds the files that a VM may access, by path. Each file is kept open, so that replacing its
+// name cannot bypass the check.
+type allowedFiles struct {
 	h      *Host
 	folder string
 	files  map[string]*os.File
 }
 
-// judge lets Options.Open decide which of the files in the settings the machine may access. Empty
-// paths are ignored.
-func (h *Host) judge(folder string, paths ...string) (j judged, err error) {
-	j = judged{h, folder, map[string]*os.File{}}
+// checkAccess asks Options.Open whether the VM may access each of the paths. Empty paths are ignored.
+func (h *Host) checkAccess(folder string, paths ...string) (j allowedFiles, err error) {
+	j = allowedFiles{h, folder, map[string]*os.File{}}
 	for _, path := range paths {
 		if path == "" {
 			continue
 		}
 		if err := j.add(resolve(folder, path)); err != nil {
 			j.close()
-			return judged{}, err
+			return allowedFiles{}, err
 		}
 	}
 	return j, nil
 }
 
-func (j judged) add(path string) error {
+func (j allowedFiles) add(path string) error {
 	if j.h == nil || j.h.o.Open == nil || j.files[path] != nil {
 		return nil
 	}
@@ -44,14 +43,14 @@ func (j judged) add(path string) error {
 }
 
 // at is a path with which a checked file is opened.
-func (j judged) at(path string) string {
+func (j allowedFiles) at(path string) string {
 	if f := j.files[path]; f != nil {
 		return qemuimg.SamePath(f)
 	}
 	return path
 }
 
-func (j judged) close() {
+func (j allowedFiles) close() {
 	for _, f := range j.files {
 		_ = f.Close() // nothing was written
 	}

@@ -18,9 +18,8 @@ import (
 	"quorate/resources/vm/hostfile"
 )
 
-// A machine with checkpoints does not write to the files of its disks, but to qcow2 overlays above
-// them. The index in its folder says which, and every start goes by it, whatever the headers of
-// the overlays say: QEMU can write those.
+// A VM with checkpoints writes to qcow2 overlays on top of its disks' files. The index in its directory lists
+// the overlays. Every start follows the index and ignores the overlays' headers, which QEMU can write.
 const (
 	// CheckpointFolder is the folder within a machine's folder with all files of its checkpoints.
 	CheckpointFolder = "checkpoints"
@@ -101,7 +100,7 @@ func (s Settings) chain(d Disk) []layer {
 	return out
 }
 
-// top returns the file to which the machine writes what a disk gets.
+// top returns the topmost file of a disk, to which the VM writes.
 func (s Settings) top(d Disk) layer { return s.chain(d)[len(s.Overlays[d.Path])] }
 
 // NodeOf is the name of the block node of a disk's file or overlay. disk is the node of the disk's file.
@@ -129,7 +128,7 @@ func (s Settings) topNode(i int) string {
 // Chains returns the block nodes that make up each disk now, the lowest first, by the disk's path.
 func (m *Machine) Chains(ctx context.Context) (map[string][]string, error) {
 	s, out := m.Settings(), map[string][]string{}
-	return out, m.ask(ctx, func(q *qmp.Monitor) error {
+	return out, m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		chains, err := q.QueryChains(ctx)
 		for i, d := range s.Disks {
 			if at := slices.IndexFunc(chains, func(c []string) bool { return isNodeOf(c[0], s.number(i)) }); at >= 0 {
@@ -140,13 +139,13 @@ func (m *Machine) Chains(ctx context.Context) (map[string][]string, error) {
 	})
 }
 
-// OpenOverlays prepares the machine to use these overlays, and use makes it do so for all disks at
-// the same moment. Each disk must already write to its last overlay, or to the file before it. All
-// that an interrupted merge has left in QEMU is removed first.
+// OpenOverlays prepares the VM to use these overlays; calling use switches all disks atomically. Each disk
+// must already write to its last overlay, or to the file below it. Leftovers of an interrupted merge are
+// first removed from QEMU.
 func (m *Machine) OpenOverlays(ctx context.Context, overlays map[string][]string) (use func(context.Context) error, err error) {
 	s := m.Settings()
 	s.Overlays = overlays
-	err = m.ask(ctx, func(q *qmp.Monitor) error {
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		return errors.Join(checkOverlays(overlays), endMirrors(ctx, q), closeUnused(ctx, q, diskNode))
 	})
 	if err != nil {
@@ -167,8 +166,8 @@ func (m *Machine) OpenOverlays(ctx context.Context, overlays map[string][]string
 		case len(want) == 1 && layerOf(top) == 0, len(want) > 1 && top == node:
 		case len(want) > 1 && top == NodeOf(has[0], want[len(want)-2].path):
 			switches = append(switches, qmp.Snapshot{Node: top, Overlay: node})
-			err = m.ask(ctx, func(q *qmp.Monitor) error {
-				return m.openLayer(ctx, q, node, resolve(m.Folder(), path), judged{}, map[string]any{"driver": "qcow2", "backing": nil})
+			err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
+				return m.openLayer(ctx, q, node, resolve(m.Folder(), path), allowedFiles{}, map[string]any{"driver": "qcow2", "backing": nil})
 			})
 		default:
 			err = fmt.Errorf("vm: %s writes %s to the block node %s, and cannot continue with %s", m.Name(), d.Path, top, path)
@@ -178,10 +177,10 @@ func (m *Machine) OpenOverlays(ctx context.Context, overlays map[string][]string
 		}
 	}
 	return func(ctx context.Context) error {
-		if err := m.ask(ctx, func(q *qmp.Monitor) error { return q.Snapshot(ctx, switches) }); err != nil {
+		if err := m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.Snapshot(ctx, switches) }); err != nil {
 			return err
 		}
-		return m.rerecord(func(r *record) { r.Settings.Overlays = overlays })
+		return m.updateRecord(func(r *record) { r.Settings.Overlays = overlays })
 	}, nil
 }
 
@@ -194,7 +193,7 @@ func (m *Machine) openChain(ctx context.Context, q *qmp.Monitor, node, folder st
 			options["backing"] = top
 		}
 		top = NodeOf(node, l.path)
-		if err := m.openLayer(ctx, q, top, resolve(folder, l.path), judged{}, options); err != nil {
+		if err := m.openLayer(ctx, q, top, resolve(folder, l.path), allowedFiles{}, options); err != nil {
 			return "", err
 		}
 	}

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The folder of a running machine belongs to root, and its group is the machine's user. This
-// identifies the machine, because nobody else can change it. QEMU may write there only as long as
-// it has not processed any data of a guest: when it starts, and when it begins to listen for an
-// incoming machine. So a guest cannot trick root into accessing other files there.
+// A running VM's run directory is owned by root, and its group is the VM's user. This identifies the VM,
+// because only root can change it. QEMU may write to the directory only before it has processed any guest
+// data: when it starts, and when it begins to listen for an incoming migration. So a guest cannot trick root
+// into accessing other files there.
 const (
 	modeUnused = 0o700
 	modeLent   = 0o770
@@ -35,10 +35,9 @@ func (p paths) user() uint32 {
 	return st.Gid
 }
 
-// Owned tells whether processes belong to machines that are below a run directory now, by their
-// users, whatever name such a process has. A process that has ended does not count, even if its
-// parent has not waited for it yet. It does not find machines that an earlier version started as
-// root.
+// Owned returns a function that reports whether a process belongs to one of the VMs now in a run directory.
+// It goes by the process's user, not its name. Zombies are excluded, and so are VMs that an earlier version
+// started as root.
 func Owned(runDir string) func(pid int) bool {
 	users := map[uint32]bool{}
 	dirs, _ := os.ReadDir(runDir)
@@ -52,9 +51,9 @@ func Owned(runDir string) func(pid int) bool {
 	}
 }
 
-// OfRoot returns the numbers of the processes that an earlier version may have started as root for
-// the machines below a run directory, each with its machine's folder. A number may have been reused
-// by now: the command line of a machine's process contains the folder.
+// OfRoot returns the PIDs of the VMs in a run directory that an earlier version may have started as root,
+// each with the VM's run directory. A PID may have been reused; the command line of a real VM process
+// contains the directory.
 func OfRoot(runDir string) map[int]string {
 	out := map[int]string{}
 	dirs, _ := os.ReadDir(runDir)
@@ -70,8 +69,8 @@ func OfRoot(runDir string) map[int]string {
 	return out
 }
 
-// reserve assigns a user to a machine that is about to start, and lets it write to its folder. The
-// caller holds the machine's lock.
+// reserve assigns a user to a starting VM, and lets that user write to the VM's run directory. The caller
+// holds the VM's lock.
 func (h *Host) reserve(ctx context.Context, p paths) (uint32, error) {
 	// One at a time, across processes.
 	all, err := os.Open(h.o.RunDir)
@@ -142,8 +141,8 @@ func (p paths) release() error {
 	return errors.Join(os.Chmod(string(p), modeUnused), os.Chown(string(p), 0, 0))
 }
 
-// seal ends QEMU's permission to write to its folder, and replaces the pid file by one of root:
-// QEMU keeps the file open that it has created.
+// seal revokes QEMU's write permission for its run directory, and replaces the pid file with one owned by
+// root, because QEMU keeps the file that it created open.
 func (p paths) seal(pid int) error {
 	if p.user() == 0 {
 		return nil
@@ -158,8 +157,8 @@ func (p paths) seal(pid int) error {
 	return replaceRunFile(p.pidFile(), fmt.Appendln(nil, pid))
 }
 
-// lent runs a function while QEMU may write to its folder. Nobody else accesses the machine meanwhile.
-func (m *Machine) lent(ctx context.Context, do func() error) error {
+// withWritableRunDir calls do while QEMU may write to its run directory. It holds the VM's lock meanwhile.
+func (m *Machine) withWritableRunDir(ctx context.Context, do func() error) error {
 	if m.user == 0 {
 		return do()
 	}
@@ -174,10 +173,9 @@ func (m *Machine) lent(ctx context.Context, do func() error) error {
 	return errors.Join(do(), m.paths.seal(m.PID()))
 }
 
-// forEarlierVersion are options for compatibility with an earlier version, because an administrator
-// may return to it until `clusterctl cluster upgrade`. clusterd of that version finds the machine
-// by them and leaves its cards and sockets alone. It looks for the pid file, which QEMU must be
-// able to create.
+// forEarlierVersion returns options for compatibility with an earlier version, to which an administrator may
+// downgrade until `clusterctl cluster upgrade`. That version's clusterd finds the VM by these options, and
+// then keeps its taps and sockets. It looks for the pid file, which QEMU must be able to create.
 func (p paths) forEarlierVersion() []string {
 	for dir := filepath.Dir(string(p)); dir != "/"; dir = filepath.Dir(dir) {
 		if info, err := os.Stat(dir); err != nil || info.Mode().Perm()&0o001 == 0 {
@@ -187,10 +185,9 @@ func (p paths) forEarlierVersion() []string {
 	return []string{"-pidfile", p.pidFile()}
 }
 
-// asUser makes a process run as a user with its group only, plus the group that may use KVM. The
-// process has no network, because an attacker who breaks out of a guest could otherwise request
-// other machines' disks from the SAN. A machine's cards are already open, and sockets with a path
-// need no network.
+// asUser returns attributes that run a process as a user with only its own group, plus the group that may use
+// KVM. The process has no network, because an attacker who escapes from a guest could otherwise request other
+// VMs' disks from the SAN. A VM's taps are already open, and Unix sockets need no network.
 func asUser(user uint32, accel Accel) (*syscall.SysProcAttr, error) {
 	c := &syscall.Credential{Uid: user, Gid: user}
 	as := &syscall.SysProcAttr{Setsid: true, Credential: c, Cloneflags: syscall.CLONE_NEWNET}

@@ -2,8 +2,8 @@ package vm
 
 import "fmt"
 
-// Parts names the machine's disks and cards as they are measured: by QEMU's name of a disk the path
-// of its image, and by the name of a card's tap the card's MAC address.
+// Parts returns the labels for the VM's metrics: disks maps QEMU's disk names to image paths, and cards maps
+// tap names to MAC addresses.
 func (m *Machine) Parts() (disks, cards map[string]string) {
 	s := m.Settings()
 	disks, cards = map[string]string{}, map[string]string{}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// paths are the files of one running machine, all in one folder.
+// paths is the run directory of one VM. Its methods return the files in it.
 type paths string
 
 func (p paths) file(name string) string { return filepath.Join(string(p), name) }
@@ -35,8 +35,8 @@ func (p paths) relay() string    { return p.file("relay.sock") }
 // medium records the file of a medium's block node.
 func (p paths) medium(node string) string { return p.file("medium-" + node) }
 
-// ErrBusy means that another process is starting the machine or cleaning up, or that the machine's
-// process is about to end.
+// ErrBusy means that another process is starting or cleaning up the VM, or that the VM's process is about to
+// exit.
 var ErrBusy = errors.New("the machine is being started or cleaned up")
 
 // tryHold takes the machine's lock, which is held while any process starts it or cleans up; ErrBusy

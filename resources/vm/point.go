@@ -20,14 +20,14 @@ import (
 	"quorate/resources/vm/swtpm"
 )
 
-// The names of a machine's small files in a point of a backup. A file in its folder that it boots from
-// has the name of its setting.
+// The names of a VM's small files in a restore point. A boot file from the VM's directory is named after its
+// setting.
 const (
 	pointSettings = "settings.yaml"
 	pointTPM      = "tpm"
 )
 
-// maxPointFile is the size of the largest kernel or medium that goes into a point, in bytes.
+// maxPointFile is the maximum size of a kernel or ISO image in a restore point, in bytes.
 const maxPointFile = 16 << 20
 
 // bootFiles returns the settings that name files which are not disks, in a fixed order.
@@ -35,9 +35,9 @@ func (s Settings) bootFiles() [][2]string {
 	return [][2]string{{"kernel", s.Kernel}, {"initrd", s.Initrd}, {"iso", s.ISO}, {"drivers", s.Drivers}}
 }
 
-// PointFiles returns the settings of the machine in folder, and what a backup keeps of it beside its disks
-// and its TPM: the settings, and small files in its folder that it boots from. A restore writes the settings
-// as root, so files that the machine cannot open now are left out of them. It hangs if the volume does.
+// PointFiles returns the settings of the VM in folder, and the files that a backup stores besides the disks
+// and the TPM: the settings, and small boot files in the VM's directory. A restore writes the settings as
+// root, so files that the VM cannot open now are removed from them. PointFiles hangs if the volume does.
 func (h *Host) PointFiles(folder string) (Settings, map[string][]byte, error) {
 	text, err := ReadSettings(folder)
 	if err != nil {
@@ -79,9 +79,10 @@ func setBootFiles(fields *yaml.Node, s Settings, paths map[string]string) {
 	}
 }
 
-// bootFile returns how a point names a file that is not a disk, and its content if the point gets that.
+// bootFile returns the name under which a restore point refers to a boot file, and the file's content if the
+// restore point includes it.
 func (h *Host) bootFile(folder, path string) (content []byte, named string) {
-	allowed, err := h.judge(folder, path)
+	allowed, err := h.checkAccess(folder, path)
 	if err != nil {
 		return nil, ""
 	}
@@ -105,7 +106,7 @@ func (h *Host) OpenLayers(folder string, d Disk) (files []*os.File, formats []st
 	if err != nil {
 		return nil, nil, err
 	}
-	allowed, err := h.judge(folder, overlays[d.Path]...)
+	allowed, err := h.checkAccess(folder, overlays[d.Path]...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -133,16 +134,16 @@ func WithTPMState(folder string, files map[string][]byte) (map[string][]byte, er
 	return files, err
 }
 
-// FromPoint describes a machine that is made of a point of a backup.
+// FromPoint describes a VM that is restored from a restore point.
 type FromPoint struct {
-	// Folder is the one that it gets. With Replace, a machine that is off may be there, and is deleted
-	// when the new one is complete.
+	// Folder is the VM's directory. With Replace, it may hold a stopped VM, which is deleted when the new VM
+	// is complete.
 	Folder  string
 	Replace bool
-	// Renew gives it a UUID and addresses of its own.
+	// Renew gives the VM a new UUID and new MAC addresses.
 	Renew bool
-	// Files are the point's small files, and Sizes has the size of each of its disks, in bytes, by its path
-	// in the settings.
+	// Files are the restore point's small files. Sizes maps each disk's path in the settings to its size in
+	// bytes.
 	Files map[string][]byte
 	Sizes map[string]int64
 	// Write writes disks to new raw files: paths has a file for each path in the settings.
@@ -154,8 +155,8 @@ type FromPoint struct {
 	Discard func(folder string) (movedTo string, err error)
 }
 
-// Settings returns the settings of the new machine, their text, and the file in its folder for each disk of
-// the point. A disk that the machine had not yet got at the time of the point is left out.
+// Settings returns the new VM's settings, their text, and the file name for each disk of the restore point. A
+// disk that was not yet attached at the time of the restore point is omitted.
 func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string, err error) {
 	old, err := parseIn(p.Folder, p.Files[pointSettings])
 	if err != nil {
@@ -225,7 +226,7 @@ func (p FromPoint) Make() (Settings, error) {
 	defer unlock()
 	volumeRoot := filepath.Dir(p.Folder)
 	sweep(volumeRoot)
-	tmp, end, err := begin(volumeRoot, s.Name)
+	tmp, end, err := beginCreate(volumeRoot, s.Name)
 	if err != nil {
 		return Settings{}, err
 	}
@@ -242,8 +243,8 @@ func (p FromPoint) Make() (Settings, error) {
 	return s, syncPath(volumeRoot)
 }
 
-// Try makes the machine in a hidden folder beside Folder, calls use with its settings and its folder, and
-// removes it again. What a crash leaves is removed as that of Create is.
+// Try restores the VM to a hidden directory next to Folder, calls use with its settings and directory, and
+// removes it again. Crash leftovers are cleaned up as for Create.
 func (p FromPoint) Try(use func(Settings, string) error) error {
 	s, text, names, err := p.Settings()
 	if err == nil && p.Check != nil {
@@ -253,7 +254,7 @@ func (p FromPoint) Try(use func(Settings, string) error) error {
 		return err
 	}
 	sweep(filepath.Dir(p.Folder))
-	tmp, end, err := begin(filepath.Dir(p.Folder), s.Name)
+	tmp, end, err := beginCreate(filepath.Dir(p.Folder), s.Name)
 	if err != nil {
 		return err
 	}
@@ -267,7 +268,8 @@ func (p FromPoint) Try(use func(Settings, string) error) error {
 	return errors.Join(err, os.RemoveAll(folder), end(), removeIncomplete(tmp))
 }
 
-// claim refuses a folder that exists, unless it is to be replaced. Its machine then cannot start until unlock.
+// claim rejects an existing directory unless Replace is set. The VM in that directory then cannot start until
+// unlock is called.
 func (p FromPoint) claim() (unlock func(), err error) {
 	if _, err := os.Lstat(p.Folder); errors.Is(err, fs.ErrNotExist) {
 		return func() {}, nil
@@ -288,7 +290,7 @@ func (p FromPoint) claim() (unlock func(), err error) {
 		_, err := os.Stat(resolve(p.Folder, d.Path))
 		return errors.Is(err, fs.ErrNotExist)
 	})
-	return keepOff(p.Folder, old)
+	return preventStart(p.Folder, old)
 }
 
 // fill writes everything to the new folder, durably.
@@ -346,7 +348,7 @@ func (p FromPoint) publish(tmp string, unlock func()) error {
 	return nil
 }
 
-// WithSettings returns the machine with other settings than those in the point. Their comments are lost.
+// WithSettings returns a copy of p with changed settings. Comments in the settings are lost.
 func (p FromPoint) WithSettings(change func(Settings) (Settings, error)) (FromPoint, error) {
 	s, err := parseIn(p.Folder, p.Files[pointSettings])
 	if err == nil {
@@ -360,7 +362,7 @@ func (p FromPoint) WithSettings(change func(Settings) (Settings, error)) (FromPo
 	return p, err
 }
 
-// SameMachine tells whether another point has the same settings, and disks of the same sizes.
+// SameMachine reports whether another restore point has the same settings and disk sizes.
 func (p FromPoint) SameMachine(other FromPoint) bool {
 	return bytes.Equal(p.Files[pointSettings], other.Files[pointSettings]) && maps.Equal(p.Sizes, other.Sizes)
 }

@@ -54,7 +54,7 @@ func (h *Host) Probe(ctx context.Context) (Acceleration, error) {
 		return a, err
 	}
 	if !a.KVM {
-		h.o.Log.Sugar().Warnf("KVM does not work, so machines are slow: %s", a.Reason)
+		h.o.Log.Sugar().Warnf("KVM does not work, so VMs are slow: %s", a.Reason)
 	}
 	h.mu.probed = &a
 	return a, nil
@@ -79,7 +79,7 @@ func HasKVMDevice() bool {
 
 // OnKVM reports whether the machine runs on KVM. Its node may have gained KVM since the machine was started.
 func (m *Machine) OnKVM(ctx context.Context) (on bool, err error) {
-	err = m.ask(ctx, func(q *qmp.Monitor) error {
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		kvm, err := q.QueryKVM(ctx)
 		on = kvm.Enabled
 		return err
@@ -112,7 +112,7 @@ func (h *Host) findAccelerator(ctx context.Context) (Acceleration, error) {
 	return a, nil
 }
 
-// tryUser tests whether QEMU can run as machines do.
+// tryUser tests whether QEMU can run as an unprivileged user without a network, as VMs do.
 func (h *Host) tryUser(ctx context.Context) error {
 	as, err := asUser(account.Probe, AccelTCG)
 	if err != nil {
@@ -149,7 +149,7 @@ func (h *Host) runProbe(ctx context.Context, accel Accel) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	files := &handed{}
+	files := &passedFiles{}
 	path, args := files.set("probe", disk.Name(), unix.O_RDWR)
 	args = append(args, "-nodefaults", "-no-user-config", "-display", "none", "-machine", "pc,accel="+string(accel), "-m", "16",
 		"-blockdev", "driver=raw,node-name=probe,file.driver=file,file.filename="+path, "-device", "ide-hd,drive=probe",

@@ -23,7 +23,7 @@ func (p paths) find() (*process.Process, error) {
 	user := p.user()
 	pid, err := p.pid()
 	if err == nil && pid == 0 && user != 0 {
-		pid, err = p.unnoted(user)
+		pid, err = p.findUnrecordedPID(user)
 	}
 	if err != nil || pid == 0 {
 		return nil, err
@@ -62,9 +62,9 @@ func (p paths) pid() (int, error) {
 	return pid, nil
 }
 
-// unnoted finds the process of a machine whose start was interrupted before its number was
-// recorded; 0 if there is none.
-func (p paths) unnoted(user uint32) (int, error) {
+// findUnrecordedPID finds the process of a VM whose start was interrupted before its PID was recorded; 0 if
+// there is none.
+func (p paths) findUnrecordedPID(user uint32) (int, error) {
 	if _, err := os.Stat(p.record()); err != nil {
 		return 0, nil //nolint:nilerr // none was started
 	}
@@ -72,8 +72,8 @@ func (p paths) unnoted(user uint32) (int, error) {
 	return all[user], err
 }
 
-// belongs tells whether a process belongs to a machine: by its user, which no other process has, or,
-// if an earlier version started it as root, by the pid file in its command line.
+// belongs reports whether a process belongs to a VM. It goes by the VM's unique user or, if an earlier
+// version started the VM as root, by the pid file in the command line.
 func belongs(p *process.Process, machine paths, user uint32) (bool, error) {
 	if user != 0 {
 		s, _ := process.StandingOf(p.PID)
@@ -92,8 +92,8 @@ func belongs(p *process.Process, machine paths, user uint32) (bool, error) {
 	return bytes.Contains(line, []byte("\x00-pidfile\x00"+machine.pidFile()+"\x00")), nil
 }
 
-// uses tells whether a process has the disks of a machine open that are in folder. A process
-// without disks counts as the machine's own.
+// uses reports whether a process has the disks of the VM in folder open. For a VM without disks, it returns
+// true.
 func uses(p *process.Process, s Settings, folder string) bool {
 	dir := filepath.Join("/proc", strconv.Itoa(p.PID), "fd")
 	entries, err := os.ReadDir(dir)
@@ -107,10 +107,9 @@ func uses(p *process.Process, s Settings, folder string) bool {
 	})
 }
 
-// KillAll ends all machines below a run directory at once with SIGKILL, waits until they are gone,
-// and returns their names. It sends no request to any QEMU and takes no lock, so nothing that hangs
-// can delay it. It does not see a machine that is being started meanwhile, so the caller must first
-// prevent that.
+// KillAll sends SIGKILL to all VMs in a run directory, waits until they are gone, and returns their names. It
+// sends no request to any QEMU and takes no lock, so nothing that hangs can delay it. It misses a VM that is
+// being started concurrently, so the caller must first prevent starts.
 func KillAll(ctx context.Context, runDir string) ([]string, error) {
 	entries, err := os.ReadDir(runDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

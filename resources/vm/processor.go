@@ -7,11 +7,11 @@ import (
 	"quorate/resources/vm/internal/cpumodel"
 )
 
-// ClusterCPU is the CPUModel of a machine that uses the cluster's model: that is filled in before
-// the machine is started.
+// ClusterCPU is the CPUModel of a VM that uses the cluster's CPU model, which is filled in before the VM is
+// started.
 const ClusterCPU = "cluster"
 
-// Processor describes the processor models that machines can have on this node.
+// Processor describes the CPU models that VMs can use on this node.
 type Processor struct {
 	// Models has, for each model, the features that are missing on this node.
 	Models map[string][]string
@@ -19,7 +19,7 @@ type Processor struct {
 	Features []string
 }
 
-// Processor asks this node's QEMU, by starting one without a guest.
+// Processor queries the CPU models by starting a QEMU without a guest.
 func (h *Host) Processor(ctx context.Context) (Processor, error) {
 	acc, err := h.Probe(ctx)
 	if err != nil {

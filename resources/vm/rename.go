@@ -13,9 +13,9 @@ import (
 	"quorate/internal/durable"
 )
 
-// Rename gives the folder of a machine that is off the name of its new folder to, on the same volume.
-// The settings under the old name stay beside the new ones until EndRename, so that a rename which a
-// crash has interrupted can be recognised (IsRenamed) and completed.
+// Rename renames a stopped VM's directory to the path to, on the same volume. The old settings file is kept
+// next to the new one until EndRename, so that a rename interrupted by a crash can be detected (IsRenamed)
+// and completed.
 func Rename(folder, to string) error {
 	s, err := Load(folder)
 	if err != nil {
@@ -27,7 +27,7 @@ func Rename(folder, to string) error {
 	if inside := slices.DeleteFunc(Place{Settings: s, Folder: folder}.Bases(), func(path string) bool { return !within(folder, path) }); len(inside) > 0 {
 		return fmt.Errorf("%w: a disk of %s is based on %s, and would not find it any more: make the disk independent with `qemu-img rebase -b \"\"`", ErrSpec, s.Name, inside[0])
 	}
-	unlock, err := keepOff(folder, s)
+	unlock, err := preventStart(folder, s)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func Rename(folder, to string) error {
 	return syncPath(filepath.Dir(to))
 }
 
-// IsRenamed tells whether the machine in folder was named old, and EndRename has not run yet.
+// IsRenamed reports whether the VM in folder was named old, and EndRename has not run yet.
 func IsRenamed(folder, old string) bool {
 	_, err := os.Lstat(filepath.Join(folder, old+".yaml"))
 	return err == nil && old != filepath.Base(folder)

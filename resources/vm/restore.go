@@ -53,8 +53,8 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 		return nil, fmt.Errorf("%w: %s, process %d: %w", ErrRunning, head.Settings.Name, m.PID(), m.Close())
 	}
 	if err := m.load(ctx, in, want); err != nil {
-		err = m.lastWords(err)
-		if ctx.Err() == nil && !whole(path, want) {
+		err = m.withQEMUMessage(err)
+		if ctx.Err() == nil && !matchesState(path, want) {
 			err = fmt.Errorf("%w: %s is damaged: its checksum differs", ErrState, path)
 		} else if ctx.Err() == nil {
 			err = fmt.Errorf("%w: it was saved by QEMU %s, and QEMU on this node reports: %w", ErrState, head.QEMU, err)
@@ -65,8 +65,8 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 	return m, nil
 }
 
-// whole tells whether a file is completely the expected state.
-func whole(path string, want StateInfo) bool {
+// matchesState reports whether a file has the expected size and checksum.
+func matchesState(path string, want StateInfo) bool {
 	f, err := os.Open(path)
 	if err != nil {
 		return false
@@ -92,11 +92,11 @@ func (m *Machine) load(ctx context.Context, in *summing, want StateInfo) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	copied := carry(conn, in, conn)
+	copied := copyWithDeadline(conn, in, conn)
 	if copied == nil {
 		copied = conn.Close()
 	}
-	if err := ended(ctx, mon); err != nil || copied != nil {
+	if err := awaitMigrationEnd(ctx, mon); err != nil || copied != nil {
 		return errors.Join(copied, err)
 	}
 	if in.crc != want.CRC32C || in.n != want.Size {
@@ -108,14 +108,14 @@ func (m *Machine) load(ctx context.Context, in *summing, want StateInfo) error {
 	return nil
 }
 
-// lastWords adds QEMU's last message to an error.
-func (m *Machine) lastWords(err error) error {
+// withQEMUMessage adds QEMU's last log message to an error.
+func (m *Machine) withQEMUMessage(err error) error {
 	log, openErr := os.Open(m.paths.log())
 	if openErr != nil {
 		return err
 	}
 	defer log.Close()
-	return startError(m.Name(), err, log, &handed{})
+	return startError(m.Name(), err, log, &passedFiles{})
 }
 
 func readHeader(in io.Reader) (stateHeader, error) {

@@ -20,12 +20,12 @@ import (
 	"quorate/resources/vm/hostfile"
 )
 
-// Revival brings back the directory of a machine that was put aside on its volume.
+// Revival restores the directory of a VM from the trash of its volume.
 type Revival struct {
 	// From is where the directory is now, and Name the name that the machine had.
 	From, Name string
-	// Folder is the directory that it gets. With another name than before, Renew gives it a UUID and MAC
-	// addresses of its own.
+	// Folder is the destination directory. If the name changes, Renew gives the VM a new UUID and new MAC
+	// addresses.
 	Folder string
 	Renew  bool
 	// Discard moves the directory of a machine that is in the way, and returns where to. nil: ErrExists.
@@ -72,7 +72,7 @@ func (r Revival) checkBases(s Settings) error {
 	for _, d := range s.Disks {
 		image := layer{resolve(r.From, d.Path), d.Format}
 		for n := 0; n < maxLayers && image.path != "" && image.format != "raw" && within(r.From, image.path); n++ {
-			image, _ = baseOf(judged{}, image.path) // a start reports an image that cannot be read
+			image, _ = baseOf(allowedFiles{}, image.path) // a start reports an image that cannot be read
 			if image.path != "" && within(r.oldFolder(), image.path) {
 				return fmt.Errorf("its disk %s is based on %s, which it would not have any more: restore it as %s", d.Path, image.path, r.Name)
 			}
@@ -81,8 +81,8 @@ func (r Revival) checkBases(s Settings) error {
 	return nil
 }
 
-// Warnings lists what has happened to the files of the restored machine since it was put aside. Nothing protects its
-// files outside its directory meanwhile.
+// Warnings lists the changes to the restored VM's files since it was moved to the trash. Files outside its
+// directory are not protected meanwhile.
 func (r Revival) Warnings(since time.Time) (warnings []string) {
 	s, err := Load(r.Folder)
 	if err != nil {
@@ -95,7 +95,7 @@ func (r Revival) Warnings(since time.Time) (warnings []string) {
 		}
 	}
 	for _, d := range s.Disks {
-		bases, err := layers(judged{}, r.Folder, d)
+		bases, err := layers(allowedFiles{}, r.Folder, d)
 		if _, absent := os.Stat(resolve(r.Folder, d.Path)); err != nil && absent == nil {
 			warnings = append(warnings, strings.TrimPrefix(err.Error(), "vm: "))
 		}
@@ -109,7 +109,7 @@ func (r Revival) Warnings(since time.Time) (warnings []string) {
 	return warnings
 }
 
-// Do moves the directory. After a crash it is whole, in one of the two places.
+// Do moves the directory. After a crash, the directory is intact in one of the two places.
 func (r Revival) Do() error {
 	renamed := filepath.Base(r.Folder) != r.Name
 	next := filepath.Join(r.From, filepath.Base(SettingsPath(r.Folder)))
@@ -149,7 +149,7 @@ func (r Revival) move() error {
 			_, err := os.Stat(resolve(r.Folder, d.Path))
 			return errors.Is(err, fs.ErrNotExist)
 		})
-		unlock, err := keepOff(r.Folder, old)
+		unlock, err := preventStart(r.Folder, old)
 		if err != nil {
 			return err
 		}
@@ -185,7 +185,7 @@ func CopyDisk(ctx context.Context, from, to string) error {
 // CopyDiskInto is CopyDisk to a new file in the directory of a machine, which appears when it is complete.
 // SweepIncomplete removes what a crash leaves.
 func CopyDiskInto(ctx context.Context, from, folder, name string) error {
-	tmp, end, err := begin(filepath.Dir(folder), filepath.Base(folder))
+	tmp, end, err := beginCreate(filepath.Dir(folder), filepath.Base(folder))
 	if err != nil {
 		return err
 	}
@@ -218,4 +218,4 @@ func StateSettings(path string) (Settings, error) {
 }
 
 // Matches reads the file of a saved state, and reports whether it has this size and checksum.
-func (i StateInfo) Matches(path string) bool { return whole(path, i) }
+func (i StateInfo) Matches(path string) bool { return matchesState(path, i) }

@@ -27,8 +27,8 @@ const (
 	stateStall = 60 * time.Second
 	// maxStateHeader limits the part before QEMU's data in a state, in bytes.
 	maxStateHeader = 1 << 20
-	// stateLook is how often QEMU is asked whether it has finished.
-	stateLook = 20 * time.Millisecond
+	// statePoll is how often QEMU is asked whether it has finished.
+	statePoll = 20 * time.Millisecond
 	// stateBandwidth replaces QEMU's own limit of 128 MiB per second, in bytes per second.
 	stateBandwidth = int64(1) << 40
 )
@@ -69,14 +69,15 @@ func (m *Machine) save(ctx context.Context, f io.Writer) (StateInfo, error) {
 	if err := m.Pause(ctx); err != nil {
 		return StateInfo{}, err
 	}
-	// If a disk error has paused it, it has to repeat writes, and cannot be saved.
+	// A VM that a disk error has paused still has writes to retry, and cannot be saved.
 	if s, err := m.Status(ctx); err != nil || s.Status != qmp.RunStatePaused {
 		return StateInfo{}, errors.Join(fmt.Errorf("it is %q instead of paused", s.Status), err)
 	}
 	return m.send(ctx, mon, f, nil)
 }
 
-// send writes the machine's state. With beside, which runs meanwhile, QEMU waits before its last part.
+// send writes the VM's state. If beside is not nil, it runs concurrently, and QEMU pauses before the
+// switchover.
 func (m *Machine) send(ctx context.Context, mon *qmp.Monitor, f io.Writer, beside func(context.Context) error) (StateInfo, error) {
 	out := &summed{w: bufio.NewWriterSize(f, stateBuffer)}
 	if err := m.writeHeader(ctx, out, mon); err != nil {
@@ -90,7 +91,7 @@ func (m *Machine) send(ctx context.Context, mon *qmp.Monitor, f io.Writer, besid
 	if err != nil {
 		return StateInfo{}, err
 	}
-	if err := m.pour(ctx, mon, out, beside); err != nil {
+	if err := m.receiveState(ctx, mon, out, beside); err != nil {
 		return StateInfo{}, err
 	}
 	if err := out.w.Flush(); err != nil {
@@ -117,8 +118,8 @@ func (m *Machine) writeHeader(ctx context.Context, out io.Writer, mon *qmp.Monit
 	return err
 }
 
-// pour makes QEMU send its state, and receives all of it.
-func (m *Machine) pour(ctx context.Context, mon *qmp.Monitor, out io.Writer, beside func(context.Context) error) error {
+// receiveState makes QEMU send its state, and copies all of it to out.
+func (m *Machine) receiveState(ctx context.Context, mon *qmp.Monitor, out io.Writer, beside func(context.Context) error) error {
 	l, uri, err := m.ListenRelay()
 	if err != nil {
 		return err
@@ -137,7 +138,7 @@ func (m *Machine) pour(ctx context.Context, mon *qmp.Monitor, out io.Writer, bes
 	}
 	both, bothCtx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(bothCtx, func() { _ = conn.Close() })()
-	both.Go(func() error { return carry(out, conn, conn) })
+	both.Go(func() error { return copyWithDeadline(out, conn, conn) })
 	if beside != nil {
 		both.Go(func() error { return beside(bothCtx) })
 	}
@@ -146,14 +147,14 @@ func (m *Machine) pour(ctx context.Context, mon *qmp.Monitor, out io.Writer, bes
 		_ = mon.MigrateCancel(ctx) // it would wait before its last part
 	}
 	_ = conn.Close() // if data was missing, QEMU reports an error
-	if err := ended(ctx, mon); err != nil || copied != nil {
+	if err := awaitMigrationEnd(ctx, mon); err != nil || copied != nil {
 		return errors.Join(copied, err)
 	}
 	return nil
 }
 
-// carry copies to the end. conn, which is one of the two, must not stall.
-func carry(dst io.Writer, src io.Reader, conn net.Conn) error {
+// copyWithDeadline copies src to dst until EOF. It fails if conn, which is one of the two, stalls.
+func copyWithDeadline(dst io.Writer, src io.Reader, conn net.Conn) error {
 	buf := make([]byte, stateBuffer)
 	for {
 		if err := conn.SetDeadline(time.Now().Add(stateStall)); err != nil {
@@ -174,8 +175,8 @@ func carry(dst io.Writer, src io.Reader, conn net.Conn) error {
 	}
 }
 
-// ended waits until QEMU has finished sending or loading.
-func ended(ctx context.Context, mon *qmp.Monitor) error {
+// awaitMigrationEnd waits until QEMU has finished sending or loading.
+func awaitMigrationEnd(ctx context.Context, mon *qmp.Monitor) error {
 	for until := time.Now().Add(stateStall); ; {
 		i, err := mon.QueryMigrate(ctx)
 		switch {
@@ -191,7 +192,7 @@ func ended(ctx context.Context, mon *qmp.Monitor) error {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(stateLook):
+		case <-time.After(statePoll):
 		}
 	}
 }

@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// savePause is the pause at which QEMU aims when it saves a machine that runs.
+	// savePause is QEMU's downtime limit for saving a running VM.
 	savePause = 30 * time.Millisecond
 	// saveRounds is after how many rounds a guest that changes its memory too fast is paused for the rest.
 	saveRounds = 10
-	// saveLook is how often QEMU is asked whether it has paused the machine, which adds to the pause.
-	saveLook = 2 * time.Millisecond
+	// savePoll is how often QEMU is asked whether it has paused the machine, which adds to the pause.
+	savePoll = 2 * time.Millisecond
 )
 
-// SaveRunning is Save for a machine that continues: it is paused only for the last part of its memory.
-// paused is called then, when the disks are as the saved memory knows them. After an error the
-// machine may be paused.
+// SaveRunning is like Save, but pauses the VM only for the last part of its memory, and then resumes it.
+// paused is called during that pause, when the disks are consistent with the saved memory. After an error the
+// VM may be paused.
 func (m *Machine) SaveRunning(ctx context.Context, path string, paused func(context.Context) error) (StateInfo, error) {
 	return m.saveTo(path, func(f io.Writer) (StateInfo, error) {
 		mon, err := m.Monitor(ctx)
@@ -52,7 +52,7 @@ func (m *Machine) SaveRunning(ctx context.Context, path string, paused func(cont
 
 // untilSwitchover waits until QEMU has paused the machine for the last part of its memory.
 func untilSwitchover(ctx context.Context, mon *qmp.Monitor) error {
-	tick := time.NewTicker(saveLook)
+	tick := time.NewTicker(savePoll)
 	defer tick.Stop()
 	for {
 		i, err := mon.QueryMigrate(ctx)

@@ -31,7 +31,7 @@ func (m *Machine) Screenshot(ctx context.Context) (png []byte, err error) {
 		return nil, fmt.Errorf("vm: %w", err)
 	}
 	defer out.Close()
-	err = m.ask(ctx, func(q *qmp.Monitor) error {
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		set, err := q.AddDescriptor(ctx, out, "screenshot")
 		if err != nil {
 			return err
@@ -53,5 +53,5 @@ func (m *Machine) Screenshot(ctx context.Context) (png []byte, err error) {
 
 // SendKeys presses keys that qmp.ParseKeys has returned, all at the same time.
 func (m *Machine) SendKeys(ctx context.Context, keys []string) error {
-	return m.ask(ctx, func(q *qmp.Monitor) error { return q.SendKey(ctx, keys) })
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.SendKey(ctx, keys) })
 }

@@ -59,7 +59,7 @@ func TestSCSIDriveStaysWhenItsMediumChanges(t *testing.T) {
 			}
 		}
 		var device string
-		err = m.ask(t.Context(), func(q *qmp.Monitor) error {
+		err = m.withMonitor(t.Context(), func(q *qmp.Monitor) error {
 			d, err := drive(t.Context(), q)
 			if err != nil {
 				return err

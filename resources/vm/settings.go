@@ -23,13 +23,13 @@ const (
 	// DefaultMachineType is stored in the settings, so that a machine keeps its hardware when QEMU
 	// is upgraded.
 	DefaultMachineType = "pc-q35-7.2"
-	// DefaultCPUModel runs on all processors since 2009, with or without KVM, and can migrate between them.
+	// DefaultCPUModel runs on all CPUs since 2009, with or without KVM, and can migrate between them.
 	DefaultCPUModel = "x86-64-v2"
 )
 
-// Settings describe a machine. Relative paths are relative to the machine's folder.
+// Settings describe a VM. Relative paths are relative to the VM's directory.
 type Settings struct {
-	// Name is the machine's name in the cluster. The name of its folder takes precedence.
+	// Name is the VM's name in the cluster. The name of its directory takes precedence.
 	Name string `yaml:"name"`
 	// UUID is the serial number that the guest sees (RFC 9562).
 	UUID string `yaml:"uuid"`
@@ -37,7 +37,7 @@ type Settings struct {
 	MachineType string `yaml:"machine_type"`
 	// MemoryMiB is the memory in MiB.
 	MemoryMiB int64 `yaml:"memory_mib" measure:"memory-mib"`
-	// CPUs is the number of virtual processors.
+	// CPUs is the number of vCPUs.
 	CPUs int `yaml:"cpus"`
 	// CPUModel is cluster, host, x86-64-v2, x86-64-v3, or one of QEMU's models.
 	CPUModel string `yaml:"cpu_model"`
@@ -50,9 +50,9 @@ type Settings struct {
 	// CDDrive is set in the settings of a running machine that has a CD drive, even without a
 	// medium. It is never in a settings file.
 	CDDrive bool `yaml:"cd_drive,omitempty"`
-	// VHost is set in the settings of a running machine whose cards offer only what the kernel
-	// supports (vhost), and whose processors have the address bits that its memory needs, on every
-	// node. It is never in a settings file.
+	// VHost is set in the settings of a running VM whose NICs offer only the features that the kernel
+	// supports (vhost), and whose vCPUs have the address bits that its memory needs, on every node. It is
+	// never in a settings file.
 	VHost bool `yaml:"vhost,omitempty" since:"11"`
 	// SCSIDrive is set in the settings of a running VM whose first (1) or second (2) CD drive is on the SCSI bus instead of SATA.
 	// It is never in a settings file.
@@ -69,9 +69,9 @@ type Settings struct {
 	Append string `yaml:"append,omitempty"`
 	// Disks are vda, vdb and so on in the guest. It boots from the first one.
 	Disks []Disk `yaml:"disks"`
-	// ISO is a medium in the CD drive; the guest boots from it if the first disk is not bootable.
+	// ISO is the ISO image in the CD drive; the guest boots from it if the first disk is not bootable.
 	ISO string `yaml:"iso,omitempty"`
-	// Networks are the machine's cards.
+	// Networks are the VM's NICs.
 	Networks []Network `yaml:"networks,omitempty"`
 	// StopTimeout is how long the guest may take to shut down until its power is cut, as in 20m; 0:
 	// DefaultStopTime.
@@ -88,19 +88,19 @@ type Settings struct {
 	Clock string `yaml:"clock,omitempty" since:"12"`
 	// HyperV offers the guest the interfaces of Hyper-V with which Windows runs faster (KVM only).
 	HyperV bool `yaml:"hyperv,omitempty" since:"12"`
-	// Sockets is in how many packages the processors are, 0: each processor is one. Windows
-	// limits their number by its edition.
+	// Sockets is the number of CPU sockets; 0 leaves the topology to QEMU, which uses one socket. Windows
+	// limits the number by edition.
 	Sockets int `yaml:"sockets,omitempty" since:"12"`
-	// Drivers is a medium in a second CD drive, such as the one with the virtio drivers for Windows.
+	// Drivers is the ISO image in a second CD drive, such as the virtio drivers for Windows.
 	Drivers string `yaml:"drivers,omitempty" since:"12"`
 	// Boot is what the guest boots from first: disk, which is the default, cd or network.
 	Boot string `yaml:"boot,omitempty" since:"12"`
 	// OnShutdown is what the cluster does when the guest shuts itself down: restart, which is the
 	// default, or stay-off.
 	OnShutdown string `yaml:"on_shutdown,omitempty" since:"12"`
-	// Template keeps the machine from starting: others are made of it.
+	// Template marks a VM that is only cloned, and cannot be started.
 	Template bool `yaml:"template,omitempty" since:"12"`
-	// Description and Tags are for people.
+	// Description and Tags are free-form annotations.
 	Description string   `yaml:"description,omitempty" since:"12"`
 	Tags        []string `yaml:"tags,omitempty" since:"12"`
 }
@@ -121,16 +121,16 @@ type Disk struct {
 	Size int64 `yaml:"size" measure:"disk"`
 	// Bus is how the guest sees the disk: virtio, which is the default, scsi or sata.
 	Bus string `yaml:"bus,omitempty" since:"12"`
-	// Slot is the disk's place on its bus, from 1. 0: the machine is from an earlier version, and the
-	// place follows from the order of its devices.
+	// Slot is the disk's slot on its bus, from 1. It is 0 in a VM of an earlier version, where the order of
+	// the devices determines the slot.
 	Slot int `yaml:"slot,omitempty" since:"12"`
 }
 
-// Network is a card and its network.
+// Network is a NIC and its network.
 type Network struct {
 	// Name is the cluster's name of the network; each node has a bridge for it.
 	Name string `yaml:"name"`
-	// MAC is the card's address.
+	// MAC is the NIC's address.
 	MAC string `yaml:"mac"`
 	// Model is virtio, which is the default, or e1000e, for which Windows has a driver.
 	Model string `yaml:"model,omitempty" since:"12"`
@@ -235,13 +235,13 @@ func parse(text []byte) (Settings, error) {
 	}
 	s.UUID = strings.ToLower(s.UUID) // as other programs write it
 	for _, value := range []*string{&s.OS, &s.Firmware, &s.Clock, &s.Boot, &s.OnShutdown} {
-		*value = word(*value)
+		*value = normalizeValue(*value)
 	}
 	for i, d := range s.Disks {
-		s.Disks[i].Format, s.Disks[i].Bus = strings.ToLower(d.Format), word(d.Bus)
+		s.Disks[i].Format, s.Disks[i].Bus = strings.ToLower(d.Format), normalizeValue(d.Bus)
 	}
 	for i, n := range s.Networks {
-		s.Networks[i].MAC, s.Networks[i].Model = readMAC(n.MAC), word(n.Model)
+		s.Networks[i].MAC, s.Networks[i].Model = readMAC(n.MAC), normalizeValue(n.Model)
 	}
 	return s, nil
 }

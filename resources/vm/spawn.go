@@ -101,7 +101,7 @@ func (m *Machine) finishStart(ctx context.Context) error {
 // prepared is a command line, with the files for it.
 type prepared struct {
 	args   []string
-	files  *handed
+	files  *passedFiles
 	opened []*os.File
 	tpm    int // the number of the TPM's folder, 0: the machine has none
 }
@@ -118,7 +118,7 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 		for _, d := range v.settings.Disks {
 			named = append(append(named, d.Path), v.settings.Overlays[d.Path]...)
 		}
-		if v.files, err = h.judge(v.folder, named...); err != nil {
+		if v.files, err = h.checkAccess(v.folder, named...); err != nil {
 			return p, err
 		}
 		defer v.files.close()
@@ -193,7 +193,7 @@ func (m *Machine) firstCont(ctx context.Context) error {
 var errEnded = errors.New("QEMU ended immediately")
 
 // startError adds QEMU's output to the reason.
-func startError(name string, err error, log *os.File, files *handed) error {
+func startError(name string, err error, log *os.File, files *passedFiles) error {
 	text := make([]byte, logTail)
 	n, readErr := log.ReadAt(text, 0)
 	if n == 0 {

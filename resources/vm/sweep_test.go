@@ -7,7 +7,7 @@ import (
 
 func TestSweepWaitsForTheEndOfACopy(t *testing.T) {
 	root := t.TempDir()
-	incomplete, end, err := begin(root, "sql01")
+	incomplete, end, err := beginCreate(root, "sql01")
 	if err != nil {
 		t.Fatal(err)
 	}

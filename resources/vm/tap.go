@@ -82,7 +82,7 @@ const vhostNet = "/dev/vhost-net"
 // kernelCarries lets the kernel process a card's data instead of QEMU, if the kernel supports that.
 // The guest does not notice, so the machine can migrate to a node without it. It has no advantage
 // with emulated processors.
-func (v invocation) kernelCarries(files *handed) string {
+func (v invocation) kernelCarries(files *passedFiles) string {
 	path := cmp.Or(v.vhost, vhostNet)
 	if !v.settings.VHost || v.accel != AccelKVM {
 		return ""
