@@ -227,7 +227,7 @@ func TestProductKnowsNothingOfTheLab(t *testing.T) {
 			continue
 		}
 		for _, imp := range p.Imports {
-			if strings.HasPrefix(imp, module+"test") {
+			if strings.HasPrefix(imp, module+"test") || strings.HasPrefix(imp, module+"internal/testkit/") {
 				t.Errorf("%s imports %s", rel, imp)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/internal/qga"
+	"quorate/internal/testkit/wait"
 )
 
 // guestAgent starts the real QEMU guest agent on the test host instead of in a guest.
@@ -30,14 +31,13 @@ func guestAgent(t *testing.T, more ...string) *watchedGuest {
 	}
 	w := &watchedGuest{}
 	t.Cleanup(func() { w.disconnect(); _ = agent.Process.Kill(); _ = agent.Wait(); _ = os.RemoveAll(dir) })
-	for end := time.Now().Add(time.Minute); w.agent == nil; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("qemu-ga does not listen")
-		}
-		if c, err := qga.Dial(t.Context(), path); err == nil {
+	wait.For(t, "qemu-ga listens", func() bool {
+		c, err := qga.Dial(t.Context(), path)
+		if err == nil {
 			w.agent = c
 		}
-	}
+		return err == nil
+	})
 	return w
 }
 

@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/options"
 	"quorate/cluster/replica"
 	"quorate/cluster/trust"
+	"quorate/internal/testkit/skip"
 )
 
 // notingCluster is a fake Cluster that records notes, and a fake Clock that the test sets and that runs
@@ -100,7 +101,7 @@ func TestLeftoverThatCannotBeRemovedIsAnEvent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("chattr", "+i", left).CombinedOutput(); err != nil {
-		t.Skipf("a directory cannot be made immutable here: %v: %s", err, out)
+		skip.NotApplicable(t, "a directory cannot be made immutable here: %v: %s", err, out)
 	}
 	t.Cleanup(func() { _ = exec.Command("chattr", "-i", left).Run() })
 	var last volumeSweep

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"quorate/internal/testkit/wait"
 )
 
 // slow answers calls when it is let, and everything else at once; it notes by
@@ -68,10 +70,8 @@ func TestAHungPeerIsNoticedAndASlowOneWaitedFor(t *testing.T) {
 		defer h.mu.Unlock()
 		return h.protos["/call"] == "HTTP/1.1" && h.protos["/"] == "HTTP/2.0"
 	}
-	for end := time.Now().Add(10 * time.Second); !pinged(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("asked by %v", h.protos)
-		}
+	if !wait.True(wait.Limit, func() bool { return pinged() }) {
+		t.Fatalf("asked by %v", h.protos)
 	}
 	close(h.let)
 	if err := <-slowly; err != nil {

@@ -19,6 +19,7 @@ import (
 
 	"quorate/disk/file"
 	"quorate/disk/journal"
+	"quorate/internal/testkit/wait"
 )
 
 // last remembers nothing but how much it took.
@@ -53,12 +54,13 @@ func trio(b *testing.B) *Replica {
 			first = rep
 		}
 	}
-	for end := time.Now().Add(10 * time.Second); !first.Status().IsLeader; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			b.Fatal("no leader")
+	wait.For(b, "the first voter leads", func() bool {
+		if first.Status().IsLeader {
+			return true
 		}
 		first.Campaign()
-	}
+		return false
+	})
 	return first
 }
 

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/consensus/consensuspb"
+	"quorate/internal/testkit/wait"
 )
 
 type received struct {
@@ -59,28 +60,18 @@ func message(from, to uint64) *raftpb.Message {
 	return &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: proto.Uint64(from), To: proto.Uint64(to), Term: proto.Uint64(3)}
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
-		if ok() {
-			return
-		}
-	}
-	t.Fatalf("never: %s", what)
-}
-
 func TestTransportReachesNodeAndHostOfWitness(t *testing.T) {
 	a, addrsA, inA := node(t, 1, 2)
 	b, addrsB, inB := node(t, 2, 1)
 	a.SetPeers(map[uint64][]string{1: addrsA, 2: addrsB})
 	b.SetPeers(map[uint64][]string{1: addrsA, 2: addrsB})
-	eventually(t, "all paths up", func() bool { return whole(a)+whole(b) == 4 })
+	wait.For(t, "all paths up", func() bool { return whole(a)+whole(b) == 4 })
 	a.Send([]*raftpb.Message{message(1, 2)}, 0)
 	if got := <-inB; got.m.GetFrom() != 1 || got.m.GetTerm() != 3 {
 		t.Fatalf("got %v", got)
 	}
 	b.SetHosting(FirstWitness, 7)
-	eventually(t, "1 knows the host", func() bool {
+	wait.For(t, "1 knows the host", func() bool {
 		a.mu.Lock()
 		nodes, local := a.mu.routes.Targets(FirstWitness, nil)
 		a.mu.Unlock()
@@ -135,13 +126,13 @@ func TestNodesThatDoNotLeadHearEachOtherLessOften(t *testing.T) {
 	peers[3] = addrsB[1:] // which answers as any node does
 	a.SetLeader(2)
 	a.SetPeers(peers)
-	eventually(t, "many signs of life for the leader", func() bool { return toLeader.Load() >= 60 })
+	wait.For(t, "many signs of life for the leader", func() bool { return toLeader.Load() >= 60 })
 	if n, most := toOther.Load(), toLeader.Load()/(nodes/2)+2; n == 0 || n > most {
 		t.Errorf("the leader got %d signs of life and another node %d, want 1 to %d", toLeader.Load(), n, most)
 	}
 	a.SetLeader(0)
 	before := toOther.Load()
-	eventually(t, "while nobody leads, all hear it as often", func() bool { return toOther.Load() >= before+20 })
+	wait.For(t, "while nobody leads, all hear it as often", func() bool { return toOther.Load() >= before+20 })
 }
 
 // TestQuietPathIsKept: among many nodes with long timings, a connection over which nothing is due
@@ -184,9 +175,9 @@ func TestLargeFrameAvoidsAPathThatIsCut(t *testing.T) {
 		return c, err
 	}
 	a.SetPeers(map[uint64][]string{1: addrsA, 2: addrsB})
-	eventually(t, "both paths up", func() bool { return whole(a) == 2 })
+	wait.For(t, "both paths up", func() bool { return whole(a) == 2 })
 	swallow.Store(true)
-	eventually(t, "the cut is noticed", func() bool { return whole(a) == 1 })
+	wait.For(t, "the cut is noticed", func() bool { return whole(a) == 1 })
 	m := message(1, 2)
 	m.Context = make([]byte, 2*smallFrame)
 	for range 5 {
@@ -197,7 +188,7 @@ func TestLargeFrameAvoidsAPathThatIsCut(t *testing.T) {
 		t.Fatalf("the paths were heard at %v", lost)
 	}
 	swallow.Store(false)
-	eventually(t, "both paths up again", func() bool { return whole(a) == 2 })
+	wait.For(t, "both paths up again", func() bool { return whole(a) == 2 })
 }
 
 // cutConn loses what is written to it while its network is cut.

@@ -13,6 +13,7 @@ import (
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/testkit/skip"
 	chromium "quorate/test/browser"
 )
 
@@ -121,7 +122,7 @@ func TestKeyboardAndUpdates(t *testing.T) {
 // TestPictures are those of pages that a lab does not have: of a large cluster, of a day of load, and in Russian.
 func TestPictures(t *testing.T) {
 	if os.Getenv("SHOTS") == "" {
-		t.Skip("SHOTS names the folder for them")
+		skip.OnRequest(t, "SHOTS names the folder for them")
 	}
 	c, s := serve(t, &fake{plain: true})
 	recordADay(t, c)
@@ -157,7 +158,7 @@ func TestPictures(t *testing.T) {
 // TestPicturesOfTrouble are those of what goes wrong.
 func TestPicturesOfTrouble(t *testing.T) {
 	if os.Getenv("SHOTS") == "" {
-		t.Skip("SHOTS names the folder for them")
+		skip.OnRequest(t, "SHOTS names the folder for them")
 	}
 	f := &fake{plain: true}
 	f.change(func(s *apipb.StatusResponse) {

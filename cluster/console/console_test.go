@@ -18,6 +18,7 @@ import (
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/testkit/skip"
 )
 
 func serve(t testing.TB, f *fake) (*Console, *httptest.Server) {
@@ -71,7 +72,7 @@ var address = flag.String("serve", "", "serve the pages of the tests at this add
 // go test ./cluster/console -run TestServe -serve 127.0.0.1:8443.
 func TestServe(t *testing.T) {
 	if *address == "" {
-		t.Skip("-serve says where")
+		skip.OnRequest(t, "-serve says where")
 	}
 	c, s := serve(t, &fake{large: *large, plain: true})
 	recordADay(t, c)

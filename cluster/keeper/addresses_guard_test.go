@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/testkit/wait"
 )
 
 // ownNetwork is the environment variable that marks a process with its own network namespace.
@@ -130,20 +131,20 @@ func TestRemovedAddressIsRestored(t *testing.T) {
 	n, r := holding(t)
 	for _, a := range kept {
 		take(t, l, a.addr)
-		waitFor(t, a.addr.String()+" is back", func() bool { return isOn(t, l, a.addr) })
+		wait.For(t, a.addr.String()+" is back", func() bool { return isOn(t, l, a.addr) })
 	}
 	must(t, netlink.LinkDel(l))
 	l = plugIn(t, "192.0.2.11/24", "2001:db8::11/64")
 	for _, a := range kept {
-		waitFor(t, a.addr.String()+" is on the interface that came back", func() bool { return isOn(t, l, a.addr) })
+		wait.For(t, a.addr.String()+" is on the interface that came back", func() bool { return isOn(t, l, a.addr) })
 	}
 	r.leader.set(r.leader.silent, 1, true)
 	for _, a := range kept {
-		waitFor(t, a.addr.String()+" goes with the lease", func() bool { return !isOn(t, l, a.addr) })
+		wait.For(t, a.addr.String()+" goes with the lease", func() bool { return !isOn(t, l, a.addr) })
 	}
-	waitFor(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
+	wait.For(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
 	assign(t, l, "192.0.2.12/24") // noded sees the change, and restores nothing
-	waitFor(t, "it was looked at", func() bool { return len(n.addresses()) == 0 })
+	wait.For(t, "it was looked at", func() bool { return len(n.addresses()) == 0 })
 	for _, a := range kept {
 		if isOn(t, l, a.addr) {
 			t.Errorf("%s came back without a lease", a.addr)
@@ -162,13 +163,13 @@ func TestRepeatedlyRemovedAddressIsReportedOnce(t *testing.T) {
 	addr := kept[0].addr
 	for range 20 {
 		take(t, l, addr)
-		waitFor(t, "it is back", func() bool { return isOn(t, l, addr) })
+		wait.For(t, "it is back", func() bool { return isOn(t, l, addr) })
 	}
 	told := n.fetchStatus().TakenAddresses
 	if len(told) != 1 || told[0].Address != addr.String() || told[0].Times != 1 || told[0].Lost != "" || told[0].Id == 0 {
 		t.Fatalf("told: %v", told)
 	}
-	waitFor(t, "all are counted", func() bool { // the last removal is repaired before it is counted
+	wait.For(t, "all are counted", func() bool { // the last removal is repaired before it is counted
 		n.Keeper.mu.Lock()
 		defer n.Keeper.mu.Unlock()
 		return n.taken[removalKey{addr: addr}].more == 19
@@ -191,8 +192,8 @@ func TestAddressOfMissingInterfaceIsReleased(t *testing.T) {
 	l := plugIn(t, "192.0.2.11/24", "2001:db8::11/64")
 	n, _ := holding(t)
 	must(t, netlink.LinkDel(l))
-	waitFor(t, "nothing is held", func() bool { return len(n.fetchStatus().Addresses) == 0 })
-	waitFor(t, "both are told of", func() bool {
+	wait.For(t, "nothing is held", func() bool { return len(n.fetchStatus().Addresses) == 0 })
+	wait.For(t, "both are told of", func() bool {
 		told := n.fetchStatus().TakenAddresses
 		return len(told) == 2 && told[0].Lost != "" && told[1].Lost != ""
 	})
@@ -216,7 +217,7 @@ func TestOwnAddressOfTheNodeStaysTheFirst(t *testing.T) {
 	holding(t)
 	take(t, l, netip.MustParseAddr("192.0.2.11"))
 	assign(t, l, "192.0.2.11/24")
-	waitFor(t, "the node's own stands first", func() bool {
+	wait.For(t, "the node's own stands first", func() bool {
 		var first []string
 		for _, a := range on(t, l) {
 			if a.IP.To4() != nil && a.Flags&unix.IFA_F_SECONDARY == 0 {

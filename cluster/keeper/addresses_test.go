@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/testkit/wait"
 	"quorate/resources/address"
 )
 
@@ -109,19 +110,19 @@ func TestAddressGoesWithTheLease(t *testing.T) {
 	if st := n.fetchStatus(); !p.holds() || len(st.Addresses) != 1 || st.Addresses[0] != held.String() {
 		t.Fatalf("status after HoldAddress = %v, want the address %v on the interface", st, held)
 	}
-	waitFor(t, "it is announced", func() bool { p.mu.Lock(); defer p.mu.Unlock(); return p.announced > 0 })
+	wait.For(t, "it is announced", func() bool { p.mu.Lock(); defer p.mu.Unlock(); return p.announced > 0 })
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "it is gone", func() bool { return !p.holds() && len(n.fetchStatus().Addresses) == 0 })
+	wait.For(t, "it is gone", func() bool { return !p.holds() && len(n.fetchStatus().Addresses) == 0 })
 	if err := n.hold(); err == nil || !strings.Contains(err.Error(), "no lease") {
 		t.Fatalf("without a lease: %v", err)
 	}
 	// The lease is lost while the address is probed.
 	r.leader.set(r.leader.silent, 1, false)
 	n.configure(r, 2)
-	waitFor(t, "active", func() bool { return n.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return n.fetchStatus().State == string(active) })
 	p.probing = func() {
 		r.leader.set(r.leader.silent, 1, true)
-		waitFor(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
+		wait.For(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
 	}
 	if err := n.hold(); err == nil || p.holds() {
 		t.Fatalf("it came up after the lease was lost: %v", err)
@@ -151,7 +152,7 @@ func TestMachinesAreKilledWhileAnInterfaceHangs(t *testing.T) {
 		t.Error("the lease is over, and the machines run")
 	}
 	close(goesOn)
-	waitFor(t, "the address is gone", func() bool {
+	wait.For(t, "the address is gone", func() bool {
 		select {
 		case <-hangs: // from another periodic check
 		default:
@@ -192,10 +193,10 @@ func TestAddressDoesNotOutliveItsEpoch(t *testing.T) {
 	n, p := r.withFakeAddresses(1)
 	p.probing = func() {
 		r.leader.set(r.leader.silent, 1, true)
-		waitFor(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
+		wait.For(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
 		r.leader.set(r.leader.silent, 1, false)
 		n.configure(r, 2)
-		waitFor(t, "active again", func() bool { return n.fetchStatus().State == string(active) })
+		wait.For(t, "active again", func() bool { return n.fetchStatus().State == string(active) })
 	}
 	hold := func(epoch uint64) error {
 		_, err := n.api.HoldAddress(background, connect.NewRequest(&keeperpb.HoldAddressRequest{

@@ -10,6 +10,7 @@ import (
 
 	"quorate/disk"
 	"quorate/disk/iscsi"
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
 )
@@ -69,7 +70,7 @@ func TestFenceIsTheOnlyReset(t *testing.T) {
 	all := func() { // waits until all writes in progress have completed
 		for n := range done {
 			from := done[n].Load()
-			waitFor(t, "writes of a node", func() bool { return t.Failed() || done[n].Load() >= from+32 })
+			wait.For(t, "writes of a node", func() bool { return t.Failed() || done[n].Load() >= from+32 })
 		}
 	}
 	for victim := disk.Key(9); victim < 12; victim++ { // these keys do not exist, so the fence consists only of a reset

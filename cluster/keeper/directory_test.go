@@ -9,6 +9,7 @@ import (
 
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv/directory"
+	"quorate/internal/testkit/wait"
 )
 
 // TestDirectoryIsAttachedAndWatched checks that a directory is bind-mounted only if it has the volume's
@@ -46,11 +47,11 @@ func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 		}
 		return ""
 	}
-	waitFor(t, "it is there", func() bool { return state() == "direct" })
+	wait.For(t, "it is there", func() bool { return state() == "direct" })
 	must(t, d.Unmark(background))
-	waitFor(t, "it is lost", func() bool { return state() == "paused" })
+	wait.For(t, "it is lost", func() bool { return state() == "paused" })
 	must(t, d.Mark(background, "id1"))
-	waitFor(t, "it is there again", func() bool { return state() == "direct" })
+	wait.For(t, "it is there again", func() bool { return state() == "direct" })
 
 	gone := func() bool {
 		_, err := os.Stat(filepath.Join(path, "x"))
@@ -64,8 +65,8 @@ func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 	_, err = attach("id1")
 	must(t, err)
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "the node is fenced", func() bool { return a.fetchStatus().State == string(fenced) })
-	waitFor(t, "it has left its place", gone)
+	wait.For(t, "the node is fenced", func() bool { return a.fetchStatus().State == string(fenced) })
+	wait.For(t, "it has left its place", gone)
 	if got, err := os.ReadFile(filepath.Join(dir, "x")); err != nil || string(got) != "through its place" {
 		t.Fatalf("what was in the directory: %q, %v", got, err)
 	}

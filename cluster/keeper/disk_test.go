@@ -16,6 +16,7 @@ import (
 
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/disk"
+	"quorate/internal/testkit/wait"
 	"quorate/resources/filesystem"
 )
 
@@ -124,9 +125,9 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 
 	release := r.lun.Hold(b.diskNexus())
 	go func() { _ = os.WriteFile(filepath.Join(fb.Mount, "late"), make([]byte, 1<<20), 0o600); unix.Sync() }()
-	waitFor(t, "a write is under way", func() bool { return r.lun.InFlight() > 0 })
+	wait.For(t, "a write is under way", func() bool { return r.lun.InFlight() > 0 })
 	r.leader.set(r.leader.silent, 2, true)
-	waitFor(t, "b has lost its lease", func() bool { return b.fetchStatus().State == string(fenced) })
+	wait.For(t, "b has lost its lease", func() bool { return b.fetchStatus().State == string(fenced) })
 	took := make(chan error, 1)
 	go func() {
 		_, err := a.api.AttachDisk(background, connect.NewRequest(r.diskRequest(a, 1)))
@@ -142,7 +143,7 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	fa = r.takeDisk(a, 1)
 	r.has(fa, "y", "from b")
 	r.put(fa, "z", "from a again")
-	waitFor(t, "b has let go", func() bool { return !mounted(t, fb.Mount) && len(b.fetchStatus().Disks) == 0 })
+	wait.For(t, "b has let go", func() bool { return !mounted(t, fb.Mount) && len(b.fetchStatus().Disks) == 0 })
 	if k := r.keys(); len(k.Keys) != 1 || k.Keys[0] != ours|1<<16|1 || k.Type != disk.WriteExclusiveRegistrantsOnly {
 		t.Errorf("registered are %+v", k)
 	}
@@ -150,13 +151,13 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	// b comes back. Only the cluster tells it that another node has the disk.
 	r.leader.set(r.leader.silent, 2, false)
 	b.configure(r, 2)
-	waitFor(t, "b is active", func() bool { return b.fetchStatus().State == string(active) })
+	wait.For(t, "b is active", func() bool { return b.fetchStatus().State == string(active) })
 	if _, err := b.api.AttachDisk(background, connect.NewRequest(r.diskRequest(b, 1))); connect.CodeOf(err) != connect.CodeFailedPrecondition {
 		t.Errorf("attached by an epoch that is over: %v", err)
 	}
 	fb = r.takeDisk(b, 2)
 	r.has(fb, "z", "from a again")
-	waitFor(t, "a knows that it has lost the disk", func() bool { d := a.fetchStatus().Disks; return len(d) == 1 && d[0].Fault != "" })
+	wait.For(t, "a knows that it has lost the disk", func() bool { d := a.fetchStatus().Disks; return len(d) == 1 && d[0].Fault != "" })
 	if a.fetchStatus().State != string(active) {
 		t.Error("a lost more than the disk")
 	}
@@ -203,7 +204,7 @@ func TestDiskWithoutAPath(t *testing.T) {
 	if err == nil {
 		t.Fatal("synced without a path")
 	}
-	waitFor(t, "the disk has failed", func() bool { d := a.fetchStatus().Disks; return len(d) == 1 && strings.Contains(d[0].Fault, "path") })
+	wait.For(t, "the disk has failed", func() bool { d := a.fetchStatus().Disks; return len(d) == 1 && strings.Contains(d[0].Fault, "path") })
 	must(t, a.letDisk(false))
 	if mounted(t, f.Mount) {
 		t.Error("it is still mounted")
@@ -250,7 +251,7 @@ func TestDiskOutlivesNoded(t *testing.T) {
 	p := newProcess(t)
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.formatDisk(p.testNode, 1, "ext4")
 	f := p.r.takeDisk(p.testNode, 1)
 	t.Cleanup(func() { _ = f.Force(background) }) // before noded exits
@@ -266,9 +267,9 @@ func TestDiskOutlivesNoded(t *testing.T) {
 	goesOn := func() {
 		t.Helper()
 		now := written()
-		waitFor(t, "it writes on", func() bool { return written() > now+20 })
+		wait.For(t, "it writes on", func() bool { return written() > now+20 })
 	}
-	waitFor(t, "it writes", func() bool { _, err := os.Stat(numbers); return err == nil })
+	wait.For(t, "it writes", func() bool { _, err := os.Stat(numbers); return err == nil })
 	for range 3 {
 		goesOn()
 		p.kill()
@@ -281,7 +282,7 @@ func TestDiskOutlivesNoded(t *testing.T) {
 	up := p.fetchStatus().UptimeMs
 	p.upgrade()
 	must(t, p.cmd.Process.Signal(syscall.SIGHUP))
-	waitFor(t, "noded is another", func() bool { s := p.fetchStatus(); return s.State != "" && s.UptimeMs < up })
+	wait.For(t, "noded is another", func() bool { s := p.fetchStatus(); return s.State != "" && s.UptimeMs < up })
 	goesOn()
 	must(t, w.Process.Kill())
 	_ = w.Wait()
@@ -303,12 +304,12 @@ func TestDiskAfterLongNodedOutage(t *testing.T) {
 	p.r.leader.lease = 3000
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.formatDisk(p.testNode, 1, "ext4")
 	f := p.r.takeDisk(p.testNode, 1)
 	p.r.put(f, "x", "synced")
 	p.kill()
-	waitFor(t, "nothing can be written", func() bool {
+	wait.For(t, "nothing can be written", func() bool {
 		x, err := os.Create(filepath.Join(f.Mount, "y"))
 		if err == nil {
 			err = errors.Join(x.Sync(), x.Close())
@@ -320,7 +321,7 @@ func TestDiskAfterLongNodedOutage(t *testing.T) {
 		t.Fatal("it is mounted still")
 	}
 	p.configure(p.r, 2)
-	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	f = p.r.takeDisk(p.testNode, 2)
 	p.r.has(f, "x", "synced")
 	must(t, f.Stop(background))

@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab/guest"
 )
 
@@ -31,10 +31,8 @@ func consoleOutput(t *testing.T, console string) guest.Console {
 // waitForCount waits until a guest has counted to n.
 func waitForCount(t *testing.T, console string, n uint64) {
 	t.Helper()
-	for end := time.Now().Add(90 * time.Second); consoleOutput(t, console).Last() < n; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("the guest does not get beyond %d", n)
-		}
+	if !wait.True(wait.Limit, func() bool { return consoleOutput(t, console).Last() >= n }) {
+		t.Fatalf("the guest does not get beyond %d", n)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"quorate/cluster/keeper/holder"
+	"quorate/internal/testkit/wait"
 )
 
 // TestHolderHangs checks that a hung holder is killed and replaced before it can wake up and assume that
@@ -16,7 +17,7 @@ func TestHolderHangs(t *testing.T) {
 	p := newProcess(t)
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	path := p.attach(1)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
@@ -24,7 +25,7 @@ func TestHolderHangs(t *testing.T) {
 	hung := p.holderPID()
 	must(t, syscall.Kill(hung, syscall.SIGSTOP))
 	t.Cleanup(func() { _ = syscall.Kill(hung, syscall.SIGKILL) })
-	waitFor(t, "another holder has the mount", func() bool {
+	wait.For(t, "another holder has the mount", func() bool {
 		if p.holderPID() == hung {
 			return false
 		}
@@ -73,7 +74,7 @@ func TestHolderIsReplacedAfterAnUpgrade(t *testing.T) {
 	must(t, os.WriteFile(p.bin, program, 0o755))
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	p.attach(1)
 	m := p.machine()
@@ -82,7 +83,7 @@ func TestHolderIsReplacedAfterAnUpgrade(t *testing.T) {
 	p.upgrade()
 	p.kill()
 	p.start()
-	waitFor(t, "a new holder has the mount, and the previous one has ended", func() bool {
+	wait.For(t, "a new holder has the mount, and the previous one has ended", func() bool {
 		h, err := holder.Dial(p.run())
 		if err != nil {
 			return false

@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv"
 	"quorate/disk"
+	"quorate/internal/testkit/wait"
 )
 
 // TestTwoNodes attaches a volume on two nodes, moves the coordinator, loses a node and continues, all through
@@ -58,11 +59,11 @@ func TestTwoNodes(t *testing.T) {
 	r.attach(a, 0x101, b, 3)
 	r.attach(b, 0x102, b, 3)
 	must(t, os.WriteFile(filepath.Join(pa, "y"), []byte("after the move"), 0o600))
-	waitFor(t, "the pause is counted", func() bool { return a.fetchStatus().Volumes[0].Pauses.GetLongestMs() > 0 })
+	wait.For(t, "the pause is counted", func() bool { return a.fetchStatus().Volumes[0].Pauses.GetLongestMs() > 0 })
 
 	// Node 2 is cut off. Its writer blocks without an error until it is killed.
 	r.leader.set(r.leader.silent, 2, true)
-	waitFor(t, "node 2 fenced", func() bool { return b.fetchStatus().State == string(fenced) })
+	wait.For(t, "node 2 fenced", func() bool { return b.fetchStatus().State == string(fenced) })
 	_, err = a.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x102, VictimNode: 2}))
 	must(t, err)
 	r.coordinate(a, 4, 2)
@@ -78,7 +79,7 @@ func TestTwoNodes(t *testing.T) {
 		t.Fatalf("attached while fenced: %v", err)
 	}
 	b.configure(r, 2)
-	waitFor(t, "node 2 active", func() bool { return b.fetchStatus().State == string(active) })
+	wait.For(t, "node 2 active", func() bool { return b.fetchStatus().State == string(active) })
 	pb = r.attach(b, 0x202, a, 4)
 	b.poll(r)
 	reads(t, filepath.Join(pb, "z"), "goes on")
@@ -133,7 +134,7 @@ func TestLeaseLost(t *testing.T) {
 		t.Errorf("the pending write: %v, want EIO", err)
 	}
 	close(hold)
-	waitFor(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
+	wait.For(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 	if _, err := f.WriteAt([]byte("new"), 0); err == nil {
 		t.Error("a new write was taken")
 	}
@@ -144,7 +145,7 @@ func TestLeaseLost(t *testing.T) {
 	if s := a.fetchStatus(); len(s.Volumes) != 0 || s.Lease.Valid {
 		t.Errorf("status %v", s)
 	}
-	waitFor(t, "unmounted", func() bool {
+	wait.For(t, "unmounted", func() bool {
 		b, err := os.ReadFile("/proc/self/mounts")
 		return err == nil && !bytes.Contains(b, []byte(p))
 	})
@@ -169,7 +170,7 @@ func TestRelease(t *testing.T) {
 		t.Fatalf("keys left: %v", res.Keys)
 	}
 	a.configure(r, 2)
-	waitFor(t, "active", func() bool { return a.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return a.fetchStatus().State == string(active) })
 	p = r.attach(a, 0x201, a, 2)
 	r.coordinate(a, 2)
 	got, err := os.ReadFile(filepath.Join(p, "x"))
@@ -204,7 +205,7 @@ func TestUncleanRelease(t *testing.T) {
 	})
 	go func() { _, _ = f.WriteAt([]byte("pending"), 4096) }()
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
+	wait.For(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 	if _, err := a.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{})); err == nil {
 		t.Fatal("the node said that it stopped while a write was under way")
 	}
@@ -252,7 +253,7 @@ func TestKillMachines(t *testing.T) {
 	if n := killMachines(dir); n != 2 {
 		t.Fatalf("killed %d", n)
 	}
-	waitFor(t, "those that have ended count no more, though nobody has asked for them", func() bool { return signalMachines(dir, 0) == 0 })
+	wait.For(t, "those that have ended count no more, though nobody has asked for them", func() bool { return signalMachines(dir, 0) == 0 })
 	for _, c := range []*exec.Cmd{mine, hidden} {
 		_ = c.Wait()
 		if ws, ok := c.ProcessState.Sys().(syscall.WaitStatus); !ok || ws.Signal() != syscall.SIGKILL {
@@ -374,9 +375,9 @@ func TestIdleNodeNoticesItsLostPath(t *testing.T) {
 	r.coordinate(a, 1)
 	reason := func() string { return a.fetchStatus().Volumes[0].Reason }
 	a.onLUN(func(disk.Op) error { return disk.ErrPathLost })
-	waitFor(t, "the path is lost", func() bool { return reason() == string(csv.ReasonPathLost) })
+	wait.For(t, "the path is lost", func() bool { return reason() == string(csv.ReasonPathLost) })
 	a.onLUN(func(disk.Op) error { return nil })
-	waitFor(t, "the path is back", func() bool { return reason() == "" })
+	wait.For(t, "the path is back", func() bool { return reason() == "" })
 }
 
 // TestCoordinatorOnAnotherNetwork checks that a coordinator is reached at its second address when the first

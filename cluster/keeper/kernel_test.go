@@ -12,6 +12,7 @@ import (
 
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv"
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab/scsivm"
 )
 
@@ -54,7 +55,7 @@ func TestInside(t *testing.T) {
 		put(t, path, 'R')
 		scsivm.Cut(cut, false)
 		began = time.Now()
-		waitFor(t, "direct", func() bool { return n.shared().State == csv.Direct.String() })
+		wait.For(t, "direct", func() bool { return n.shared().State == csv.Direct.String() })
 		t.Logf("direct %v after the path was back", time.Since(began))
 		shows(t, other, 'R')
 		put(t, path, 'D')
@@ -89,7 +90,7 @@ func TestInside(t *testing.T) {
 	b.kills, a.kills = func() {}, func() {}
 	_, err := b.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x101, VictimNode: 1}))
 	must(t, err)
-	waitFor(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
+	wait.For(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 }
 
 // TestDiskOverKernelDevices is TestOverKernelDevices for a group's disk.
@@ -122,7 +123,7 @@ func TestDiskInside(t *testing.T) {
 		wrote <- err
 	}()
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "a has lost its lease", func() bool { return a.fetchStatus().State == string(fenced) })
+	wait.For(t, "a has lost its lease", func() bool { return a.fetchStatus().State == string(fenced) })
 	fb := r.takeDisk(b, 1)
 	r.has(fb, "x", "from a")
 	r.put(fb, "y", "from b")
@@ -130,7 +131,7 @@ func TestDiskInside(t *testing.T) {
 	if err := <-wrote; err == nil {
 		t.Error("a was told that its write is durable")
 	}
-	waitFor(t, "a has let go", func() bool { return !mounted(t, fa.Mount) && len(a.fetchStatus().Disks) == 0 })
+	wait.For(t, "a has let go", func() bool { return !mounted(t, fa.Mount) && len(a.fetchStatus().Disks) == 0 })
 	must(t, fb.Stop(background))
 	if out, err := exec.Command("e2fsck", "-f", "-n", fb.Image).CombinedOutput(); err != nil {
 		t.Errorf("e2fsck after the failover = %v, want a clean file system:\n%s", err, out)

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/testkit/wait"
 )
 
 // TestLeaseIsCappedByConfiguration checks that noded caps a longer lease that the leader grants during a
@@ -28,7 +29,7 @@ func TestLeaseIsCappedByConfiguration(t *testing.T) {
 	if st := n.fetchStatus(); st.LeaseMs != 1000 || st.Lease.SpanMs != 5000 {
 		t.Fatalf("the lease of before is forgotten: %v", st)
 	}
-	waitFor(t, "the lease of before has run out", func() bool { return n.fetchStatus().Lease.SpanMs == 1000 })
+	wait.For(t, "the lease of before has run out", func() bool { return n.fetchStatus().Lease.SpanMs == 1000 })
 	if st := n.fetchStatus(); st.State != string(active) || st.Lease.RemainingMs > 1000 {
 		t.Fatalf("status = %v, want active with at most 1000 ms remaining", st)
 	}
@@ -50,7 +51,7 @@ func TestLeaseIsRenewedWhileANetworkIsCut(t *testing.T) {
 	}
 	const leases = 4
 	enough := asked() + leases*leaseMs/heartbeatMs
-	waitFor(t, "it has asked for some leases long", func() bool { return asked() >= enough })
+	wait.For(t, "it has asked for some leases long", func() bool { return asked() >= enough })
 	if st := n.fetchStatus(); st.State != string(active) {
 		t.Fatalf("status with one network cut = %v, want active", st)
 	}
@@ -73,7 +74,7 @@ func TestNextEpochWaitsForTheMountsOfTheLast(t *testing.T) {
 	r.leader.set(r.leader.silent, 1, false)
 	r.leader.lease = 60_000
 	n.configure(r, 2)
-	waitFor(t, "the next epoch has a lease", func() bool { return n.fetchStatus().State == string(active) })
+	wait.For(t, "the next epoch has a lease", func() bool { return n.fetchStatus().State == string(active) })
 	attached := make(chan error, 1)
 	go func() {
 		resp, err := n.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
@@ -84,7 +85,7 @@ func TestNextEpochWaitsForTheMountsOfTheLast(t *testing.T) {
 		}
 		attached <- err
 	}()
-	waitFor(t, "it is being attached, or is", func() bool {
+	wait.For(t, "it is being attached, or is", func() bool {
 		if !n.attaching.TryLock() {
 			return true
 		}

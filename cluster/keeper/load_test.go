@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/wait"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -89,7 +91,7 @@ func (l *load) waitForRounds(times int64) {
 	l.t.Helper()
 	began := l.report()
 	for i := range began.Done {
-		waitFor(l.t, fmt.Sprintf("use %d goes on", i), func() bool {
+		wait.For(l.t, fmt.Sprintf("use %d goes on", i), func() bool {
 			r := l.report()
 			return r.Done[i] >= began.Done[i]+times || r.Fault != ""
 		})

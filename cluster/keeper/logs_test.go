@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"quorate/internal/testkit/wait"
+
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 )
@@ -33,7 +35,7 @@ func TestConsoleLogIsBounded(t *testing.T) {
 		_, err := log.Write(text)
 		must(t, err)
 		size += int64(len(text))
-		waitFor(t, "the log is shortened", func() bool {
+		wait.For(t, "the log is shortened", func() bool {
 			var s unix.Stat_t
 			must(t, unix.Stat(path, &s))
 			return s.Blocks*512 <= maxLog

@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv"
 	"quorate/disk"
+	"quorate/internal/testkit/wait"
 )
 
 // noUnit returns a target's error for a LUN that does not exist.
@@ -42,15 +43,15 @@ func TestLUNThatIsGoneIsALostPath(t *testing.T) {
 	r.attach(a, 0x101, a, 1)
 	r.coordinate(a, 1)
 	a.onLUN(noUnit)
-	waitFor(t, "the path is lost", func() bool {
+	wait.For(t, "the path is lost", func() bool {
 		v := a.volume1()
 		return v.State == csv.Paused.String() && v.Reason == string(csv.ReasonPathLost) && v.Fault == string(csv.ReasonNoLUN)
 	})
 	a.onLUN(func(disk.Op) error { return nil })
-	waitFor(t, "it is back", func() bool { return a.volume1().State == csv.Direct.String() && a.volume1().Fault == "" })
+	wait.For(t, "it is back", func() bool { return a.volume1().State == csv.Direct.String() && a.volume1().Fault == "" })
 
 	a.onLUN(noUnit)
-	waitFor(t, "the path is lost", func() bool { return a.volume1().Fault != "" })
+	wait.For(t, "the path is lost", func() bool { return a.volume1().Fault != "" })
 	res, err := a.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{Partly: true}))
 	must(t, err)
 	if s := a.fetchStatus(); s.State != string(released) || len(s.Volumes) != 0 {

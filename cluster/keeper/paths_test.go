@@ -6,6 +6,8 @@ import (
 
 	"quorate/disk"
 	"quorate/disk/iscsi"
+	"quorate/internal/testkit/skip"
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab/tgt/tgttest"
 )
 
@@ -13,7 +15,7 @@ import (
 // the coordinator after losing that too. The writes delayed on both paths never land.
 func TestTwoPathsAndThenNone(t *testing.T) {
 	if tgttest.LIO() {
-		t.Skip("the cables make two portal groups of tgt's one; disk/iscsi tries LIO's")
+		skip.NotApplicable(t, "the cables make two portal groups of tgt's one; disk/iscsi tries LIO's")
 	}
 	r, _ := newTarget(t)
 	r.leader.lease = 5000 // long enough for a busy test host
@@ -29,7 +31,7 @@ func TestTwoPathsAndThenNone(t *testing.T) {
 	b.kills = func() { t.Error("its machines were killed") }
 	x := filepath.Join(pb, "x")
 	put(t, x, 'a')
-	waitFor(t, "both paths are ready", func() bool {
+	wait.For(t, "both paths are ready", func() bool {
 		p := b.fetchStatus().Paths
 		return len(p) == 2 && p[0].LatencyUs > 0 && p[1].LatencyUs > 0
 	})
@@ -49,9 +51,9 @@ func TestTwoPathsAndThenNone(t *testing.T) {
 	put(t, x, 'd')
 	for _, cable := range []*tgttest.Cable{one, two} {
 		cable.Mend()
-		waitFor(t, "the cable has delivered", func() bool { waiting, _ := cable.Writes(); return waiting == 0 })
+		wait.For(t, "the cable has delivered", func() bool { waiting, _ := cable.Writes(); return waiting == 0 })
 	}
-	waitFor(t, "node 2 is direct", func() bool { return b.shared().State == "direct" })
+	wait.For(t, "node 2 is direct", func() bool { return b.shared().State == "direct" })
 	shows(t, filepath.Join(pa, "x"), 'd')
 	put(t, x, 'e')
 	shows(t, filepath.Join(pa, "x"), 'e')

@@ -7,6 +7,7 @@ import (
 
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/disk/iscsi"
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab/tgt/tgttest"
 )
 
@@ -35,6 +36,6 @@ func TestSessionAtAnotherPortalIsTakenOver(t *testing.T) {
 	if !tgttest.LIO() { // tgt allows both sessions
 		must(t, err)
 	} else { // node 2 is running, and may reclaim the session before it is checked
-		waitFor(t, "the session of node 2 is another", func() bool { return of(b).gate.Session() != session })
+		wait.For(t, "the session of node 2 is another", func() bool { return of(b).gate.Session() != session })
 	}
 }

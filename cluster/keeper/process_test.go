@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 	"quorate/csv/directory"
+	"quorate/internal/testkit/wait"
 )
 
 // process is the real noded of node 1, run as a separate process.
@@ -64,7 +65,7 @@ func (p *process) start() {
 
 func (p *process) answers() {
 	p.r.t.Helper()
-	waitFor(p.r.t, "noded answers", func() bool { return p.fetchStatus().State != "" })
+	wait.For(p.r.t, "noded answers", func() bool { return p.fetchStatus().State != "" })
 }
 
 func (p *process) kill() {
@@ -90,7 +91,7 @@ func (p *process) end() {
 
 func (p *process) attach(epoch uint64) string {
 	p.r.t.Helper()
-	waitFor(p.r.t, "active", func() bool { return p.fetchStatus().State == string(active) })
+	wait.For(p.r.t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	resp, err := p.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
 		Volume: "Volume1", Lun: p.r.at(), Key: 0x101, Epoch: epoch, Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{"127.0.0.1:1"}},
 	}))
@@ -150,7 +151,7 @@ func TestNodedIsKilledUnderLoad(t *testing.T) {
 	p := newProcess(t)
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	path := p.attach(1)
 	m := p.machine()
@@ -161,7 +162,7 @@ func TestNodedIsKilledUnderLoad(t *testing.T) {
 		p.kill()
 		if n == 3 { // no noded runs for a while
 			asked := w.total()
-			waitFor(t, "everything stands", func() bool { now := w.total(); same := now == asked; asked = now; return same })
+			wait.For(t, "everything stands", func() bool { now := w.total(); same := now == asked; asked = now; return same })
 		}
 		p.start()
 		if is, _ := p.attached(); !is {
@@ -173,7 +174,7 @@ func TestNodedIsKilledUnderLoad(t *testing.T) {
 	up := p.fetchStatus().UptimeMs
 	p.upgrade()
 	must(t, p.cmd.Process.Signal(syscall.SIGHUP))
-	waitFor(t, "noded is another, and coordinates", func() bool {
+	wait.For(t, "noded is another, and coordinates", func() bool {
 		return p.fetchStatus().UptimeMs < up && p.tryCoordinate(1) == nil
 	})
 	w.waitForRounds(20)
@@ -207,7 +208,7 @@ func TestNodedIsAway(t *testing.T) {
 	p.r.leader.lease = 3000
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	path := p.attach(1)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
@@ -217,7 +218,7 @@ func TestNodedIsAway(t *testing.T) {
 	m := p.machine()
 	p.kill()
 	killed(t, m)
-	waitFor(t, "the mount is gone", func() bool { _, err := f.Stat(); return errors.Is(err, syscall.ENOTCONN) })
+	wait.For(t, "the mount is gone", func() bool { _, err := f.Stat(); return errors.Is(err, syscall.ENOTCONN) })
 	_ = f.Close()
 	p.start()
 	p.configure(p.r, 2)
@@ -238,7 +239,7 @@ func TestNodedHangs(t *testing.T) {
 	p.r.leader.lease = 3000
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	path := p.attach(1)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
@@ -255,7 +256,7 @@ func TestNodedHangs(t *testing.T) {
 	must(t, p.cmd.Process.Signal(syscall.SIGSTOP))
 	killed(t, m)
 	must(t, p.cmd.Process.Signal(syscall.SIGCONT))
-	waitFor(t, "it has lost the lease", func() bool { return p.fetchStatus().State == string(fenced) })
+	wait.For(t, "it has lost the lease", func() bool { return p.fetchStatus().State == string(fenced) })
 	p.configure(p.r, 2)
 	path = p.attach(2)
 	got, err := os.ReadFile(filepath.Join(path, "x"))
@@ -271,12 +272,12 @@ func TestNodedAndHolderAreKilled(t *testing.T) {
 	p := newProcess(t)
 	p.start()
 	p.configure(p.r, 1)
-	waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
+	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	p.r.format(p.testNode)
 	path := p.attach(1)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
 	p.killHolder()
-	waitFor(t, "another holder has the mount", func() bool {
+	wait.For(t, "another holder has the mount", func() bool {
 		h, err := holder.Dial(p.run())
 		if err != nil {
 			return false
@@ -311,7 +312,7 @@ func (p *process) killHolder() {
 	p.r.t.Helper()
 	who := p.holderPID()
 	must(p.r.t, syscall.Kill(who, syscall.SIGKILL))
-	waitFor(p.r.t, "the holder process has ended", func() bool {
+	wait.For(p.r.t, "the holder process has ended", func() bool {
 		_, err := os.Stat(filepath.Join("/proc", itoa(who), "exe"))
 		return errors.Is(err, fs.ErrNotExist)
 	})
@@ -327,7 +328,7 @@ func TestDirectoryOutlivesNoded(t *testing.T) {
 	must(t, directory.New(dir).Mark(background, "id1"))
 	attach := func() string {
 		t.Helper()
-		waitFor(t, "active", func() bool { return p.fetchStatus().State == string(active) })
+		wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
 		res, err := p.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{Volume: "Shared", Directory: dir, Id: "id1", Epoch: 1}))
 		must(t, err)
 		return res.Msg.Path

@@ -21,6 +21,7 @@ import (
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 	"quorate/cluster/trust"
 	"quorate/disk"
+	"quorate/internal/testkit/wait"
 )
 
 var background = context.Background()
@@ -29,16 +30,6 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-func waitFor(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	const limit = time.Minute // long enough for a busy test host
-	for end := time.Now().Add(limit); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("did not come about in %v: %s", limit, what)
-		}
 	}
 }
 
@@ -195,7 +186,7 @@ func (r *rig) start(node, epoch uint64) *testNode {
 	n.api = keeperpbconnect.NewKeeperServiceClient(keeperpb.SocketClient(filepath.Join(o.RunDir, SocketName)), "http://noded")
 	r.nodes[node] = n
 	n.configure(r, epoch)
-	waitFor(r.t, "active", func() bool { return n.fetchStatus().State == string(active) })
+	wait.For(r.t, "active", func() bool { return n.fetchStatus().State == string(active) })
 	return n
 }
 

@@ -3,6 +3,8 @@ package keeper
 import (
 	"sync"
 	"testing"
+
+	"quorate/internal/testkit/wait"
 )
 
 // cgroups is a fake service host that records noded's calls.
@@ -71,7 +73,7 @@ func TestServicesEndWithTheLease(t *testing.T) {
 	c.start()
 	ended := func(what string) {
 		t.Helper()
-		waitFor(t, what, func() bool { _, shut, running := c.state(); return shut && running == 0 })
+		wait.For(t, what, func() bool { _, shut, running := c.state(); return shut && running == 0 })
 	}
 	r.leader.set(r.leader.silent, 1, true)
 	ended("they ended with the lease")
@@ -79,5 +81,5 @@ func TestServicesEndWithTheLease(t *testing.T) {
 	ended("one that was started late has ended")
 	r.leader.set(r.leader.silent, 1, false)
 	n.configure(r, 2)
-	waitFor(t, "they may run again", func() bool { _, shut, _ := c.state(); return !shut })
+	wait.For(t, "they may run again", func() bool { _, shut, _ := c.state(); return !shut })
 }

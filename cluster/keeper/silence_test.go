@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"quorate/disk"
+	"quorate/internal/testkit/wait"
 )
 
 // TestUnresponsiveNodeIsTimed checks that the coordinator's noded measures how long a node with a hung write
@@ -51,9 +52,9 @@ func TestUnresponsiveNodeIsTimed(t *testing.T) {
 	go write(pb, first)
 	<-hangs
 	go write(pa, second)
-	waitFor(t, "it is counted", func() bool { return owed() >= probeEvery.Milliseconds() })
+	wait.For(t, "it is counted", func() bool { return owed() >= probeEvery.Milliseconds() })
 	close(goOn)
 	must(t, <-first)
 	must(t, <-second)
-	waitFor(t, "it has answered", func() bool { return owed() < 0 })
+	wait.For(t, "it has answered", func() bool { return owed() < 0 })
 }

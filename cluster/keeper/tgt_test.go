@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
 )
@@ -69,7 +70,7 @@ func TestTarget(t *testing.T) {
 	// Node 1, the coordinator, loses contact with the leader. Node 2 fences it and takes over, keeping its
 	// own file open.
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "node 1 fenced", func() bool { return a.fetchStatus().State == string(fenced) })
+	wait.For(t, "node 1 fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 	begin = time.Now()
 	_, err = b.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x101, VictimNode: 1}))
 	must(t, err)

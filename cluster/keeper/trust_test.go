@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/trust"
 	"quorate/csv/csvpb"
+	"quorate/internal/testkit/wait"
 )
 
 // TestRemovedNodeLosesItsConnections checks that a removed node is disconnected and cannot reconnect.
@@ -29,7 +30,7 @@ func TestRemovedNodeLosesItsConnections(t *testing.T) {
 	}
 	conn, err := dial()
 	must(t, err)
-	waitFor(t, "the connection is noted", func() bool {
+	wait.For(t, "the connection is noted", func() bool {
 		a.Keeper.mu.Lock()
 		defer a.Keeper.mu.Unlock()
 		return len(a.peers) == 1

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"quorate/internal/testkit/wait"
 )
 
 // dog is a fake watchdog that records whether it would have reset the node.
@@ -81,7 +83,7 @@ func guardedNode(t *testing.T) (r *rig, n *testNode, d *dog, has *workloads) {
 		o.disks = func() []string { return make([]string, has.disks.Load()) }
 	}
 	n = r.start(1, 1)
-	waitFor(t, "the watchdog is running", d.has(func(d *dog) bool { return d.pets > 2 }))
+	wait.For(t, "the watchdog is running", d.has(func(d *dog) bool { return d.pets > 2 }))
 	if w := n.fetchStatus().Watchdog; w.GetDevice() != "/dev/watchdog" || w.TimeoutMs != 1000 || w.Fault != "" {
 		t.Errorf("its status is %v", w)
 	}
@@ -97,10 +99,10 @@ func TestWatchdogSparesAHarmlessNode(t *testing.T) {
 	has.services.start()
 	n.kills = func() { has.machines.Store(0); has.disks.Store(0) }
 	r.leader.set(r.leader.silent, 1, true)
-	waitFor(t, "the lease is lost", func() bool { return n.fetchStatus().State == string(fenced) })
+	wait.For(t, "the lease is lost", func() bool { return n.fetchStatus().State == string(fenced) })
 	pets := 0
 	d.has(func(d *dog) bool { pets = d.pets; return true })()
-	waitFor(t, "it is petted on, past its timeout", d.has(func(d *dog) bool { return d.pets > pets+2*petsPerTimeout }))
+	wait.For(t, "it is petted on, past its timeout", d.has(func(d *dog) bool { return d.pets > pets+2*petsPerTimeout }))
 	must(t, n.Stop(background))
 	if d.has(reset)() || !d.has(disarmed)() {
 		t.Errorf("the node was reset, or the watchdog was not stopped: %+v", d)
@@ -119,9 +121,9 @@ func TestWatchdogResetsANodeWithUnkillableWorkloads(t *testing.T) {
 			r, n, d, has := guardedNode(t)
 			begin(has)
 			r.leader.set(r.leader.silent, 1, true)
-			waitFor(t, "the status tells why", func() bool { return strings.Contains(n.fetchStatus().Watchdog.GetFault(), what) })
+			wait.For(t, "the status tells why", func() bool { return strings.Contains(n.fetchStatus().Watchdog.GetFault(), what) })
 			must(t, n.Stop(background))
-			waitFor(t, "the node is reset", d.has(reset))
+			wait.For(t, "the node is reset", d.has(reset))
 			if d.has(disarmed)() {
 				t.Error("the watchdog was stopped")
 			}
@@ -147,7 +149,7 @@ func TestWatchdogResetsANodeWhoseNodedHangs(t *testing.T) {
 	_, n, d, _ := guardedNode(t)
 	n.Keeper.mu.Lock()
 	defer n.Keeper.mu.Unlock()
-	waitFor(t, "the node is reset", d.has(reset))
+	wait.For(t, "the node is reset", d.has(reset))
 }
 
 // TestWatchdogBitesBeforeOthersTakeOver checks that a node whose noded hangs right after a renewal is reset

@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv"
 	"quorate/disk"
+	"quorate/internal/testkit/wait"
 )
 
 // keys returns the reservations on the LUN.
@@ -76,13 +77,13 @@ func TestRedirectedByItsKey(t *testing.T) {
 	for _, what := range []byte{'b', 'c'} {
 		b.cut(true)
 		put(t, x, what)
-		waitFor(t, "redirected", func() bool { return b.shared().State == csv.Redirected.String() })
+		wait.For(t, "redirected", func() bool { return b.shared().State == csv.Redirected.String() })
 		if r.keys().Has(0x102) {
 			t.Fatal("it is redirected, and its key is on the LUN")
 		}
 		shows(t, filepath.Join(pa, "x"), what)
 		b.cut(false)
-		waitFor(t, "direct", func() bool { return b.shared().State == csv.Direct.String() })
+		wait.For(t, "direct", func() bool { return b.shared().State == csv.Direct.String() })
 		put(t, x, what+10)
 		shows(t, filepath.Join(pa, "x"), what+10)
 		if !r.keys().Has(0x102) {
@@ -92,7 +93,7 @@ func TestRedirectedByItsKey(t *testing.T) {
 	b.kills = func() {}
 	_, err := a.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x102, VictimNode: 2}))
 	must(t, err)
-	waitFor(t, "fenced", func() bool { return b.fetchStatus().State == string(fenced) })
+	wait.For(t, "fenced", func() bool { return b.fetchStatus().State == string(fenced) })
 }
 
 // TestLateWriteOfARedirectedNode checks that a write that a node's kernel queued without a path does not
@@ -147,7 +148,7 @@ func TestCoordinatorWithoutAPathLeavesItsKey(t *testing.T) {
 	put(t, x, 'a')
 	a.kills = func() { t.Error("its machines were killed") }
 	a.cut(true)
-	waitFor(t, "the path is lost", func() bool { return a.shared().Reason == string(csv.ReasonPathLost) })
+	wait.For(t, "the path is lost", func() bool { return a.shared().Reason == string(csv.ReasonPathLost) })
 	_, err := a.api.Relinquish(background, connect.NewRequest(&keeperpb.RelinquishRequest{Volume: "Volume1", Epoch: 1}))
 	must(t, err)
 	session := a.shared().Session
@@ -164,14 +165,14 @@ func TestCoordinatorWithoutAPathLeavesItsKey(t *testing.T) {
 	r.attach(b, 0x102, b, 2)
 	put(t, x, 'b')
 	shows(t, filepath.Join(pb, "x"), 'b')
-	waitFor(t, "direct", func() bool { return a.shared().State == csv.Direct.String() && r.keys().Has(0x101) })
+	wait.For(t, "direct", func() bool { return a.shared().State == csv.Direct.String() && r.keys().Has(0x101) })
 
 	// The reverse case: the node that does a's I/O is lost, and a becomes the coordinator.
 	a.cut(true)
 	put(t, x, 'c')
-	waitFor(t, "redirected", func() bool { return a.shared().State == csv.Redirected.String() })
+	wait.For(t, "redirected", func() bool { return a.shared().State == csv.Redirected.String() })
 	r.leader.set(r.leader.silent, 2, true)
-	waitFor(t, "node 2 fenced", func() bool { return b.fetchStatus().State == string(fenced) })
+	wait.For(t, "node 2 fenced", func() bool { return b.fetchStatus().State == string(fenced) })
 	a.cut(false)
 	_, err = a.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x102, VictimNode: 2}))
 	must(t, err)
@@ -179,6 +180,6 @@ func TestCoordinatorWithoutAPathLeavesItsKey(t *testing.T) {
 	r.attach(a, 0x101, a, 3)
 	shows(t, x, 'c')
 	put(t, x, 'd')
-	waitFor(t, "direct", func() bool { return a.shared().State == csv.Direct.String() })
+	wait.For(t, "direct", func() bool { return a.shared().State == csv.Direct.String() })
 	a.kills = func() {}
 }

@@ -7,7 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
+
+	"quorate/internal/testkit/wait"
 )
 
 func port(t *testing.T) int {
@@ -54,10 +55,8 @@ func TestOnlyHoldersOfTheKeyAreHeard(t *testing.T) {
 	if err := stranger.Join(map[string]string{"s1": addr}); err == nil {
 		t.Fatal("a stranger was let in")
 	}
-	for end := time.Now().Add(10 * time.Second); a.States()["s2"] != Alive; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("s1 sees %v", a.States())
-		}
+	if !wait.True(wait.Limit, func() bool { return a.States()["s2"] == Alive }) {
+		t.Fatalf("s1 sees %v", a.States())
 	}
 	if _, seen := a.States()["s3"]; seen {
 		t.Fatal("the stranger is seen")
@@ -65,10 +64,8 @@ func TestOnlyHoldersOfTheKeyAreHeard(t *testing.T) {
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(20 * time.Second); a.States()["s2"] == Alive; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("s1 sees %v", a.States())
-		}
+	if !wait.True(wait.Limit, func() bool { return a.States()["s2"] != Alive }) {
+		t.Fatalf("s1 sees %v", a.States())
 	}
 }
 
@@ -104,10 +101,8 @@ func TestGossipSpansNetworks(t *testing.T) {
 	if err := all[1].Join(map[string]string{"s1": "127.0.0.1:9"}); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(10 * time.Second); all[0].States()["s2"] != Alive || all[1].States()["s1"] != Alive; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("s1 sees %v, s2 sees %v", all[0].States(), all[1].States())
-		}
+	if !wait.True(wait.Limit, func() bool { return all[0].States()["s2"] == Alive && all[1].States()["s1"] == Alive }) {
+		t.Fatalf("s1 sees %v, s2 sees %v", all[0].States(), all[1].States())
 	}
 	// A packet that only the second address takes is answered.
 	if _, err := all[1].list.Ping("s1", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9}); err != nil {
@@ -162,10 +157,8 @@ func TestWhoIsNoMemberIsNotSeen(t *testing.T) {
 	for _, g := range []*Gossip{removed, member} {
 		_ = g.Join(map[string]string{"s1": fmt.Sprintf("127.0.0.1:%d", p)}) // what s1 sees counts
 	}
-	for end := time.Now().Add(10 * time.Second); a.States()["s2"] != Alive; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("it sees %v", a.States())
-		}
+	if !wait.True(wait.Limit, func() bool { return a.States()["s2"] == Alive }) {
+		t.Fatalf("it sees %v", a.States())
 	}
 	if _, seen := a.States()["removed"]; seen {
 		t.Error("a node that was removed is seen")

@@ -23,6 +23,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/options"
+	"quorate/internal/testkit/wait"
 	"quorate/migration"
 	migrator "quorate/migration/agent"
 )
@@ -115,11 +116,7 @@ func TestWhoMayReadMetrics(t *testing.T) {
 	get := func(path, token string, certs ...tls.Certificate) (int, error) {
 		return ours.get("https://"+addr+path, token, certs)
 	}
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		if _, err = get("/health", ""); err == nil {
-			break
-		}
-	}
+	wait.For(t, "the server listens", func() bool { _, err := get("/health", ""); return err == nil })
 	pair := func(i *issuer, name string) tls.Certificate {
 		c, err := tls.LoadX509KeyPair(i.file(name+".crt"), i.file(name+".key"))
 		if err != nil {

@@ -2,18 +2,16 @@ package node
 
 import (
 	"encoding/base64"
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/trust"
+	"quorate/internal/testkit/wait"
 )
 
 // withKey is a folder for a clusterd, with a shared enrolment key in it.
@@ -68,13 +66,7 @@ func TestSharedKeyOpensNoServerThatWasANode(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused("as a node")
-	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		if _, err := os.Stat(n.opt.EnrollKeySpentPath()); err == nil {
-			break
-		} else if !errors.Is(err, fs.ErrNotExist) || time.Now().After(end) {
-			t.Fatal(err)
-		}
-	}
+	wait.For(t, "the key is marked as spent", func() bool { _, err := os.Stat(n.opt.EnrollKeySpentPath()); return err == nil })
 	if err := n.enroll.Reopen(); err != nil { // as when it is removed from its cluster
 		t.Fatal(err)
 	}

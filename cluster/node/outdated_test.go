@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -15,6 +14,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/options"
+	"quorate/internal/testkit/wait"
 )
 
 // alone is a clusterd without a noded, in folders and at ports of its own.
@@ -48,12 +48,12 @@ func alone(t *testing.T, dir string) *Node {
 func isTooOld(t *testing.T, n *Node) {
 	t.Helper()
 	var err error
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		if _, err = n.Joined(); errors.Is(err, cluster.ErrTooNew) && strings.Contains(err.Error(), "format") {
-			return
-		}
+	if !wait.True(wait.Limit, func() bool {
+		_, err = n.Joined()
+		return errors.Is(err, cluster.ErrTooNew) && strings.Contains(err.Error(), "format")
+	}) {
+		t.Fatalf("Joined() = %v, want ErrTooNew with the format", err)
 	}
-	t.Fatalf("it says: %v", err)
 }
 
 // TestNodeThatIsTooOldSaysSo: a command and a database of a later version end a node's

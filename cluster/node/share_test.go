@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/testkit/wait"
 	"quorate/quorum/witness"
 )
 
@@ -56,11 +56,9 @@ func TestWitnessOnAShare(t *testing.T) {
 			w := m.hosting.statuses()
 			return len(w) == 1 && m.raft.Status().IsLeader && w[0].Applied >= m.raft.Status().Applied
 		}
-		for end := time.Now().Add(time.Minute); !learned(); time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				w := m.hosting.Status(cluster.FirstWitness)
-				t.Fatalf("the witness has not learned what the node knows: %+v, %+v, %+v", w, m.hosting.statuses(), m.raft.Status())
-			}
+		if !wait.True(wait.Limit, func() bool { return learned() }) {
+			w := m.hosting.Status(cluster.FirstWitness)
+			t.Fatalf("the witness has not learned what the node knows: %+v, %+v, %+v", w, m.hosting.statuses(), m.raft.Status())
 		}
 		if w := m.admin.Status().Quorum.Witness; w.State != "online" || w.Host != "s1" || w.Disk != "" || filepath.Dir(w.Share) != share {
 			t.Fatalf("%v", w)

@@ -23,6 +23,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
 	"quorate/cluster/trust"
+	"quorate/internal/testkit/wait"
 )
 
 // signing is node 1 of three, which has the authority's key.
@@ -151,10 +152,8 @@ func TestNodeFollowsNothingOfBefore(t *testing.T) {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	for end := time.Now().Add(time.Minute); len(m.id.Authorities()) != 1; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("it never follows")
-		}
+	if !wait.True(wait.Limit, func() bool { return len(m.id.Authorities()) == 1 }) {
+		t.Fatal("it never follows")
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/notifier/mailtest"
 	"quorate/cluster/replica"
+	"quorate/internal/testkit/wait"
 )
 
 // alone is a cluster whose database is only here.
@@ -196,8 +197,7 @@ func TestJournalHasEveryEventOnce(t *testing.T) {
 		defer cancel()
 		done := make(chan struct{})
 		go func() { defer close(done); Journal(ctx, a, a.db, path, zap.New(core)) }()
-		for end := time.Now().Add(time.Minute); logs.Len() < until && time.Now().Before(end); time.Sleep(time.Millisecond) {
-		}
+		wait.For(t, "the notifier has logged the events", func() bool { return logs.Len() >= until })
 		cancel()
 		a.tell(t, "the last") // wakes it
 		<-done

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"quorate/cluster/api/apipb"
+	"quorate/internal/testkit/wait"
 )
 
 // TestProbeMovesBetweenEachPair: each move begins where the one before ended, and no pair is left out.
@@ -67,11 +67,10 @@ func TestValidationIsWatched(t *testing.T) {
 		done := make(chan result)
 		go func() { done <- f.runWith(ctx, strings.NewReader(""), "validate", "--watch", "--report", path) }()
 		began := reportBefore(path)
-		for limit := time.Now().Add(20 * time.Second); time.Now().Before(limit); time.Sleep(5 * time.Millisecond) {
-			if now := reportBefore(path); now != nil && (began == nil || now.Checks[0].Result != began.Checks[0].Result) {
-				break
-			}
-		}
+		wait.For(t, "the report is saved", func() bool {
+			now := reportBefore(path)
+			return now != nil && (began == nil || now.Checks[0].Result != began.Checks[0].Result)
+		})
 		cancel()
 		return <-done
 	}

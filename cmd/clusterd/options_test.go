@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap/zapcore"
@@ -21,6 +20,7 @@ import (
 	"quorate/cluster/client"
 	"quorate/cluster/node"
 	"quorate/cluster/trust"
+	"quorate/internal/testkit/wait"
 )
 
 // write lays a configuration file down, as an editor of Windows does.
@@ -178,12 +178,13 @@ func checkMetrics(t *testing.T, file string, port int) {
 		}
 		req.Header.Set("Authorization", "Bearer "+token)
 		status := 0
-		for end := time.Now().Add(time.Minute); status == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) { // it listens a little later
+		wait.For(t, "the metrics server listens", func() bool {
 			if res, err := http.DefaultClient.Do(req); err == nil {
 				status = res.StatusCode
 				res.Body.Close()
 			}
-		}
+			return status != 0
+		})
 		if status != want {
 			t.Errorf("metrics: with the token %s the status is %d", token, status)
 		}

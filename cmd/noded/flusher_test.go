@@ -7,13 +7,15 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/skip"
+
 	"golang.org/x/sys/unix"
 )
 
 // TestEveryThreadIsAnIOFlusher: none of them waits for memory that noded itself has to free.
 func TestEveryThreadIsAnIOFlusher(t *testing.T) {
 	if is, err := unix.PrctlRetInt(unix.PR_GET_IO_FLUSHER, 0, 0, 0, 0); err != nil {
-		t.Skip("needs Linux 5.6 and CAP_SYS_RESOURCE:", err)
+		skip.NotApplicable(t, "needs Linux 5.6 and CAP_SYS_RESOURCE: %v", err)
 	} else if is != 1 {
 		t.Fatal("this thread is none")
 	}

@@ -15,7 +15,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
@@ -24,6 +23,7 @@ import (
 	"quorate/cluster/keeper/holder"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
+	"quorate/internal/testkit/wait"
 )
 
 // asNoded says that this process is noded.
@@ -118,10 +118,8 @@ func start(t *testing.T, more ...string) *process {
 // says waits until it has said something so many times.
 func (p *process) says(what string, times int) {
 	p.t.Helper()
-	for end := time.Now().Add(time.Minute); strings.Count(p.text(), what) < times; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			p.t.Fatalf("noded did not say %q %d times:\n%s", what, times, p.text())
-		}
+	if !wait.True(wait.Limit, func() bool { return strings.Count(p.text(), what) >= times }) {
+		p.t.Fatalf("noded did not say %q %d times:\n%s", what, times, p.text())
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"quorate/csv/csvpb"
 	"quorate/csv/volume"
+	"quorate/internal/testkit/wait"
 )
 
 // TestPreallocatedSpaceIsFreed checks that a file keeps excess space only while it is open or if the space
@@ -27,7 +28,7 @@ func TestPreallocatedSpaceIsFreed(t *testing.T) {
 			must(t, n.Sync(i.Ino, false))
 			end(r, n, i.Ino)
 			other := r.client(2)
-			waitFor(t, func() bool { return blocksOn(t, other, i.Ino) == volume.Blocks(size) })
+			wait.For(t, "the other node sees the blocks", func() bool { return blocksOn(t, other, i.Ino) == volume.Blocks(size) })
 		})
 	}
 }
@@ -49,7 +50,7 @@ func TestFallocatedSpaceIsKept(t *testing.T) {
 		must(t, other.Write(j.Ino, make([]byte, mib), at))
 	}
 	must(t, other.Release(j.Ino))
-	waitFor(t, func() bool { return blocksOn(t, other, j.Ino) == volume.Blocks(2*mib) })
+	wait.For(t, "the other node sees the blocks", func() bool { return blocksOn(t, other, j.Ino) == volume.Blocks(2*mib) })
 	if got := blocksOn(t, other, i.Ino); got != volume.Blocks(8*mib) {
 		t.Errorf("%d blocks of %d are left", got, volume.Blocks(8*mib))
 	}

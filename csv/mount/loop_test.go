@@ -20,6 +20,8 @@ import (
 	"quorate/csv/lun"
 	"quorate/csv/mount"
 	"quorate/disk"
+	"quorate/internal/testkit/skip"
+	"quorate/internal/testkit/wait"
 	"quorate/resources/filesystem"
 )
 
@@ -46,9 +48,7 @@ func groupDisk(t testing.TB, volume mount.Volume) filesystem.Filesystem {
 	m, err := mount.New(mount.Options{Path: dir, Name: "l", Volume: volume, Log: zap.NewNop()})
 	must(t, err)
 	t.Cleanup(func() {
-		for err := m.Unmount(background, false); err != nil; err = m.Unmount(background, false) { // the loop device is released asynchronously
-			time.Sleep(time.Millisecond)
-		}
+		wait.For(t, "the loop device is released", func() bool { return m.Unmount(background, false) == nil })
 	})
 	pollOnce(t, dir)
 	f := filesystem.Filesystem{Image: filepath.Join(dir, lun.Name), Mount: filepath.Join(t.TempDir(), "m")}
@@ -94,12 +94,10 @@ func ownCgroup(t *testing.T) string {
 	}
 	dir := filepath.Join(root, fmt.Sprint("quorate-test-", os.Getpid()))
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		t.Skip("needs cgroups that tell I/O apart:", err)
+		skip.NotApplicable(t, "needs cgroups that tell I/O apart: %v", err)
 	}
 	t.Cleanup(func() {
-		for err := os.Remove(dir); err != nil && !errors.Is(err, os.ErrNotExist); err = os.Remove(dir) { // wait for the cgroup's last process to exit
-			time.Sleep(time.Millisecond)
-		}
+		wait.For(t, "the cgroup is empty", func() bool { err := os.Remove(dir); return err == nil || errors.Is(err, os.ErrNotExist) })
 	})
 	return dir
 }
@@ -122,11 +120,7 @@ func TestNothingLandsAfterForce(t *testing.T) {
 	w := exec.Command("sh", "-c", "echo $$ > "+cgroup+"/cgroup.procs; for i in 0 1 2 3; do dd if="+late+" of="+f.Mount+"/$i bs=4096 count=1 seek=8 conv=notrunc oflag=direct & done; wait")
 	must(t, w.Start())
 	device := loopDevice(t, f)
-	for begin := time.Now(); writesInFlight(t, device) < 4; time.Sleep(time.Millisecond) {
-		if time.Since(begin) > time.Minute {
-			t.Fatal("the writes do not get to the loop device")
-		}
-	}
+	wait.For(t, "the writes reach the loop device", func() bool { return writesInFlight(t, device) >= 4 })
 	must(t, f.Force(background))
 	landed := dev.landed.Load()
 	_ = w.Wait()

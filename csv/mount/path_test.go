@@ -9,6 +9,7 @@ import (
 	"quorate/csv"
 	"quorate/csv/csvpb"
 	"quorate/disk"
+	"quorate/internal/testkit/wait"
 )
 
 // wire is a node's path to a LUN. It can be cut, and can drop the responses to writes that then take effect
@@ -122,7 +123,7 @@ func TestRedirected(t *testing.T) {
 		must(t, c.Write(ino, bytes.Repeat([]byte{'n'}, 100), 1<<20)) // new space, unaligned
 		must(t, c.Sync(ino, false))
 	}()
-	waitFor(t, func() bool { return r.resetting.Load() > 0 })
+	wait.For(t, "the reset has begun", func() bool { return r.resetting.Load() > 0 })
 	select {
 	case <-done:
 		t.Fatal("it went on while a write was under way")
@@ -216,11 +217,11 @@ func TestReadmissionWaitsForRedirectedWrites(t *testing.T) {
 		must(t, c.Write(i.Ino, bytes.Repeat([]byte{'c'}, 4096), 0))
 		must(t, c.Write(i.Ino, bytes.Repeat([]byte{'d'}, 4096), 0))
 	}()
-	waitFor(t, func() bool { return mem.InFlight() > 0 })
+	wait.For(t, "a write is in flight", func() bool { return mem.InFlight() > 0 })
 	before := r.resetting.Load()
 	w.set(false, 0)
 	r.lose(1, false)
-	waitFor(t, func() bool {
+	wait.For(t, "the call has returned", func() bool {
 		select {
 		case <-done:
 			return true
@@ -268,10 +269,10 @@ func TestEvictedNodeWritesNothingRedirected(t *testing.T) {
 	must(t, c.Write(ino, bytes.Repeat([]byte{'b'}, 4096), 0))
 	release := mem.Hold("coordinator")
 	go func() { _ = c.Write(ino, bytes.Repeat([]byte{'c'}, 4096), 0) }()
-	waitFor(t, func() bool { return mem.InFlight() > 0 })
+	wait.For(t, "a write is in flight", func() bool { return mem.InFlight() > 0 })
 	evicted := make(chan struct{})
 	go func() { defer close(evicted); r.coord.Evict(1) }()
-	waitFor(t, func() bool { return len(r.coord.Status().Sessions) == 0 })
+	wait.For(t, "the session has ended", func() bool { return len(r.coord.Status().Sessions) == 0 })
 	select {
 	case <-evicted:
 		t.Fatal("evicted while a write in its name was under way")

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"quorate/internal/testkit/skip"
 )
 
 // skippedSuites test features that Linux does not have.
@@ -18,7 +20,7 @@ var skippedSuites = []string{"granular", "chflags"}
 func TestPOSIX(t *testing.T) {
 	suite := os.Getenv("PJDFSTEST")
 	if suite == "" {
-		t.Skip("PJDFSTEST names no folder with pjdfstest in it (https://github.com/pjd/pjdfstest)")
+		skip.OnRequest(t, "PJDFSTEST names no folder with pjdfstest in it (https://github.com/pjd/pjdfstest)")
 	}
 	r := newRig(t, memoryLUN(512<<20))
 	m := r.mount(1)

@@ -10,7 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
+
+	"quorate/internal/testkit/wait"
 )
 
 // TestAppend has two nodes append lines to a file that both keep open, and checks that each line appears
@@ -90,10 +91,8 @@ func TestFull(t *testing.T) {
 	for _, e := range es {
 		must(t, os.Remove(filepath.Join(a.dir, e.Name())))
 	}
-	for end := time.Now().Add(10 * time.Second); free()+(1<<20) < before; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%d bytes free, %d before", free(), before)
-		}
+	if !wait.True(wait.Limit, func() bool { return free()+(1<<20) >= before }) {
+		t.Fatalf("%d bytes free, %d before", free(), before)
 	}
 	must(t, os.WriteFile(filepath.Join(a.dir, "again"), bytes.Repeat([]byte{1}, 1<<20), 0o600))
 }

@@ -15,6 +15,7 @@ import (
 
 	"quorate/csv"
 	"quorate/csv/csvpb"
+	"quorate/internal/testkit/wait"
 )
 
 // regular is S_IFREG with permissions.
@@ -133,7 +134,7 @@ func TestGrace(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { _, err := a.Create(&csvpb.Create{Dir: 1, Name: []byte("y"), Mode: regular}); done <- err }()
 	must(t, a.Write(i.Ino, make([]byte, 512), 4096)) // overwriting whole blocks needs no coordinator
-	waitFor(t, func() bool { return len(r.coord.Status().Sessions) == 1 })
+	wait.For(t, "one node has reconnected", func() bool { return len(r.coord.Status().Sessions) == 1 })
 	if got := r.coord.Status().Awaited; len(got) != 1 || got[0] != 2 {
 		t.Fatalf("awaited: %v", got)
 	}
@@ -163,7 +164,7 @@ func TestGrace(t *testing.T) {
 	r.mu.Lock()
 	r.cut[2] = false
 	r.mu.Unlock()
-	waitFor(t, func() bool { return b.Status().Access == csv.Fenced })
+	wait.For(t, "the node is fenced", func() bool { return b.Status().Access == csv.Fenced })
 }
 
 // TestHandover checks that a planned coordinator move is fast and loses no data.
@@ -180,14 +181,5 @@ func TestHandover(t *testing.T) {
 		_, err := a.Create(&csvpb.Create{Dir: 1, Name: []byte(fmt.Sprint(n)), Mode: regular})
 		must(t, err)
 		t.Logf("moved in %v", time.Since(begin))
-	}
-}
-
-func waitFor(t *testing.T, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(10 * time.Second); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("did not come about in 10 s")
-		}
 	}
 }

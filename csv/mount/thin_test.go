@@ -9,6 +9,7 @@ import (
 
 	"quorate/csv/csvpb"
 	"quorate/csv/volume"
+	"quorate/internal/testkit/wait"
 )
 
 // openSparse creates and opens a sparse file of the given size.
@@ -54,7 +55,7 @@ func TestSpaceWithinAFileIsReturned(t *testing.T) {
 			}
 			end(r, n, ino)
 			other := r.client(2)
-			waitFor(t, func() bool { return blocksOn(t, other, ino) == volume.Blocks(8*mib) })
+			wait.For(t, "the other node sees the blocks", func() bool { return blocksOn(t, other, ino) == volume.Blocks(8*mib) })
 			got := make([]byte, len(data))
 			for _, island := range islands {
 				_, err := other.Read(ino, got, island+2*mib-int64(len(data)))
@@ -97,7 +98,7 @@ func TestReservedSpaceBetweenWritesStays(t *testing.T) {
 	}
 	must(t, n.Release(ino))
 	other := r.client(2)
-	waitFor(t, func() bool { return blocksOn(t, other, ino) == volume.Blocks(10*mib) })
+	wait.For(t, "the other node sees the blocks", func() bool { return blocksOn(t, other, ino) == volume.Blocks(10*mib) })
 }
 
 // TestHolesNeedNoRequests checks that once a node has mapped the start of a hole, it can cross or punch the
@@ -125,6 +126,6 @@ func TestHolesNeedNoRequests(t *testing.T) {
 		}
 		done <- err
 	}()
-	waitFor(t, func() bool { return len(done) > 0 })
+	wait.For(t, "the call has returned", func() bool { return len(done) > 0 })
 	must(t, <-done)
 }

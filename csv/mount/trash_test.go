@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"quorate/internal/testkit/wait"
 )
 
 // TestWriteToAFullVolumeWaitsForTheTrash simulates clusterd on another node, which deletes a trash entry when
@@ -25,9 +27,7 @@ func TestWriteToAFullVolumeWaitsForTheTrash(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(entry, "content"), data, 0o600))
 	written := make(chan error, 1)
 	go func() { written <- os.WriteFile(filepath.Join(writer.dir, "new"), data, 0o600) }()
-	for free() > 0 && len(written) == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	wait.For(t, "the volume is full", func() bool { return free() <= 0 || len(written) != 0 })
 	must(t, os.Remove(filepath.Join(entry, "content")))
 	if err := <-written; err != nil {
 		t.Fatalf("a write that fits once the trash has given way: %v", err)

@@ -11,6 +11,7 @@ import (
 
 	"quorate/csv/lun"
 	"quorate/disk"
+	"quorate/internal/testkit/wait"
 )
 
 // BenchmarkTrim measures how a VM's trim affects its own writes: their mean and worst latency while the rest
@@ -86,9 +87,7 @@ func TestNothingIsTrimmedAfterForce(t *testing.T) {
 	f := groupDisk(t, d)
 	_, err := f.Check(background, false)
 	must(t, err)
-	for d.began.Load() == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	wait.For(t, "the trim has begun", func() bool { return d.began.Load() != 0 })
 	must(t, f.Force(background))
 	before := d.began.Load()
 	time.Sleep(time.Second)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"quorate/disk"
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab/scsivm"
 )
 
@@ -123,9 +124,7 @@ func heldBack(t *testing.T, ga, gb *disk.Guard) {
 		}
 		must(t, ga.WriteAt(ctx, young, 0))
 		scsivm.Cut(pathB, false)
-		for gb.LUN().(disk.Lingerer).Lingers() {
-			time.Sleep(10 * time.Millisecond)
-		}
+		wait.For(t, "the kernel has dropped the write", func() bool { return !gb.LUN().(disk.Lingerer).Lingers() })
 		t.Logf("out of the kernel after %v", time.Since(began))
 		got := make([]byte, 512)
 		must(t, ga.ReadAt(ctx, got, 0))

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"quorate/disk"
+	"quorate/internal/testkit/skip"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
 )
@@ -151,7 +152,7 @@ func TestSlowFlush(t *testing.T) {
 // meanwhile.
 func TestStuckReadAmongFlushes(t *testing.T) {
 	if tgttest.LIO() {
-		t.Skip("the machine of LIO reads the file when it starts, and would hang")
+		skip.NotApplicable(t, "the machine of LIO reads the file when it starts, and would hang")
 	}
 	ctx := testContext(t)
 	stuck := make(chan struct{})

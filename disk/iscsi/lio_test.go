@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"quorate/disk"
+	"quorate/internal/testkit/skip"
 	"quorate/test/lab/lio"
 	"quorate/test/lab/tgt/tgttest"
 )
@@ -20,7 +21,7 @@ import (
 func onLIO(t *testing.T) (*lio.Target, Options, *disk.Guard) {
 	t.Helper()
 	if !tgttest.LIO() {
-		t.Skip("tgt has nothing of the kind; `make test-lio` runs it")
+		skip.OnRequest(t, "tgt has nothing of the kind; `make test-lio` runs it")
 	}
 	target, o := startTarget(t)
 	return target.(*lio.Target), o, admitted(t, node(o, "b"), 0xb)

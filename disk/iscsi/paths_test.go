@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"quorate/disk"
+	"quorate/internal/testkit/skip"
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab/lio"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
@@ -39,20 +41,11 @@ func twoCables(t *testing.T, groups bool, change ...func(*tgt.Options)) (tgttest
 	return target, o, map[string]*tgttest.Cable{a.Portal: a, b.Portal: b}
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not so after a minute: %s", what)
-		}
-	}
-}
-
 // awaitStates waits until a LUN's paths have some states, in any order, and returns the active portal.
 func awaitStates(t *testing.T, l disk.LUN, want ...disk.PathState) (active string) {
 	t.Helper()
 	slices.Sort(want)
-	eventually(t, fmt.Sprint("the paths are ", want), func() bool {
+	wait.For(t, fmt.Sprint("the paths are ", want), func() bool {
 		var states []disk.PathState
 		for _, p := range disk.PathsOf(l) {
 			if states = append(states, p.State); p.State == disk.PathActive {
@@ -107,7 +100,7 @@ func TestWriteOnALostPathNeverLands(t *testing.T) {
 				awaitStates(t, g.LUN(), disk.PathActive, disk.PathLost)
 				cable.Mend()
 				awaitStates(t, g.LUN(), disk.PathActive, disk.PathReady)
-				eventually(t, "the cable has delivered", func() bool { waiting, _ := cable.Writes(); return waiting == 0 })
+				wait.For(t, "the cable has delivered", func() bool { waiting, _ := cable.Writes(); return waiting == 0 })
 				must(t, g.Settle(ctx, func() error { return g.LUN().ResetUnit(ctx) })) // whatever was accepted has landed
 				got := make([]byte, len(newer))
 				must(t, g.ReadAt(ctx, got, 0))
@@ -161,10 +154,10 @@ func TestPathToAnotherLUNIsNotUsed(t *testing.T) {
 	o.Portal, o.Portals = cable.Portal, NewBook(t.TempDir())
 	must(t, o.Portals.Add(testIQN, twin.Portal))
 	g := admitted(t, o, 0xa)
-	eventually(t, "the LUN is remembered", func() bool { return o.Portals.read(testIQN).Units[1] != "" })
-	eventually(t, "the other portal is refused", func() bool { return strings.Contains(disk.PathsOf(g.LUN())[1].Reason, "it leads to the LUN") })
+	wait.For(t, "the LUN is remembered", func() bool { return o.Portals.read(testIQN).Units[1] != "" })
+	wait.For(t, "the other portal is refused", func() bool { return strings.Contains(disk.PathsOf(g.LUN())[1].Reason, "it leads to the LUN") })
 	cable.Break()
-	eventually(t, "no path is left", func() bool { return !g.LUN().(disk.Multipath).Reachable() })
+	wait.For(t, "no path is left", func() bool { return !g.LUN().(disk.Multipath).Reachable() })
 	if err := g.ReadAt(ctx, make([]byte, 512), 0); !errors.Is(err, disk.ErrPathLost) {
 		t.Errorf("a read without the right portal: %v", err)
 	}
@@ -192,7 +185,7 @@ func TestOnePortalHasNoPaths(t *testing.T) {
 // immediately and a non-optimized path after a delay.
 func TestPathsFollowALUA(t *testing.T) {
 	if !tgttest.LIO() {
-		t.Skip("tgt has no ALUA; `make test-lio` runs it")
+		skip.OnRequest(t, "tgt has no ALUA; `make test-lio` runs it")
 	}
 	var second string
 	target, o := startTarget(t, tgttest.SecondPortal(t, &second))
@@ -206,7 +199,7 @@ func TestPathsFollowALUA(t *testing.T) {
 	g := admitted(t, o, 0xa)
 	uses := func(portal, access string) {
 		begin := time.Now()
-		eventually(t, portal+" is used", func() bool {
+		wait.For(t, portal+" is used", func() bool {
 			awaitWrite(t, ctx, g, make([]byte, 4096))
 			return slices.ContainsFunc(disk.PathsOf(g.LUN()), func(p disk.Path) bool {
 				return p.Portal == portal && p.State == disk.PathActive && p.Access == access

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
+
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
@@ -114,7 +116,7 @@ func TestProbeTestsTheStandbyMemberOfABond(t *testing.T) {
 	bond := netlink.NewLinkBond(named("bond0"))
 	bond.Mode = netlink.BOND_MODE_ACTIVE_BACKUP
 	if err := netlink.LinkAdd(bond); errors.Is(err, unix.EOPNOTSUPP) {
-		t.Skip("this kernel has no bonding")
+		skip.NotApplicable(t, "this kernel has no bonding")
 	}
 	nic0, end0 := cable(t, "eth0")
 	nic1, end1 := cable(t, "eth1")

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"quorate/internal/testkit/wait"
 )
 
 func dial(t *testing.T, path string) *Client {
@@ -40,14 +42,7 @@ func TestOverQEMUsOwnAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = agent.Process.Kill(); _ = agent.Wait(); _ = os.RemoveAll(dir) })
-	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		if _, err := os.Stat(path); err == nil {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("qemu-ga does not listen")
-		}
-	}
+	wait.For(t, "qemu-ga listens", func() bool { _, err := os.Stat(path); return err == nil })
 	c := dial(t, path)
 	if err := c.Ping(t.Context()); err != nil {
 		t.Fatal(err)

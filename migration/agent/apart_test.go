@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/resources/vm"
@@ -38,7 +39,7 @@ const answer = "the agent says: "
 func TestAgentApart(t *testing.T) {
 	given := os.Getenv(apartEnv)
 	if given == "" {
-		t.Skip("a part of TestEveryPhase")
+		skip.NotApplicable(t, "a part of TestEveryPhase")
 	}
 	var p part
 	if err := json.Unmarshal([]byte(given), &p); err != nil {

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"quorate/internal/qmp"
+	"quorate/internal/testkit/wait"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/migration/migrationpb"
@@ -464,13 +465,11 @@ const patience = time.Minute
 
 func until(t *testing.T, what string, cond func() bool, explain ...func()) {
 	t.Helper()
-	for start := time.Now(); !cond(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(start) > patience {
-			for _, e := range explain {
-				e()
-			}
-			t.Fatalf("waited %v for: %s", patience, what)
+	if !wait.True(patience, cond) {
+		for _, e := range explain {
+			e()
 		}
+		t.Fatalf("timed out after %v waiting until %s", patience, what)
 	}
 }
 

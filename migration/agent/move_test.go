@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/test/lab/guest"
@@ -41,7 +42,7 @@ func TestThereAndBackTenTimes(t *testing.T) {
 // there, and nothing is left of the moves: no descriptor, memory, goroutine, process or file.
 func TestManyMoves(t *testing.T) {
 	if *manyMoves == 0 {
-		t.Skip("-moves says how often")
+		skip.OnRequest(t, "-moves says how often")
 	}
 	l := newLab(t, guest.Options{DirtyMiB: 20, HotMiB: 16})
 	l.start(l.s1)

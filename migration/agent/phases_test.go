@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/resources/vm"
@@ -204,7 +205,7 @@ var breakages = []breakage{
 // machine runs on in one place, and only where its process was killed it starts anew.
 func TestEveryPhase(t *testing.T) {
 	if testing.Short() {
-		t.Skip("-short: it takes two minutes where processors are taken")
+		skip.OnRequest(t, "-short: it takes two minutes where processors are taken")
 	}
 	l := newLab(t, guest.Options{})
 	small := l.littleRoom(l.s2)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"quorate/internal/qga"
+	"quorate/internal/testkit/wait"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/resources/vm"
@@ -57,7 +58,7 @@ func newGuest(t *testing.T) *lab {
 			t.Logf("the guest said:\n%.2000s", text)
 		}
 	})
-	until(t, "the guest writes, and has its agent", func() bool {
+	wait.For(t, "the guest writes, and has its agent", func() bool {
 		there, _ := l.m.AgentThere(t.Context())
 		return there && l.acknowledged() > 0
 	})
@@ -77,7 +78,7 @@ func (l *lab) acknowledged() (n uint64) {
 
 func (l *lab) writesOn() {
 	from := l.acknowledged()
-	until(l.t, "the guest writes on", func() bool { return l.acknowledged() >= from+30 })
+	wait.For(l.t, "the guest writes on", func() bool { return l.acknowledged() >= from+30 })
 }
 
 // newest returns the last number on a disk, which must have all earlier ones that its slots can hold.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/wait"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/resources/vm"
@@ -21,7 +22,7 @@ func TestBackupFailsIfAJobEnds(t *testing.T) {
 		l.scribble()
 		_, err := l.write(then(l.source(), func() {
 			must(t, l.monitor().JobCancel(t.Context(), "backup-job-0"))
-			until(t, "the job is gone", func() bool {
+			wait.For(t, "the job is gone", func() bool {
 				jobs, err := l.monitor().QueryJobs(t.Context())
 				return err == nil && len(jobs) == 0
 			})
@@ -57,7 +58,7 @@ func TestGuestResumesAfterAJobFailedItsWrite(t *testing.T) {
 		must(t, err)
 		return stats[0].Stats.Writes
 	}
-	until(t, "the guest writes", func() bool { return writes() > 0 })
+	wait.For(t, "the guest writes", func() bool { return writes() > 0 })
 	before := l.inside()
 
 	// An immutable scratch file fails every copy.
@@ -78,7 +79,7 @@ func TestGuestResumesAfterAJobFailedItsWrite(t *testing.T) {
 	})
 	_, err = l.write(then(capture.Running(m, l.options()), func() {
 		paused := writes()
-		until(t, "the guest writes again", func() bool { return writes() > paused })
+		wait.For(t, "the guest writes again", func() bool { return writes() > paused })
 		setFlags(extents)
 	}))
 	if err == nil || !strings.Contains(err.Error(), "a write of the guest failed") {

@@ -40,15 +40,6 @@ func run(t *testing.T, command ...string) string {
 	return string(out)
 }
 
-func until(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for start := time.Now(); !cond(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(start) > 3*time.Minute {
-			t.Fatalf("waited three minutes for: %s", what)
-		}
-	}
-}
-
 // lab is a machine with a backup target.
 type lab struct {
 	t        *testing.T

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/wait"
 	"quorate/protection"
 	"quorate/resources/vm"
 )
@@ -53,7 +54,7 @@ func TestBackupRunsBesideAStorageMove(t *testing.T) {
 	}
 	l.scribble()
 	want := l.now()
-	until(t, "the disks are equal", func() bool {
+	wait.For(t, "the disks are equal", func() bool {
 		_, _, equal, err := l.m.Mirrored(t.Context())
 		must(t, err)
 		return equal
@@ -75,7 +76,7 @@ func TestBackupOutlivesTheMirrorBelowIt(t *testing.T) {
 	l.startMirror(1)
 	point := l.backUp(then(l.source(), func() {
 		must(t, l.monitor().JobCancel(t.Context(), "storage-1-0"))
-		until(t, "the mirror has ended", func() bool { _, _, _, err := l.m.Mirrored(t.Context()); return err != nil })
+		wait.For(t, "the mirror has ended", func() bool { _, _, _, err := l.m.Mirrored(t.Context()); return err != nil })
 		l.scribble()
 	}), protection.Full)
 	l.equal(point, moment)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"quorate/internal/qmp"
+	"quorate/internal/testkit/wait"
 	"quorate/protection"
 	"quorate/protection/capture"
 	"quorate/resources/vm"
@@ -127,7 +128,7 @@ func bitmapsFollowStorageMovesAndNotCheckpoints(t *testing.T, restricted bool) {
 			run(t, "qemu-img", "create", "-f", d.Format, filepath.Join(to, d.Path), fmt.Sprint(d.Size))
 		}
 		must(t, l.m.Mirror(t.Context(), to, move, 0))
-		until(t, "the disks are equal", func() bool {
+		wait.For(t, "the disks are equal", func() bool {
 			_, _, equal, err := l.m.Mirrored(t.Context())
 			must(t, err)
 			return equal
@@ -293,7 +294,7 @@ func TestFullVolumeBreaksOnlyTheBackup(t *testing.T) {
 	}
 	_, err := l.write(then(l.source(), func() {
 		l.io(0, "write -q -P 3 0 9M")
-		until(t, "the snapshot is gone", func() bool { return l.inside() == before })
+		wait.For(t, "the snapshot is gone", func() bool { return l.inside() == before })
 	}))
 	if !errors.Is(err, capture.ErrNoSpace) {
 		t.Errorf("with a volume that is almost full: %v", err)

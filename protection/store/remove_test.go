@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/protection/store"
 )
 
@@ -199,7 +200,7 @@ func TestServerCanMakePointsImmutable(t *testing.T) {
 	g := newTarget(t)
 	g.backUp("a")
 	if out, err := exec.Command("chattr", "-R", "+i", g.path("a")).CombinedOutput(); err != nil {
-		t.Skipf("this file system has no immutable files: %s", out)
+		skip.NotApplicable(t, "this file system has no immutable files: %s", out)
 	}
 	t.Cleanup(func() { exec.Command("chattr", "-R", "-i", g.path()).Run() })
 	g.write(0, 1)

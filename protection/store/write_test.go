@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/wait"
 	"quorate/protection"
 	"quorate/protection/store"
 
@@ -150,9 +151,7 @@ func TestHungTargetReleasesTheMachine(t *testing.T) {
 		}
 		cancel()
 		close(answers)
-		for len(g.folders()) > 0 && len(g.ids()) == 0 { // until its goroutine has cleaned up
-			time.Sleep(time.Millisecond)
-		}
+		wait.For(t, "the abandoned write has cleaned up", func() bool { return len(g.folders()) <= 0 || len(g.ids()) != 0 })
 		if ids := g.ids(); len(ids) > 0 {
 			t.Errorf("by %s: %v was published later", by, ids)
 		}

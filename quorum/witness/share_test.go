@@ -19,6 +19,7 @@ import (
 
 	"quorate/disk"
 	"quorate/disk/journal"
+	"quorate/internal/testkit/wait"
 	"quorate/quorum"
 )
 
@@ -235,15 +236,6 @@ func (c *client) host(t *testing.T, id uint64, leader *atomic.Uint64, begun chan
 	})
 }
 
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not so: %s", what)
-		}
-	}
-}
-
 // TestShareIsTakenWhenItsServerBreaksTheLock: a host that is silent keeps the witness
 // until its lease at the file server is over; from then on nothing that it writes
 // counts, and the next one has all that it had acknowledged.
@@ -275,7 +267,7 @@ func TestShareIsTakenWhenItsServerBreaksTheLock(t *testing.T) {
 
 	a.hang()
 	leader.Store(0)
-	until(t, "the lock is not broken yet", func() bool { return strings.Contains(hostB.Status().Reason, "has not broken it") })
+	wait.For(t, "the lock is not broken yet", func() bool { return strings.Contains(hostB.Status().Reason, "has not broken it") })
 	select {
 	case <-onB:
 		t.Fatal("b hosts while a may write")
@@ -297,8 +289,8 @@ func TestShareIsTakenWhenItsServerBreaksTheLock(t *testing.T) {
 	if err := first.Confirm(ctxb); err == nil {
 		t.Fatal("a speaks, and its lock is broken")
 	}
-	until(t, "a has noticed", first.stopped.Load)
-	until(t, "a watches", func() bool { return hostA.Status().State == "watching" })
+	wait.For(t, "a has noticed", first.stopped.Load)
+	wait.For(t, "a watches", func() bool { return hostA.Status().State == "watching" })
 	leader.Store(2)
 	if err := second.Confirm(ctxb); err != nil {
 		t.Fatal(err)
@@ -460,7 +452,7 @@ func TestHostDoesNotWaitForAFileServerThatIsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.hang()
-	until(t, "it says so", func() bool { return host.Status().State == "unreachable" })
+	wait.For(t, "it says so", func() bool { return host.Status().State == "unreachable" })
 	ended := make(chan struct{})
 	go func() { host.Stop(); close(ended) }()
 	select {

@@ -8,12 +8,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"quorate/internal/testkit/skip"
 )
 
 // TestRole makes a cluster of two servers, and then changes the inventory as an administrator would.
 func TestRole(t *testing.T) {
 	if os.Getenv(wantedEnv) == "" {
-		t.Skipf("set %s=1 (make test-ansible) to run the Ansible role on the lab: it takes minutes", wantedEnv)
+		skip.OnRequest(t, "set %s=1 (make test-ansible) to run the Ansible role on the lab: it takes minutes", wantedEnv)
 	}
 	p := raise(t)
 	old, newer := packages(t, p.dir)

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/test/stage"
 )
 
@@ -25,7 +26,7 @@ import (
 func TestDashboardOnALab(t *testing.T) {
 	program := os.Getenv("QUORATE_PROMETHEUS")
 	if program == "" {
-		t.Skip("QUORATE_PROMETHEUS names the program of a Prometheus server")
+		skip.OnRequest(t, "QUORATE_PROMETHEUS names the program of a Prometheus server")
 	}
 	s := stage.Raise(t, 2)
 	server := startPrometheus(t, s, program)

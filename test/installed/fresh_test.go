@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"quorate/internal/testkit/skip"
 )
 
 const freshEnv = "QUORATE_FRESH"
@@ -40,7 +42,7 @@ exec chroot "$1" /main-job.sh`
 // does the main job there, outside of any checkout.
 func TestInFreshDebian(t *testing.T) {
 	if os.Getenv(freshEnv) == "" {
-		t.Skipf("set %s=1 (make test-package) to install the package in a new Debian, which is downloaded", freshEnv)
+		skip.OnRequest(t, "set %s=1 (make test-package) to install the package in a new Debian, which is downloaded", freshEnv)
 	}
 	dir := t.TempDir()
 	checkout, root := filepath.Join(dir, "quorate"), filepath.Join(dir, "root")

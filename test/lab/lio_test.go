@@ -12,6 +12,7 @@ import (
 
 	"quorate/disk"
 	"quorate/disk/iscsi"
+	"quorate/internal/testkit/skip"
 	"quorate/test/lab/box"
 )
 
@@ -179,7 +180,7 @@ func lioAfterRestart(ctx context.Context) error {
 // survive.
 func TestLIO(t *testing.T) {
 	if os.Getenv("QUORATE_LIO") == "" {
-		t.Skip("set QUORATE_LIO=1 to boot Linux's own target in QEMU (downloads Debian's cloud kernel)")
+		skip.OnRequest(t, "set QUORATE_LIO=1 to boot Linux's own target in QEMU (downloads Debian's cloud kernel)")
 	}
 	l := raise(t, func(o *Options) { o.SAN = SANLIO; o.Nodes = 1 })
 	for _, h := range []string{"fence", "after"} {

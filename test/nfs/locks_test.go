@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/wait"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -53,11 +55,8 @@ func holds(t *testing.T, f *os.File, letter string) {
 func until(t *testing.T, what string, ok func() bool) time.Duration {
 	t.Helper()
 	began := time.Now()
-	for !ok() {
-		if time.Since(began) > patience {
-			t.Fatalf("not so: %s", what)
-		}
-		time.Sleep(50 * time.Millisecond)
+	if !wait.True(patience, ok) {
+		t.Fatalf("not so: %s", what)
 	}
 	return time.Since(began)
 }

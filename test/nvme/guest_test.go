@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab/minivm"
 )
 
@@ -52,7 +54,7 @@ func inside(t *testing.T, parameters string, programs ...string) bool {
 		return true
 	}
 	if os.Getenv(outsideEnv) == "" {
-		t.Skipf("set %s=1 (make test-nvme) to try NVMe over Fabrics in a machine of QEMU's; it downloads a kernel of Debian's", outsideEnv)
+		skip.OnRequest(t, "set %s=1 (make test-nvme) to try NVMe over Fabrics in a machine of QEMU's; it downloads a kernel of Debian's", outsideEnv)
 	}
 	must(t, minivm.Missing())
 	ctx, cancel := context.WithTimeout(t.Context(), bootLimit)
@@ -91,11 +93,8 @@ func must(t *testing.T, err error) {
 func until(t *testing.T, what string, try func() error) time.Duration {
 	t.Helper()
 	began := time.Now()
-	for err := try(); err != nil; err = try() {
-		if time.Since(began) > 2*time.Minute {
-			t.Fatalf("%s: %v", what, err)
-		}
-		time.Sleep(100 * time.Millisecond)
+	if err := wait.Poll(context.Background(), 2*time.Minute, try); err != nil {
+		t.Fatalf("%s: %v", what, err)
 	}
 	return time.Since(began).Round(time.Millisecond)
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
+	"quorate/internal/testkit/wait"
 	"quorate/test/chaos/rig"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
@@ -29,8 +31,7 @@ var (
 func TestMain(m *testing.M) {
 	box.MaybeInit()
 	if os.Getenv("QUORATE_PAIRS") == "" {
-		fmt.Println("skipped: run `make test-pairs`")
-		return
+		os.Exit(m.Run()) // the tests that need the lab skip themselves
 	}
 	status, err := runOnLab(m)
 	if err != nil {
@@ -38,6 +39,13 @@ func TestMain(m *testing.M) {
 		status = 1
 	}
 	os.Exit(status)
+}
+
+func requireLab(t *testing.T) {
+	t.Helper()
+	if os.Getenv("QUORATE_PAIRS") == "" {
+		skip.OnRequest(t, "run `make test-pairs`")
+	}
 }
 
 func runOnLab(m *testing.M) (status int, err error) {
@@ -127,10 +135,8 @@ func must(t *testing.T, args ...string) {
 // await polls until a condition holds.
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !holds(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited 30 s until %s; the tasks are:\n%s", what, ctl(t, "task", "list", "--running").Stdout)
-		}
+	if !wait.True(wait.Limit, func() bool { return holds() }) {
+		t.Fatalf("waited 30 s until %s; the tasks are:\n%s", what, ctl(t, "task", "list", "--running").Stdout)
 	}
 }
 

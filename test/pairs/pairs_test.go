@@ -115,6 +115,7 @@ type outcome struct {
 }
 
 func TestEveryPair(t *testing.T) {
+	requireLab(t)
 	for _, first := range allOperations(t) {
 		t.Run(cluster.OperationName(first), func(t *testing.T) {
 			var refused []pb.Operation
@@ -236,6 +237,7 @@ func sharesEffect(o outcome, all []outcome) bool {
 
 // TestCancel cancels each operation in its middle.
 func TestCancel(t *testing.T) {
+	requireLab(t)
 	for _, op := range allOperations(t) {
 		if op == opCleanup {
 			continue

@@ -55,6 +55,7 @@ func awaitProgress(t *testing.T, id uint64) {
 
 // TestCancelUnderALowLimit has the operations that have a bandwidth limit. Each would take minutes.
 func TestCancelUnderALowLimit(t *testing.T) {
+	requireLab(t)
 	for _, c := range []struct {
 		operation, command string
 		limit              func(t *testing.T) func()
@@ -84,6 +85,7 @@ func TestCancelUnderALowLimit(t *testing.T) {
 }
 
 func TestSlowMoves(t *testing.T) {
+	requireLab(t)
 	for operation, command := range map[string]string{
 		"migration": "live-migrate VM --to s1", "storage-move": "vm move-storage VM --to Volume2 --bandwidth 1KiB",
 	} {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/test/lab/box"
 	"quorate/test/stage"
 )
@@ -24,7 +25,7 @@ var soakLoad = flag.Duration("soak-load", 0, "for how `long` all processors are 
 // nothing moves. `make soak-load` runs it for ten minutes.
 func TestSoakLoad(t *testing.T) {
 	if *soakLoad == 0 {
-		t.Skip("only where --soak-load says for how long")
+		skip.OnRequest(t, "only where --soak-load says for how long")
 	}
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/test/lab"
 	"quorate/test/lab/guest"
 	"quorate/test/stage"
@@ -114,7 +115,7 @@ func decided(s *stage.Stage, _ string) {
 // the machine starts again only where its own node was lost. `make soak-volumes`.
 func TestSoakVolumes(t *testing.T) {
 	if *soakVolumes == 0 {
-		t.Skip("only where --soak-volumes says how often")
+		skip.OnRequest(t, "only where --soak-volumes says how often")
 	}
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -3,6 +3,8 @@ package servers
 import (
 	"os"
 	"testing"
+
+	"quorate/internal/testkit/skip"
 )
 
 const (
@@ -36,7 +38,7 @@ var parts = []struct {
 
 func TestServers(t *testing.T) {
 	if os.Getenv(enableEnv) == "" {
-		t.Skipf("set %s=1 (make test-servers) to test the package on emulated servers", enableEnv)
+		skip.OnRequest(t, "set %s=1 (make test-servers) to test the package on emulated servers", enableEnv)
 	}
 	if os.Getenv(insideEnv) == "" {
 		enterBed(t)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"quorate/internal/mutant"
+	"quorate/internal/testkit/skip"
 )
 
 // mutants are the ways in which the product is broken, each with the rule that it
@@ -142,6 +143,6 @@ func TestMutant(t *testing.T) {
 		t.Fatalf("not caught with %d seeds", maxSeeds)
 	}
 	if os.Getenv(chosen) == "" {
-		t.Skip("it is run by TestMutantsAreCaught")
+		skip.NotApplicable(t, "it is run by TestMutantsAreCaught")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"quorate/cluster"
+	"quorate/internal/testkit/skip"
 )
 
 // fixed is how many seeds are run each time, from 1 on; found are those that have
@@ -64,7 +65,7 @@ func TestSeeds(t *testing.T) {
 func TestFreshSeeds(t *testing.T) {
 	count, err := strconv.Atoi(os.Getenv("SIM_FRESH"))
 	if err != nil {
-		t.Skip("SIM_FRESH says how many, and does not:", err)
+		skip.OnRequest(t, "SIM_FRESH says how many, and does not: %v", err)
 	}
 	first, err := strconv.ParseUint(os.Getenv("SIM_FROM"), 16, 64)
 	if err != nil {

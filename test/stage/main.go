@@ -26,8 +26,8 @@ func Main(m *testing.M) {
 
 func run(m *testing.M) int {
 	if err := lab.Missing(lab.Options{Bin: os.TempDir(), NoDaemons: true}); err != nil {
-		fmt.Println("skipped: the lab cannot be raised here:", err)
-		return 0
+		fmt.Println("cannot start a lab here:", err)
+		return 1
 	}
 	dir, err := os.MkdirTemp("", "stage")
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 )
@@ -205,11 +206,7 @@ func (s *Stage) Eventually(what string, ok func() error) {
 
 func (s *Stage) within(d time.Duration, what string, ok func() error) {
 	s.t.Helper()
-	var err error
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if err = ok(); err == nil {
-			return
-		}
+	if err := wait.Poll(context.Background(), d, ok); err != nil {
+		s.t.Fatalf("waiting until %s: %v", what, err)
 	}
-	s.t.Fatalf("after %v not so: %s: %v", d, what, err)
 }

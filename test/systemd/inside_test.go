@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/wait"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -53,13 +55,10 @@ func ctl(t *testing.T, args ...string) string {
 func until(t *testing.T, what string, ok func() bool) time.Duration {
 	t.Helper()
 	began := time.Now()
-	for !ok() {
-		if time.Since(began) > patience {
-			groups, _ := run("/usr/bin/clusterctl", "group", "show", "shop")
-			journal, _ := run("journalctl", "--no-pager", "--lines=40", "--output=short-monotonic", "--identifier=systemd", "--identifier=noded", "--identifier=clusterd")
-			t.Fatalf("not so: %s\n%s\n%s", what, groups, journal)
-		}
-		time.Sleep(50 * time.Millisecond)
+	if !wait.True(patience, ok) {
+		groups, _ := run("/usr/bin/clusterctl", "group", "show", "shop")
+		journal, _ := run("journalctl", "--no-pager", "--lines=40", "--output=short-monotonic", "--identifier=systemd", "--identifier=noded", "--identifier=clusterd")
+		t.Fatalf("not so: %s\n%s\n%s", what, groups, journal)
 	}
 	return time.Since(began)
 }

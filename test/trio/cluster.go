@@ -14,6 +14,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
+	"quorate/internal/testkit/wait"
 )
 
 // Volume is the name of the cluster's volume.
@@ -183,9 +184,7 @@ func (c *Cluster) Status(n *Node) *apipb.StatusResponse {
 // Until waits for a condition.
 func (c *Cluster) Until(what string, is func() bool) {
 	c.t.Helper()
-	for end := time.Now().Add(patience); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			c.t.Fatalf("waited %v in vain until %s", patience, what)
-		}
+	if !wait.True(patience, func() bool { return is() }) {
+		c.t.Fatalf("waited %v in vain until %s", patience, what)
 	}
 }

@@ -13,12 +13,20 @@ import (
 // Limit is the timeout of For. It is generous because it only delays a failure, and other tests load the machine.
 const Limit = 3 * time.Minute
 
-// The interval between polls is a tenth of the time that has passed, within these bounds. So a short wait ends promptly,
-// and a long one uses little CPU time.
-const minInterval, maxInterval = time.Millisecond, 100 * time.Millisecond
+// Bounds of the interval between polls, which is a tenth of the time that has passed. So a short wait ends promptly, and
+// a long one uses little CPU time. The checks of Poll are expensive, because most of them run a program.
+const (
+	minInterval          = time.Millisecond
+	maxConditionInterval = 10 * time.Millisecond
+	maxCheckInterval     = 100 * time.Millisecond
+)
 
 // Poll calls check until it returns nil. After the limit, or when ctx is done, it returns the last error of check.
 func Poll(ctx context.Context, limit time.Duration, check func() error) error {
+	return poll(ctx, limit, maxCheckInterval, check)
+}
+
+func poll(ctx context.Context, limit, maxInterval time.Duration, check func() error) error {
 	for began := time.Now(); ; {
 		err := check()
 		if err == nil {
@@ -40,7 +48,7 @@ var errFalse = errors.New("the condition is false")
 
 // True reports whether the condition became true within the limit.
 func True(limit time.Duration, condition func() bool) bool {
-	return Poll(context.Background(), limit, func() error {
+	return poll(context.Background(), limit, maxConditionInterval, func() error {
 		if condition() {
 			return nil
 		}
@@ -51,13 +59,7 @@ func True(limit time.Duration, condition func() bool) bool {
 // For waits until the condition is true, and fails the test after Limit. what describes the condition.
 func For(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	Within(t, Limit, what, condition)
-}
-
-// Within is like For, for a test in which the limit is part of the expected behavior.
-func Within(t testing.TB, limit time.Duration, what string, condition func() bool) {
-	t.Helper()
-	if !True(limit, condition) {
-		t.Fatalf("timed out after %v waiting until %s", limit, what)
+	if !True(Limit, condition) {
+		t.Fatalf("timed out after %v waiting until %s", Limit, what)
 	}
 }

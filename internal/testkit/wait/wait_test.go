@@ -14,8 +14,8 @@ func TestPollEndsPromptly(t *testing.T) {
 		for _, after := range []time.Duration{0, 20 * time.Millisecond, time.Minute} {
 			began := time.Now()
 			For(t, "the time has passed", func() bool { return time.Since(began) >= after })
-			if late := time.Since(began) - after; late > min(after/10, maxInterval) {
-				t.Errorf("For returned %v after a condition that took %v, want a tenth of that or %v at most", late, after, maxInterval)
+			if late := time.Since(began) - after; late > min(after/10, maxConditionInterval) {
+				t.Errorf("For returned %v after a condition that took %v, want a tenth of that or %v at most", late, after, maxConditionInterval)
 			}
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 )
@@ -102,12 +103,8 @@ func (b *Bed) Run(ctx context.Context, node string, argv ...string) error {
 
 // Eventually tries until something is so, for a minute.
 func Eventually(ctx context.Context, what string, ok func() error) error {
-	const limit = time.Minute
-	var err error
-	for end := time.Now().Add(limit); time.Now().Before(end) && ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-		if err = ok(); err == nil {
-			return nil
-		}
+	if err := wait.Poll(ctx, time.Minute, ok); err != nil {
+		return fmt.Errorf("waiting until %s: %w", what, err)
 	}
-	return errors.Join(ctx.Err(), fmt.Errorf("after %v not: %s: %w", limit, what, err))
+	return nil
 }

@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 )
@@ -202,11 +203,7 @@ func (r *Rig) Query(ctx context.Context, node string, into any, args ...string) 
 
 // Eventually polls a condition until it returns nil. After the limit it returns its last error.
 func Eventually(ctx context.Context, limit time.Duration, condition func() error) error {
-	for deadline := time.Now().Add(limit); ; time.Sleep(pollInterval) {
-		if err := condition(); err == nil || ctx.Err() != nil || time.Now().After(deadline) {
-			return err
-		}
-	}
+	return wait.Poll(ctx, limit, condition)
 }
 
 // Domain is the path of a libvirt description of the guest, for `vm import`.

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"quorate/internal/testkit/wait"
 )
 
 func TestMain(m *testing.M) {
@@ -94,12 +96,12 @@ func TestExecEndsWithItsContext(t *testing.T) {
 		_, err := b.Exec(ctx, []string{"sleep", "1000"}, nil, Stdio{Out: &out})
 		done <- err
 	}()
-	await(t, func() bool { return count(t, b) == 2 })
+	wait.For(t, "the box has the expected number of processes", func() bool { return count(t, b) == 2 })
 	cancel()
 	if err := <-done; err == nil {
 		t.Error("no error")
 	}
-	await(t, func() bool { return count(t, b) == 1 })
+	wait.For(t, "the box has the expected number of processes", func() bool { return count(t, b) == 1 })
 }
 
 func TestDaemonsHangAndKill(t *testing.T) {
@@ -109,7 +111,7 @@ func TestDaemonsHangAndKill(t *testing.T) {
 	if err := b.StartDaemon(ctx, "d", []string{"true"}, nil); err == nil {
 		t.Error("started twice")
 	}
-	await(t, func() bool { return count(t, b) == 4 })
+	wait.For(t, "the box has the expected number of processes", func() bool { return count(t, b) == 4 })
 	must(t, b.Hang(ctx))
 	procs, err := b.Processes()
 	must(t, err)
@@ -156,15 +158,5 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-func await(t *testing.T, done func() bool) {
-	t.Helper()
-	for limit := time.Now().Add(10 * time.Second); !done(); {
-		if time.Now().After(limit) {
-			t.Fatal("it never came to pass")
-		}
-		time.Sleep(time.Millisecond)
 	}
 }

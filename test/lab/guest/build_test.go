@@ -3,11 +3,13 @@ package guest
 import (
 	"os"
 	"testing"
+
+	"quorate/internal/testkit/skip"
 )
 
 func TestBuild(t *testing.T) {
 	if os.Getenv("QUORATE_GUEST") == "" {
-		t.Skip("set QUORATE_GUEST=1 to build the guest's image from Debian's packages (network)")
+		skip.OnRequest(t, "set QUORATE_GUEST=1 to build the guest's image from Debian's packages (network)")
 	}
 	img, err := Build(t.Context(), Options{})
 	if err != nil {

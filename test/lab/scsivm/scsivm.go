@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/test/lab/minivm"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
@@ -53,7 +54,7 @@ type Options struct {
 func Inside(t *testing.T) {
 	t.Helper()
 	if os.Getenv(insideEnv) == "" {
-		t.Skip("it runs inside a machine that another test boots")
+		skip.NotApplicable(t, "it runs inside a machine that another test boots")
 	}
 }
 
@@ -77,7 +78,7 @@ func Path(t *testing.T, path int) string {
 func Run(t *testing.T, o Options) {
 	t.Helper()
 	if os.Getenv(hostEnv) == "" {
-		t.Skipf("set %s=1 to try a kernel's SCSI disks in a machine (downloads Debian's cloud kernel and qemu-block-extra)", hostEnv)
+		skip.OnRequest(t, "set %s=1 to try a kernel's SCSI disks in a machine (downloads Debian's cloud kernel and qemu-block-extra)", hostEnv)
 	}
 	if err := errors.Join(minivm.Missing(), tgt.Missing()); err != nil {
 		t.Skip(err)
