@@ -53,7 +53,8 @@ func (f hostFiles) errNotShared(path, why string) error {
 	if f.media != "" {
 		places += " or " + f.media
 	}
-	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s %s %s, and a request over the network cannot give a VM other files: ", path, why, places))
+	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s %s %s, and a request over the network cannot give a VM other files: "+
+		"upload it with `clusterctl media add FILE`, or run this command as root on the node that has it", path, why, places))
 }
 
 // openNamed opens a path with O_PATH and returns its real path, with symlinks and ".." resolved. The
