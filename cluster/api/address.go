@@ -14,8 +14,7 @@ import (
 	"quorate/resources/address"
 )
 
-// readAddress makes the canonical form of an address for the cluster as people write it, also
-// with the length of its network's prefix behind it.
+// readAddress returns the canonical form of a user-typed cluster address, which may have a prefix length.
 func readAddress(text string) (string, error) {
 	host, _, _ := strings.Cut(strings.TrimSpace(text), "/")
 	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
@@ -25,8 +24,7 @@ func readAddress(text string) (string, error) {
 	return ip.Unmap().String(), nil
 }
 
-// checkAddress refuses an address for the cluster that this node's networks do not
-// have, or that somebody uses.
+// checkAddress refuses a cluster address that is outside this node's networks or already in use.
 func (h *API) checkAddress(ctx context.Context, text string) error {
 	invalid := func(format string, a ...any) error {
 		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))
@@ -48,15 +46,15 @@ func (h *API) checkAddress(ctx context.Context, text string) error {
 			return invalid("--ip %s is %s: choose another address there", ip, why)
 		}
 		if cluster.OnNetwork(a.Network, text) {
-			return probe(ctx, ip, a.Network)
+			return probeAddress(ctx, ip, a.Network)
 		}
 		networks = append(networks, a.Network)
 	}
 	return invalid("--ip %s is in none of this node's networks, which are %v", ip, networks)
 }
 
-// probe looks from here whether somebody uses an address.
-func probe(ctx context.Context, ip netip.Addr, network string) error {
+// probeAddress checks from this node whether another host uses an address.
+func probeAddress(ctx context.Context, ip netip.Addr, network string) error {
 	subnet, err := netip.ParsePrefix(network)
 	if err != nil {
 		return err

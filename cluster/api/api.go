@@ -1,12 +1,14 @@
-// Package api is what clusterd answers: it looks who asks and for what, has it done, and turns
-// what came of it into messages.
+// Package api is clusterd's RPC layer: it authorizes a request, executes it and builds the response.
 //
-// It is called by cluster/node, which serves it on the node's TLS port and on a socket for root.
-// Who may call what stands beside each rpc in the .proto, and package access applies it; what a
-// call may do beyond that is asked here (privileged). What takes several steps is cluster/member's,
-// what the answers look like is cluster/answer's.
+// The rule for what belongs where: api has the RPC handlers, that is, everything that handles a connect
+// request, response or stream. cluster/member has the operations and queries that handlers share, and knows
+// no RPC envelope. cluster/answer converts the database's state into response messages.
 //
-// Traps: a handler may run on a node that is in no cluster, or whose part in it has just ended.
+// cluster/node serves this API on the node's TLS port and on a socket for root. The .proto states beside each
+// rpc which roles may call it, and package access enforces that. Checks that depend on the contents of a
+// request are made here (see privileged).
+//
+// Caveats: a handler may run on a node that is not in a cluster, or whose membership has just ended.
 package api
 
 import (
@@ -27,27 +29,28 @@ import (
 	"quorate/cluster/trust"
 )
 
-// Node is the clusterd that is asked.
+// Node is the clusterd that serves the API.
 type Node interface {
-	// Joined is its part in its cluster, or why it has none now. Both are nil where it is in no cluster.
+	// Joined returns the node's running membership, or the reason why it is not running. Both are nil if the
+	// node is not in a cluster.
 	Joined() (*member.Member, error)
-	// Found makes it the first and only member of a new cluster, whose database is of that format.
+	// Found makes the node the first member of a new cluster with the given database format.
 	Found(ctx context.Context, name string, format uint32) error
-	// Join makes it the member that another one says that it is.
+	// Join makes the node the member that the request describes.
 	Join(ctx context.Context, r *apipb.JoinRequest) error
-	// Force makes its state that of a new incarnation of the cluster, where it is m still.
+	// Force starts a new incarnation of the cluster from the node's state, if m is still its membership.
 	Force(m *member.Member) error
-	// Leave makes it a node that is in no cluster. It is the last node of m's.
+	// Leave takes the node, which is the last one of m's cluster, out of that cluster.
 	Leave(m *member.Member)
 }
 
-// Config is what the API is made of.
+// Config holds the dependencies of the API.
 type Config struct {
 	Node
 	*agent.Server
 	Self      *trust.Self
 	Enrolment *peer.Enrolment
-	// Leases answers the nodes' questions for their lease.
+	// Leases serves the nodes' lease requests.
 	Leases keeperpbconnect.LeaseServiceHandler
 	// Console is set before the first request.
 	Console Console
@@ -58,19 +61,19 @@ type API struct {
 	Config
 	*protect.Handlers
 	*site.Sites
-	// instance tells this process from every other clusterd, also from one with the same
-	// identity on a copy of this server.
+	// instance distinguishes this process from every other clusterd, even one with the same identity on a
+	// clone of this server.
 	instance    string
 	validations slots
 	copies      imageCopies
 	recent      struct {
 		sync.Mutex
-		facts *pb.NodeFacts // guarded by the mutex, as at
+		facts *pb.NodeFacts // facts and at are guarded by the mutex
 		at    time.Time
 	}
 }
 
-// New makes the API of a node.
+// New returns the API of a node.
 func New(conf Config) *API {
 	h := &API{Config: conf, instance: uuid.NewString(), validations: make(slots, maxValidations)}
 	h.Handlers, h.Sites = protect.New(h.member, h.VmAdd), site.New(h.member, h)

@@ -50,7 +50,7 @@ func (h *API) BalanceSet(ctx context.Context, r *connect.Request[apipb.BalanceSe
 	m.DB.View(func(s *pb.State) {
 		off = s.Cluster.GetBalance().GetLevel() == pb.BalanceLevel_BALANCE_LEVEL_OFF
 	})
-	if len(set.Settings.Rules) > 0 && r.Msg.Level == nil && off { // who sets rules wants them to hold
+	if len(set.Settings.Rules) > 0 && r.Msg.Level == nil && off { // setting rules implies enabling them
 		set.Settings.Level, set.Fields = pb.BalanceLevel_BALANCE_LEVEL_RULES, append(set.Fields, "level")
 	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BalanceSet{BalanceSet: set}}); err != nil {
@@ -59,7 +59,7 @@ func (h *API) BalanceSet(ctx context.Context, r *connect.Request[apipb.BalanceSe
 	return connect.NewResponse(answer.Balance(m.DB.Clone(), m.AskLoad(ctx), time.Now())), nil
 }
 
-// balanceIn are the settings that an administrator named.
+// balanceIn converts the load-balancing settings in a request into a command.
 func balanceIn(r *apipb.BalanceSetRequest) (*pb.BalanceSet, error) {
 	set := &pb.BalanceSet{Settings: &pb.BalanceSettings{}}
 	var errs []error

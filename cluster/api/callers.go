@@ -11,15 +11,15 @@ import (
 	"quorate/cluster/trust"
 )
 
-// Certified tells who calls by his certificate. The handshake has verified that; whether who
-// has it still counts may have changed since.
+// Certified identifies the caller by the TLS client certificate. The handshake has verified the certificate,
+// but its holder may have been removed or revoked since.
 func (h *API) Certified(r *http.Request) (access.Caller, error) {
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return access.Caller{}, nil
 	}
 	m, err := h.member()
-	if err != nil { // the connection is of before
-		return access.Caller{}, codes(err)
+	if err != nil { // the connection predates the end of the membership
+		return access.Caller{}, withErrorCode(err)
 	}
 	cert := r.TLS.PeerCertificates[0]
 	refused := m.ID.Admitted(cert)
@@ -42,11 +42,11 @@ func denied(err error) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, trust.ErrUnknown) { // it may just have been added
+	if errors.Is(err, trust.ErrUnknown) { // the node may just have been added
 		return connect.NewError(connect.CodeUnavailable, err)
 	}
 	return connect.NewError(connect.CodePermissionDenied, err)
 }
 
-// askedByNode tells whether another node passes a question on, which goes no further then.
+// askedByNode reports whether another node forwarded the request, which must then not be forwarded again.
 func askedByNode(ctx context.Context) bool { return access.CallerOf(ctx).Role == access.Node }

@@ -15,7 +15,7 @@ func (h *API) Certify(ctx context.Context, r *connect.Request[apipb.CertifyReque
 	if err != nil {
 		return nil, err
 	}
-	// The node that is being added may have been so a moment ago.
+	// The new node may have been added only a moment ago.
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ import (
 	"quorate/resources/vm/changes"
 )
 
-// VmChange implements the service: the machine's node does it.
+// VmChange implements the service. The VM's node makes the change.
 func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeRequest]) (*connect.Response[apipb.VmChangeResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -69,7 +69,8 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 	return connect.NewResponse(res), err
 }
 
-// checkDiskChange refuses a change that cannot be made, before its claim interrupts a backup. Other operations have no such cost.
+// checkDiskChange refuses an impossible disk change before its claim interrupts a backup. Claims for other
+// changes have no such cost.
 func checkDiskChange(ctx context.Context, m *member.Member, name, folder string, c changes.Change) error {
 	backedUp := false
 	if m.DB.View(func(s *pb.State) { backedUp = cluster.CaptureOpen(s.Groups[name]) }); !backedUp {
@@ -87,23 +88,23 @@ func checkDiskChange(ctx context.Context, m *member.Member, name, folder string,
 	return nil
 }
 
-// isSaved reports whether a machine is saved, or is being saved. A save that was asked for after the claim of ctx has not begun.
+// isSaved reports whether a VM is saved or being saved. A save that was requested after the claim in ctx has
+// not started.
 func isSaved(ctx context.Context, g *pb.Group) bool {
 	return g.GetSaved() != nil || g.GetSaving() != nil && claim.ID(ctx) == 0
 }
 
-// savedForChange reports whether a machine is saved, and refuses a change that its saved state does not allow.
+// savedForChange reports whether a VM is saved, and refuses a change that its saved state does not allow.
 func savedForChange(ctx context.Context, m *member.Member, r *apipb.VmChangeRequest) (saved bool, err error) {
 	m.DB.View(func(s *pb.State) {
 		g := s.Groups[r.Name]
 		saved = isSaved(ctx, g)
 		switch {
 		case g != nil && g.Type != cluster.TypeVM:
-			err = fmt.Errorf("%s is not a machine: see `clusterctl group set --help`", r.Name)
+			err = fmt.Errorf("%s is not a VM: see `clusterctl group set --help`", r.Name)
 		case !saved || r.GetSet() != nil:
 		default:
-			err = fmt.Errorf("%s is saved, and continues with the devices that it has: start it first, or discard its saved state with "+
-				"`clusterctl vm discard-state %s`", r.Name, shell.Quote(r.Name))
+			err = fmt.Errorf("%s is saved, and will resume with its current devices: start it first, or discard its saved state with `clusterctl vm discard-state %s`", r.Name, shell.Quote(r.Name))
 		}
 	})
 	if err != nil {
@@ -112,7 +113,8 @@ func savedForChange(ctx context.Context, m *member.Member, r *apipb.VmChangeRequ
 	return saved, nil
 }
 
-// changeHere claims a machine of this node, and calls change with its folder. The machine may have moved while the claim waited.
+// changeHere claims a VM on this node, and calls change with its directory. It fails if the VM has moved
+// while the claim was waiting.
 func changeHere(ctx context.Context, m *member.Member, task *pb.TaskBegin, change func(ctx context.Context, folder string) error) error {
 	return m.Claims.Run(ctx, task, func(ctx context.Context) error {
 		at, err := locate(ctx, m, task.Machine)

@@ -21,7 +21,7 @@ import (
 	"quorate/resources/vm/changes"
 )
 
-// change changes the machine web.
+// change changes the VM web.
 func (r *mediaRig) change(t *testing.T, c *apipb.VmChangeRequest) (*apipb.VmChangeResponse, error) {
 	t.Helper()
 	c.Name = "WEB"
@@ -36,7 +36,8 @@ func addDisk(d *apipb.VmDiskAdd) *apipb.VmChangeRequest {
 	return &apipb.VmChangeRequest{Change: &apipb.VmChangeRequest_AddDisk{AddDisk: d}}
 }
 
-// TestMachineIsChangedWhileItIsOff by an administrator, as he sees it afterwards.
+// TestMachineIsChangedWhileItIsOff checks that an administrator can change a stopped VM, and sees the changes
+// afterwards.
 func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 	r := newMediaRig(t)
 	r.state(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: cluster.Format} })
@@ -55,7 +56,7 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 		{Change: &apipb.VmChangeRequest_RemoveDisk{RemoveDisk: &apipb.VmDiskRemove{Disk: "disk2.raw", Delete: true}}},
 	} {
 		if res, err := r.change(t, c); err != nil || res.Running || len(res.Waits) != 0 {
-			t.Fatalf("%v: %v, %v", c, res, err)
+			t.Fatalf("VmChange(%v) = %v, %v; want success with nothing pending", c, res, err)
 		}
 	}
 	res, err := r.admin.VmShow(t.Context(), connect.NewRequest(&apipb.VmShowRequest{Name: "web"}))
@@ -70,7 +71,7 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 	}
 	for _, d := range want {
 		if info, err := os.Stat(filepath.Join(folder, d.Path)); err != nil || info.Size() != d.Size {
-			t.Errorf("%s: %v, %v", d.Path, info, err)
+			t.Errorf("Stat(%s) = %v, %v; want %d bytes", d.Path, info, err, d.Size)
 		}
 	}
 	if _, err := os.Stat(filepath.Join(folder, "disk2.raw")); !os.IsNotExist(err) {
@@ -83,7 +84,8 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 	}
 }
 
-// TestRefusedChangeChangesNothing, and says what to do.
+// TestRefusedChangeChangesNothing checks that a refused change has no effect, and that the error has a
+// remedy.
 func TestRefusedChangeChangesNothing(t *testing.T) {
 	r := newMediaRig(t)
 	if _, err := vm.Create(t.Context(), filepath.Join(r.storage, "Volume2"), vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Hardware: vm.Hardware{Legacy: true}}); err != nil {
@@ -123,7 +125,8 @@ func TestRefusedChangeChangesNothing(t *testing.T) {
 	}
 }
 
-// TestRunningMachineGetsADisk through its node, which finds the machine's process by itself.
+// TestRunningMachineGetsADisk checks that a disk is added to a running VM whose process the node has to find
+// first.
 func TestRunningMachineGetsADisk(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
@@ -148,7 +151,7 @@ func TestRunningMachineGetsADisk(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	if err := mc.Close(); err != nil { // its monitor serves one client
+	if err := mc.Close(); err != nil { // the monitor serves only one client
 		t.Fatal(err)
 	}
 	if res, err := r.change(t, addDisk(&apipb.VmDiskAdd{Size: 1 << 20})); err != nil || !res.Running || len(res.Waits) != 0 || res.Device != "disk1.raw" {
@@ -164,7 +167,8 @@ func TestRunningMachineGetsADisk(t *testing.T) {
 	nicLosesTheRaceForItsAddress(t, r, folder)
 }
 
-// rivalCluster has committed the claim of the machine db on a MAC address, which the local replica learns with its next command.
+// rivalCluster is a fake cluster in which the VM db has claimed a MAC address. The local replica learns that
+// with its next command.
 type rivalCluster struct {
 	agent.Cluster
 	r   *mediaRig

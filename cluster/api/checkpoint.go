@@ -9,7 +9,7 @@ import (
 	"quorate/cluster/member"
 )
 
-// byMember answers with what this node's part in its cluster makes of a request.
+// byMember calls a function with this node's membership, and wraps the result in a response.
 func byMember[T any](h *API, answer func(*member.Member) (*T, error)) (*connect.Response[T], error) {
 	m, err := h.member()
 	if err != nil {

@@ -48,7 +48,7 @@ func (h *API) cloneVM(ctx context.Context, m *member.Member, r *connect.Request[
 			err = agent.NotDirect(on, s.Volumes[on].Status[m.ID.NodeID].GetState())
 		}
 		if err == nil && s.Groups[next] != nil {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a machine %s", next))
+			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a VM %s", next))
 		}
 	})
 	if err != nil {
@@ -71,18 +71,19 @@ func (h *API) cloneVM(ctx context.Context, m *member.Member, r *connect.Request[
 	case err != nil:
 		return nil, err
 	}
-	m.Log.Info("machine cloned", zap.String("machine", name), zap.String("clone", next))
+	m.Log.Info("VM cloned", zap.String("machine", name), zap.String("clone", next))
 	return &apipb.VmCloneResponse{Folder: c.To, Volume: on}, nil
 }
 
-// offMachine returns the volume and the settings of a machine that is off and not saved, unless it mayRun.
+// offMachine returns the volume and the settings of a VM. Unless mayRun is set, the VM must be off and not
+// saved.
 func (h *API) offMachine(ctx context.Context, m *member.Member, name string, mayRun bool) (volume string, s vm.Settings, err error) {
-	if err := m.Barrier(ctx); err != nil { // another node may just have started it
+	if err := m.Barrier(ctx); err != nil { // another node may just have started the VM
 		return "", s, err
 	}
 	m.DB.View(func(s *pb.State) {
 		g := s.Groups[name]
-		if err = isOff(g); err == nil && g.GetSaved() != nil {
+		if err = checkOff(g); err == nil && g.GetSaved() != nil {
 			err = fmt.Errorf("%s is saved: start it, and shut it down", name)
 		}
 	})
@@ -98,8 +99,8 @@ func (h *API) offMachine(ctx context.Context, m *member.Member, name string, may
 	return volume, s, nil
 }
 
-// VmTemplate implements the service. A template leaves the cluster: nothing starts it, and it does not
-// count as a machine.
+// VmTemplate implements the service. A template is removed from the cluster: it is never started, and is not
+// considered a VM.
 func (h *API) VmTemplate(ctx context.Context, r *connect.Request[apipb.VmTemplateRequest]) (*connect.Response[apipb.VmTemplateResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -118,7 +119,7 @@ func (h *API) VmTemplate(ctx context.Context, r *connect.Request[apipb.VmTemplat
 	return claimed(ctx, m, r, task, h.setTemplate)
 }
 
-// templateFolder returns the folder of a machine that can become a template, or of a template.
+// templateFolder returns the directory of a template, or of a VM that can become one.
 func (h *API) templateFolder(ctx context.Context, m *member.Member, name string) (string, error) {
 	volume, _, err := h.offMachine(ctx, m, name, false)
 	if err != nil {
@@ -139,7 +140,7 @@ func (h *API) setTemplate(ctx context.Context, m *member.Member, r *connect.Requ
 	if err != nil {
 		return nil, err
 	}
-	if err := vm.SetTemplate(folder, !r.Msg.Undo); err != nil { // first: it does not start any more
+	if err := vm.SetTemplate(folder, !r.Msg.Undo); err != nil { // done first, so that the VM can no longer start
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	if m.Known(r.Msg.Name) {

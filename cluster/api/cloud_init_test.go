@@ -13,7 +13,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestMachineWithCloudInit: its medium goes into the drive that is free, and has the machine's own UUID.
+// TestMachineWithCloudInit checks that the cloud-init image goes into the free drive, and has the VM's own
+// UUID.
 func TestMachineWithCloudInit(t *testing.T) {
 	r := newMediaRig(t)
 	r.state(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: 12} })
@@ -25,7 +26,7 @@ func TestMachineWithCloudInit(t *testing.T) {
 			Name: name, Volume: "Volume2", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: iso, CloudInit: &apipb.CloudInit{UserData: []byte("#cloud-config\npackages: [nginx]\n")},
 		}))
 		if err != nil || !res.Msg.CloudInit {
-			t.Fatalf("%v, %v", res, err)
+			t.Fatalf("VmCreate = %v, %v; want a VM with cloud-init", res, err)
 		}
 		s, err := vm.Load(res.Msg.Folder)
 		if err != nil {

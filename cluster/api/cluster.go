@@ -46,7 +46,7 @@ func (h *API) NodeAdd(ctx context.Context, r *connect.Request[apipb.NodeAddReque
 		return err
 	}
 	if len(others) == 0 {
-		return connect.NewError(connect.CodeFailedPrecondition, errors.New("all named servers are already nodes of this cluster: see `clusterctl node list`. If one was installed again, evict it with `clusterctl node evict`, and then add it"))
+		return connect.NewError(connect.CodeFailedPrecondition, errors.New("all named servers are already nodes of this cluster: see `clusterctl node list`. If one was reinstalled, evict it with `clusterctl node evict`, and then add it"))
 	}
 	var portals []string
 	m.DB.View(func(s *pb.State) { portals = append(portals, s.Portals...) })
@@ -60,7 +60,7 @@ func (h *API) NodeAdd(ctx context.Context, r *connect.Request[apipb.NodeAddReque
 	}
 	if len(portals) > 0 || h.SAN.HasKernelLUNs(ctx) {
 		_, skipped, err := m.AddDisks(ctx, "")
-		if err != nil { // the nodes are in
+		if err != nil { // the nodes have joined regardless
 			tell.Warn("disks", "%v; then run `clusterctl disk add`", err)
 		}
 		for _, s := range skipped {
@@ -98,12 +98,10 @@ func (h *API) NodeSet(ctx context.Context, r *connect.Request[apipb.NodeSetReque
 	return connect.NewResponse(&apipb.NodeSetResponse{}), nil
 }
 
-// removeTimeout is for how long a node may take to stop, or to be fenced, and to
-// be out.
+// removeTimeout is the timeout for a node to stop or be fenced, and to be removed.
 const removeTimeout = 90 * time.Second
 
-// NodeRemove implements the service: the node that is asked leaves, or another is
-// evicted.
+// NodeRemove implements the service. It removes the node that serves the request, or evicts another.
 func (h *API) NodeRemove(ctx context.Context, r *connect.Request[apipb.NodeRemoveRequest]) (*connect.Response[apipb.NodeRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -129,9 +127,9 @@ func (h *API) NodeRemove(ctx context.Context, r *connect.Request[apipb.NodeRemov
 	if err := leave(ctx, false); err != nil {
 		return nil, err
 	}
-	err = m.Until(ctx, removeTimeout, name+" is out", func(s *pb.State) (bool, error) { return s.Nodes[id] == nil, nil })
+	err = m.Until(ctx, removeTimeout, name+" is removed", func(s *pb.State) (bool, error) { return s.Nodes[id] == nil, nil })
 	if err == nil && id == m.ID.NodeID {
-		<-m.Ctx.Done() // its membership ends by itself now
+		<-m.Ctx.Done() // this node's membership now ends by itself
 	}
 	switch {
 	case err == nil || id == m.ID.NodeID && h.current() != m:
@@ -142,7 +140,7 @@ func (h *API) NodeRemove(ctx context.Context, r *connect.Request[apipb.NodeRemov
 	return nil, err
 }
 
-// checkHandOver refuses only by a current replica: another node may just have been resumed.
+// checkHandOver refuses only after a barrier, because another node may just have been resumed.
 func checkHandOver(ctx context.Context, m *member.Member, node uint64) (err error) {
 	check := func(s *pb.State) { err = cluster.CheckHandOver(s, node) }
 	if m.DB.View(check); err == nil {

@@ -15,7 +15,7 @@ import (
 	"quorate/cluster/member"
 )
 
-// logPiece is how much of a file is sent at once, in bytes.
+// logPiece is the size of the chunks in which a file is sent, in bytes.
 const logPiece = 1 << 20
 
 // LogCollect implements the service.
@@ -50,7 +50,7 @@ func (h *API) LogCollect(ctx context.Context, r *connect.Request[apipb.LogCollec
 	})
 }
 
-// collectFrom passes on what another node sends.
+// collectFrom relays the logs of another node.
 func collectFrom(ctx context.Context, m *member.Member, id uint64, r *apipb.LogCollectRequest, out *connect.ServerStream[apipb.LogPiece]) error {
 	c, done, err := m.ClusterOf(id)
 	if err != nil {

@@ -31,7 +31,7 @@ func (h *API) ClusterSet(ctx context.Context, r *connect.Request[apipb.ClusterSe
 			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("--sensitivity: %w", err))
 		}
 	}
-	// The address first: there is more that can be wrong with it.
+	// Set the address first, because it is the most likely to be refused.
 	if r.Msg.Ip != nil {
 		if err := h.setAddress(ctx, m, *r.Msg.Ip); err != nil {
 			return nil, err
@@ -97,7 +97,7 @@ func (h *API) ClusterUpgrade(ctx context.Context, _ *connect.Request[apipb.Clust
 			return nil, err
 		}
 	case len(waits) > 0:
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the database stays at format %d: %s; upgrade those nodes, then ask again", res.From, strings.Join(waits, ", and ")))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the database stays at format %d: %s; upgrade those nodes, then retry", res.From, strings.Join(waits, ", and ")))
 	}
 	return connect.NewResponse(res), nil
 }

@@ -23,13 +23,14 @@ import (
 
 // Console is the web console of this node.
 type Console interface {
-	// Issue returns a code with which a caller can sign in, and until when.
+	// Issue returns a sign-in code for a caller, and its expiry time.
 	Issue(by access.Caller, node string) (code string, until time.Time)
-	// Redeem returns whose code it is, if this node has made it. It can be used once.
+	// Redeem returns the user of a code that this node has issued. A code can be used once.
 	Redeem(code string) (user string, certificate []byte, err error)
-	// End has a session refused that would have lasted until then.
+	// End revokes a session that would otherwise be valid until the given time.
 	End(session string, until time.Time)
-	// Fingerprint is the SHA-256 of the certificate that browsers see at a host; empty: the company's own.
+	// Fingerprint returns the SHA-256 of the certificate that browsers see at a host, or "" if the operator
+	// supplied the certificate.
 	Fingerprint(host string) (string, error)
 }
 
@@ -40,7 +41,7 @@ func (h *API) ConsoleLogin(ctx context.Context, _ *connect.Request[apipb.Console
 		return nil, err
 	}
 	if h.Opt.Console.Off() {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the web console of %s is off: set `listen` under `console` in its clusterd.yaml, or ask another node", h.Opt.Name))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the web console of %s is off: set `listen` under `console` in its clusterd.yaml, or use another node", h.Opt.Name))
 	}
 	_, port, err := net.SplitHostPort(h.Opt.Console.Listen)
 	if err != nil {
@@ -74,7 +75,7 @@ func (h *API) ConsoleLogin(ctx context.Context, _ *connect.Request[apipb.Console
 	return connect.NewResponse(res), nil
 }
 
-// clientHost is where people reach a node: on a network for clients, if it has an address there.
+// clientHost returns the address at which users reach a node, preferably on a client network.
 func clientHost(s *pb.State, n *pb.Node) string {
 	all := cluster.Addresses(s, n)
 	if len(all) == 0 {
@@ -103,14 +104,14 @@ func (h *API) ConsoleSignOut(_ context.Context, r *connect.Request[apipb.Console
 	return connect.NewResponse(&apipb.ConsoleSignOutResponse{}), nil
 }
 
-// RedeemElsewhere asks the other nodes, all at once, whose code it is that somebody enters here.
+// RedeemElsewhere asks all other nodes concurrently to redeem a code that was entered on this node.
 func (h *API) RedeemElsewhere(ctx context.Context, code string) (user string, certificate []byte, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan *apipb.ConsoleRedeemResponse)
 	go func() {
 		defer close(answers)
-		h.others(func(c apipbconnect.ClusterServiceClient) {
+		h.forOtherNodes(func(c apipbconnect.ClusterServiceClient) {
 			if res, err := c.ConsoleRedeem(ctx, connect.NewRequest(&apipb.ConsoleRedeemRequest{Code: code})); err == nil {
 				answers <- res.Msg
 			}
@@ -118,23 +119,23 @@ func (h *API) RedeemElsewhere(ctx context.Context, code string) (user string, ce
 	}()
 	for a := range answers {
 		user, certificate = a.User, a.Certificate
-		cancel() // the other nodes have nothing to say
+		cancel() // the other nodes cannot have the code
 	}
 	if user == "" {
-		return "", nil, errors.New("no node has made this code")
+		return "", nil, errors.New("no node has issued this code")
 	}
 	return user, certificate, nil
 }
 
 const (
-	// signOutTime limits how long another node is waited for when it is told that a session has ended.
+	// signOutTime is the timeout for notifying another node of a sign-out.
 	signOutTime = 10 * time.Second
-	// signOutPause is after how long a node that did not answer is told again.
+	// signOutPause is the delay before an unresponsive node is notified again.
 	signOutPause = 2 * time.Second
 )
 
-// EndElsewhere tells the other nodes that a session has ended, without waiting for them. A node that is away
-// is told when it is back.
+// EndElsewhere notifies the other nodes in the background that a session has ended. A node that is down is
+// notified when it returns.
 func (h *API) EndElsewhere(session string, until time.Time) {
 	m := h.current()
 	if m == nil {
@@ -171,8 +172,8 @@ func (h *API) EndElsewhere(session string, until time.Time) {
 	}()
 }
 
-// others asks every other node, all at once, and returns when all have answered.
-func (h *API) others(ask func(apipbconnect.ClusterServiceClient)) {
+// forOtherNodes calls a function for every other node concurrently, and waits for all calls.
+func (h *API) forOtherNodes(ask func(apipbconnect.ClusterServiceClient)) {
 	m := h.current()
 	if m == nil {
 		return
@@ -195,7 +196,7 @@ func (h *API) others(ask func(apipbconnect.ClusterServiceClient)) {
 	all.Wait()
 }
 
-// ConsoleSecret is shared by all nodes of the cluster, and by nobody else. It is nil in no cluster.
+// ConsoleSecret returns a secret that only the nodes of the cluster share, or nil outside a cluster.
 func (h *API) ConsoleSecret() []byte {
 	if m := h.current(); m != nil {
 		return m.ID.Gossip()
@@ -203,7 +204,7 @@ func (h *API) ConsoleSecret() []byte {
 	return nil
 }
 
-// UserAuthorities are those who sign the certificates of users. It is nil in no cluster.
+// UserAuthorities returns the CAs that sign user certificates, or nil outside a cluster.
 func (h *API) UserAuthorities() *x509.CertPool {
 	m := h.current()
 	if m == nil {
@@ -211,15 +212,15 @@ func (h *API) UserAuthorities() *x509.CertPool {
 	}
 	pool := x509.NewCertPool()
 	for _, der := range m.ID.Authorities() {
-		if cert, err := x509.ParseCertificate(der); err == nil { // which trust has checked
+		if cert, err := x509.ParseCertificate(der); err == nil { // package trust has validated it
 			pool.AddCert(cert)
 		}
 	}
 	return pool
 }
 
-// RoleOf returns what a user may do now who has signed in to the console by a certificate, given by its
-// SHA-256. Without a certificate, the user is root on a node.
+// RoleOf returns the current role of a user who signed in to the console with a certificate, given by its
+// SHA-256. A user without a certificate is root on a node.
 func (h *API) RoleOf(user string, certificate []byte) (access.Role, error) {
 	m, err := h.member()
 	if err != nil {
@@ -230,7 +231,7 @@ func (h *API) RoleOf(user string, certificate []byte) (access.Role, error) {
 		if name, is := strings.CutPrefix(user, "root@"); is && len(certificate) == 0 {
 			role = access.Administrator
 			if !slices.ContainsFunc(cluster.SortedNodes(s), func(n *pb.Node) bool { return n.Name == name }) {
-				role, err = access.Stranger, fmt.Errorf("%s is not in the cluster any more", name)
+				role, err = access.Stranger, fmt.Errorf("%s is no longer in the cluster", name)
 			}
 			return
 		}

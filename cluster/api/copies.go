@@ -10,16 +10,16 @@ import (
 	"quorate/cluster/internal/claim"
 )
 
-// imageCopies are the images that are being copied for new machines, by the machines' names.
+// imageCopies tracks the images that are being copied for new VMs, by VM name.
 type imageCopies struct {
 	mu  sync.Mutex
 	all map[string]*imageCopy
 }
 
-// imageCopy is how far one is, in bytes.
+// imageCopy is the progress of one copy, in bytes.
 type imageCopy struct{ done, total int64 }
 
-// begin notes one that is about to be made: how far it is goes to copied, until over.
+// begin registers a copy. The caller reports progress through copied, and calls over at the end.
 func (c *imageCopies) begin(name string) (copied func(done, total int64), over func()) {
 	one := &imageCopy{}
 	c.mu.Lock()
@@ -35,7 +35,7 @@ func (c *imageCopies) begin(name string) (copied func(done, total int64), over f
 		}, func() {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if c.all[name] == one { // and not another attempt's
+			if c.all[name] == one { // not the entry of a later attempt
 				delete(c.all, name)
 			}
 		}

@@ -21,8 +21,8 @@ import (
 	"quorate/quorum"
 )
 
-// CreateCluster founds a cluster with this node, and adds the others. Where an earlier creation of
-// the same cluster stopped on its way, it goes on with what is missing.
+// CreateCluster founds a cluster on this node, and adds the other nodes. It resumes an interrupted creation
+// of the same cluster.
 func (h *API) CreateCluster(ctx context.Context, r *apipb.CreateRequest, tell member.Teller) error {
 	var err error
 	if r.Portals, err = readPortals(r.Portals); err != nil {
@@ -33,7 +33,7 @@ func (h *API) CreateCluster(ctx context.Context, r *apipb.CreateRequest, tell me
 			return err
 		}
 	}
-	m, err := h.unfinished(r.Name)
+	m, err := h.unfinishedCreation(r.Name)
 	if err != nil {
 		return err
 	}
@@ -71,8 +71,8 @@ func (h *API) CreateCluster(ctx context.Context, r *apipb.CreateRequest, tell me
 	return tell(&apipb.Progress{Step: "done", Detail: fmt.Sprintf("cluster %s is up", r.Name), Done: true})
 }
 
-// checkCreate refuses what a cluster cannot be created with. m is the cluster where it
-// was founded before.
+// checkCreate validates a request to create a cluster. m is not nil if an earlier attempt has founded the
+// cluster.
 func (h *API) checkCreate(ctx context.Context, r *apipb.CreateRequest, m *member.Member) error {
 	invalid := func(format string, a ...any) error {
 		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))
@@ -102,34 +102,33 @@ func (h *API) checkCreate(ctx context.Context, r *apipb.CreateRequest, m *member
 	if m != nil {
 		m.DB.View(func(s *pb.State) { had = s.Cluster.Address })
 	}
-	if r.Ip == "" || r.Ip == had { // the cluster's own answer would be taken for another's
+	if r.Ip == "" || r.Ip == had { // the probe would mistake the cluster's own response for a conflict
 		return nil
 	}
 	return h.checkAddress(ctx, r.Ip)
 }
 
-// maxNamed bounds the servers that one command names. Each is asked over the network, and
-// all of them are compared with one another.
+// maxNamed limits the number of servers in one command. Each is queried over the network, and all are
+// compared pairwise.
 const maxNamed = 64
 
 func checkNamed(specs []string) error {
 	if len(specs) > maxNamed {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%d servers are named with --node, and one command takes %d at most", len(specs), maxNamed))
+		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%d servers are named with --node, but one command accepts at most %d", len(specs), maxNamed))
 	}
 	return nil
 }
 
-// label is how a --node is shown: an enrolment line is long, and bears a secret.
-func label(spec string) string {
+// nodeLabel returns how a --node value is displayed. An enrolment line is long and contains a secret.
+func nodeLabel(spec string) string {
 	if line, err := trust.ParseLine(spec); err == nil {
 		return "the enrolment line of " + line.Name
 	}
 	return spec
 }
 
-// openAll opens the enrolment of every server that is named, but this one and the members
-// of its cluster. Servers that are named twice, or that others could not tell apart, are
-// refused; peers are members that the new ones must differ from.
+// openAll opens the enrolment of every named server except this one and the members of its cluster. It
+// refuses servers that are named twice or are indistinguishable from each other or from the members in peers.
 func (h *API) openAll(ctx context.Context, specs []string, peers []*apipb.NodeDescription) ([]*member.Enrollee, error) {
 	if err := checkNamed(specs); err != nil {
 		return nil, err
@@ -138,11 +137,11 @@ func (h *API) openAll(ctx context.Context, specs []string, peers []*apipb.NodeDe
 	if err != nil {
 		return nil, err
 	}
-	if err := serviceable(self); err != nil {
+	if err := checkNoded(self); err != nil {
 		return nil, err
 	}
 	var out []*member.Enrollee
-	known := map[string]*apipb.NodeDescription{} // by the --node that named it
+	known := map[string]*apipb.NodeDescription{} // by --node value
 	for _, spec := range specs {
 		d, r := self, (*peer.Node)(nil)
 		if !h.isSelf(ctx, spec) {
@@ -163,7 +162,7 @@ func (h *API) openAll(ctx context.Context, specs []string, peers []*apipb.NodeDe
 				return nil, sameServer(before, spec, d.Name)
 			}
 		}
-		if err := serviceable(d); err != nil {
+		if err := checkNoded(d); err != nil {
 			return nil, err
 		}
 		known[spec] = d
@@ -173,7 +172,7 @@ func (h *API) openAll(ctx context.Context, specs []string, peers []*apipb.NodeDe
 	}
 	peers = append(slices.Clone(peers), self)
 	for _, o := range out {
-		if err := distinct(o.About, peers); err != nil {
+		if err := checkDistinct(o.About, peers); err != nil {
 			return nil, err
 		}
 		peers = append(peers, o.About)
@@ -182,7 +181,7 @@ func (h *API) openAll(ctx context.Context, specs []string, peers []*apipb.NodeDe
 }
 
 func (h *API) openOne(ctx context.Context, spec string) (*peer.Node, *apipb.NodeDescription, error) {
-	r, err := h.open(ctx, spec)
+	r, err := h.openEnrolment(ctx, spec)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -196,13 +195,13 @@ func (h *API) openOne(ctx context.Context, spec string) (*peer.Node, *apipb.Node
 
 func sameServer(a, b, name string) error {
 	if a == b {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s is named twice with --node: name each server once", label(a)))
+		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s is named twice with --node: name each server once", nodeLabel(a)))
 	}
-	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s and %s are the same server, %s: name each server once with --node", label(a), label(b), name))
+	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s and %s are the same server, %s: name each server once with --node", nodeLabel(a), nodeLabel(b), name))
 }
 
-// distinct refuses a server that cannot be told from one of the others.
-func distinct(d *apipb.NodeDescription, others []*apipb.NodeDescription) error {
+// checkDistinct refuses a server that has the name or an identifier of one of the others.
+func checkDistinct(d *apipb.NodeDescription, others []*apipb.NodeDescription) error {
 	for _, o := range others {
 		if strings.EqualFold(o.Name, d.Name) {
 			return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("two servers are named %s: give one of them another host name, or `name:` in /etc/quorate/clusterd.yaml", d.Name))
@@ -233,7 +232,7 @@ func (h *API) loginAll(ctx context.Context, portal string, others []*member.Enro
 	return g.Wait()
 }
 
-// commonFormat is the newest format of the database that this node and the others support.
+// commonFormat returns the newest database format that this node and the others support.
 func commonFormat(others []*member.Enrollee) uint32 {
 	format := uint32(cluster.Format)
 	for _, o := range others {
@@ -242,7 +241,7 @@ func commonFormat(others []*member.Enrollee) uint32 {
 	return format
 }
 
-// Join implements the service: a member makes this node one.
+// Join implements the service. A member calls it to add this node to its cluster.
 func (h *API) Join(ctx context.Context, r *connect.Request[apipb.JoinRequest]) (*connect.Response[apipb.JoinResponse], error) {
 	if m := h.current(); m != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("node %s is already in cluster %s", h.Opt.Name, m.ID.ClusterID))

@@ -11,8 +11,9 @@ import (
 	"quorate/cluster/replica"
 )
 
-// TestCreationGoesOnWithoutItsAddress: the cluster has it by now.
-func TestCreationGoesOnWithoutItsAddress(t *testing.T) {
+// TestResumedCreationSkipsAddressProbe checks that a resumed creation does not probe the address that the
+// cluster already holds.
+func TestResumedCreationSkipsAddressProbe(t *testing.T) {
 	m := &member.Member{Agent: &agent.Agent{Config: agent.Config{DB: replica.New()}}}
 	m.DB.View(func(s *pb.State) { s.Cluster = &pb.Cluster{Name: "c", Address: "192.168.100.200"} })
 	for _, ip := range []string{"", "192.168.100.200"} {
@@ -22,7 +23,7 @@ func TestCreationGoesOnWithoutItsAddress(t *testing.T) {
 	}
 }
 
-// TestNodeOfAnOlderVersionKeepsTheFormat: a cluster begins in the newest format that all its nodes
+// TestNodeOfAnOlderVersionKeepsTheFormat checks that a cluster starts in the newest format that all its nodes
 // support.
 func TestNodeOfAnOlderVersionKeepsTheFormat(t *testing.T) {
 	for want, others := range map[uint32][]*member.Enrollee{

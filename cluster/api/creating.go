@@ -20,7 +20,7 @@ import (
 	"quorate/quorum"
 )
 
-// endCreating notes that the cluster is furnished.
+// endCreating records that the creation of the cluster is complete.
 func (h *API) endCreating() error {
 	if err := os.Remove(h.Opt.CreatingPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -28,10 +28,9 @@ func (h *API) endCreating() error {
 	return nil
 }
 
-// unfinished returns this node's membership where a creation of the cluster of that name
-// has not come to its end, and nil where the node is in no cluster. In any other cluster
-// it is an error.
-func (h *API) unfinished(name string) (*member.Member, error) {
+// unfinishedCreation returns this node's membership if the creation of the named cluster is incomplete, and
+// nil if the node is not in a cluster. Any other membership is an error.
+func (h *API) unfinishedCreation(name string) (*member.Member, error) {
 	m := h.current()
 	if m == nil {
 		return nil, nil
@@ -48,7 +47,7 @@ func (h *API) unfinished(name string) (*member.Member, error) {
 	return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("node %s is already in cluster %s: add other nodes with `clusterctl node add`", h.Opt.Name, have))
 }
 
-// checkWitness refuses what could not become the witness, before the cluster exists.
+// checkWitness refuses an unsuitable witness before the cluster is created.
 func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others []*member.Enrollee) error {
 	invalid := func(format string, a ...any) error {
 		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))
@@ -88,7 +87,7 @@ func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others [
 	return err
 }
 
-// chosenWitness is the LUN that will be the witness, or nil where there will be none.
+// chosenWitness returns the LUN that will be the witness, or nil if there will be none.
 func chosenWitness(luns []validate.Shown, nodes int, r *apipb.CreateRequest) (*validate.Shown, error) {
 	id := ""
 	var all []quorum.Candidate

@@ -73,7 +73,7 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 	if s.Volumes[name] != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a volume %s", name))
 	}
-	if err := addable(s, d, name, m.ID.NodeID); err != nil {
+	if err := checkAddable(s, d, name, m.ID.NodeID); err != nil {
 		return nil, err
 	}
 	claim, end, err := m.Claim(ctx, d, "volume "+name)
@@ -103,10 +103,10 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 	return connect.NewResponse(&apipb.CsvAddResponse{Volume: answer.Volume(s, s.Volumes[name])}), nil
 }
 
-// addable refuses a volume that the database would refuse when its disk d was emptied already.
-// s is a copy, and d is in it.
-func addable(s *pb.State, d *pb.Disk, name string, coordinator uint64) error {
-	d.Claim = nil // of s alone: whether this node gets the disk is asked afterwards
+// checkAddable refuses, before the disk d is erased, a volume that the database would refuse afterwards. s is
+// a copy of the state that contains d.
+func checkAddable(s *pb.State, d *pb.Disk, name string, coordinator uint64) error {
+	d.Claim = nil // only in the copy s: the real claim is made afterwards
 	add := &pb.VolumeAdd{Name: name, Disk: d.Id, Coordinator: coordinator}
 	if tried := cluster.Try(s, &pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: add}}); tried.Code != pb.Code_CODE_OK {
 		return &replica.RefusedError{Result: tried}
@@ -114,7 +114,7 @@ func addable(s *pb.State, d *pb.Disk, name string, coordinator uint64) error {
 	return nil
 }
 
-// volumeDisk is the disk that was named, or the largest that is free.
+// volumeDisk returns the named disk, or the largest free one.
 func volumeDisk(s *pb.State, name string) (*pb.Disk, error) {
 	if name != "" {
 		d, err := member.DiskNamed(s, name)
@@ -135,10 +135,10 @@ func volumeDisk(s *pb.State, name string) (*pb.Disk, error) {
 	return best, nil
 }
 
-// checkTimeout bounds a check: each metadata block of the volume is read.
+// checkTimeout limits a check, which reads every metadata block of the volume.
 const checkTimeout = 10 * time.Minute
 
-// CsvCheck implements the service: the node that coordinates the volume checks it.
+// CsvCheck implements the service. The volume's coordinator runs the check.
 func (h *API) CsvCheck(ctx context.Context, r *connect.Request[apipb.CsvCheckRequest]) (*connect.Response[apipb.CsvCheckResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -201,8 +201,8 @@ func (h *API) CheckVolume(ctx context.Context, r *connect.Request[apipb.CsvCheck
 	return connect.NewResponse(out), nil
 }
 
-// moveTimeout bounds the wait for a volume to be served by another node: the old one
-// writes what it has, the new one reads it.
+// moveTimeout limits the wait for another node to serve a volume. The old coordinator flushes its metadata,
+// and the new one reads it.
 const moveTimeout = time.Minute
 
 // CsvMove implements the service.

@@ -16,14 +16,14 @@ import (
 	"quorate/internal/trash"
 )
 
-// VmDelete implements the service. The machine leaves the cluster first: what a crash leaves then is
-// a machine that is not highly available, or nothing.
+// VmDelete implements the service. The VM is removed from the cluster first, so a crash leaves either a VM
+// that is not highly available, or nothing.
 func (h *API) VmDelete(ctx context.Context, r *connect.Request[apipb.VmDeleteRequest]) (*connect.Response[apipb.VmDeleteResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
 	}
-	// The checks come before the claim too, since that interrupts a backup.
+	// Check before the claim too, because the claim interrupts a backup.
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_DELETE, Machine: r.Msg.Name}
 	if err := m.Claims.Refusal(ctx, task.Operation, task.Machine); err != nil {
 		return nil, err
@@ -35,16 +35,16 @@ func (h *API) VmDelete(ctx context.Context, r *connect.Request[apipb.VmDeleteReq
 	return claimed(ctx, m, r, task, h.deleteVM)
 }
 
-// toDelete returns what is deleted with a machine, or why it cannot be deleted.
+// toDelete returns what would be deleted with a VM, or why the VM cannot be deleted.
 func toDelete(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmDeleteRequest]) (res *apipb.VmDeleteResponse, err error) {
-	if err := m.Barrier(ctx); err != nil { // another node may just have started it
+	if err := m.Barrier(ctx); err != nil { // another node may just have started the VM
 		return nil, err
 	}
 	name := r.Msg.Name
 	var known, saved bool
 	m.DB.View(func(s *pb.State) {
 		known, saved = s.Groups[name] != nil, s.Groups[name].GetSaved() != nil
-		err = cmp.Or(isOff(s.Groups[name]), cluster.CheckRemovable(s, name))
+		err = cmp.Or(checkOff(s.Groups[name]), cluster.CheckRemovable(s, name))
 	})
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
@@ -56,7 +56,7 @@ func toDelete(ctx context.Context, m *member.Member, r *connect.Request[apipb.Vm
 	if mc, err := m.Host.Lookup(ctx, name); err != nil {
 		return nil, err
 	} else if mc != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s still has a process on %s: try again when that has ended", name, m.Server.Opt.Name))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s still has a process on %s: try again when it has exited", name, m.Server.Opt.Name))
 	}
 	if res, err = m.ToDelete(name, m.Folder(volume, name)); err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (h *API) deleteVM(ctx context.Context, m *member.Member, r *connect.Request
 		return nil, err
 	}
 	name, folder := r.Msg.Name, res.Folder
-	entry := m.MachineEntry(trash.Deleted, name, folder) // while the database has its policy
+	entry := m.MachineEntry(trash.Deleted, name, folder) // while the database still has the VM's policy
 	if res.HighlyAvailable {
 		if _, err := h.VmRemove(ctx, connect.NewRequest(&apipb.VmRemoveRequest{Name: name, DiscardState: true})); err != nil {
 			return nil, err
@@ -86,18 +86,18 @@ func (h *API) deleteVM(ctx context.Context, m *member.Member, r *connect.Request
 	if res.Trash, err = m.DeleteMachine(folder, entry); err != nil {
 		return nil, err
 	}
-	m.Log.Info("machine deleted", zap.String("machine", name), zap.String("folder", folder))
+	m.Log.Info("VM deleted", zap.String("machine", name), zap.String("folder", folder))
 	return res, nil
 }
 
-// isOff refuses a machine that is not off, and what is no machine. A machine that is not highly available
-// has no group.
-func isOff(g *pb.Group) error {
+// checkOff refuses a VM that is not off, and a group that is not a VM. g is nil for a VM that is not highly
+// available.
+func checkOff(g *pb.Group) error {
 	switch {
 	case g == nil:
 		return nil
 	case g.Type != cluster.TypeVM:
-		return fmt.Errorf("%s is not a machine but a group: see `clusterctl group --help`", g.Name)
+		return fmt.Errorf("%s is a group, not a VM: see `clusterctl group --help`", g.Name)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
 		return fmt.Errorf("%s is not off: stop it first with `clusterctl vm stop %s`", g.Name, shell.Quote(g.Name))
 	}

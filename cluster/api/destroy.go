@@ -18,8 +18,8 @@ import (
 	"quorate/quorum"
 )
 
-// ClusterDestroy implements the service. It first gives up what only the cluster has, in the order in which
-// the parts need each other. After an error, the same request goes on with what is left.
+// ClusterDestroy implements the service. It removes groups, volumes, witness and nodes, in dependency order.
+// After an error, repeating the request continues with what is left.
 func (h *API) ClusterDestroy(ctx context.Context, r *connect.Request[apipb.ClusterDestroyRequest], out *connect.ServerStream[apipb.Progress]) error {
 	m, err := h.member()
 	if err != nil {
@@ -29,7 +29,7 @@ func (h *API) ClusterDestroy(ctx context.Context, r *connect.Request[apipb.Clust
 		return err
 	}
 	s := m.DB.Clone()
-	if err := destroyable(s, r.Msg.Name); err != nil {
+	if err := checkDestroyable(s, r.Msg.Name); err != nil {
 		return err
 	}
 	tell := member.Teller(out.Send)
@@ -59,21 +59,21 @@ func (h *API) ClusterDestroy(ctx context.Context, r *connect.Request[apipb.Clust
 			continue
 		}
 		tell.Say("nodes", "remove %s", n.Name)
-		if err := h.removeForGood(ctx, m, n); err != nil {
+		if err := h.removeAndWait(ctx, m, n); err != nil {
 			return err
 		}
 	}
 	m.Log.Warn("the cluster is destroyed", zap.String("cluster", r.Msg.Name))
 	h.Leave(m)
-	return tell(&apipb.Progress{Step: "done", Detail: fmt.Sprintf("cluster %s does not exist any more, and its servers are in no cluster", s.Cluster.Name), Done: true})
+	return tell(&apipb.Progress{Step: "done", Detail: fmt.Sprintf("cluster %s no longer exists, and its servers are not in any cluster", s.Cluster.Name), Done: true})
 }
 
-// departure is for how long a removed node may take to notice that it is in no cluster.
-const departure = 30 * time.Second
+// departureTimeout is the timeout for a removed node to notice its removal.
+const departureTimeout = 30 * time.Second
 
-// removeForGood removes a node, and waits until that has noticed it: when the last node has left, nobody can
-// tell it any more.
-func (h *API) removeForGood(ctx context.Context, m *member.Member, n *pb.Node) error {
+// removeAndWait removes a node, and waits until that node has noticed. Once the last node has left, no node
+// could tell it any more.
+func (h *API) removeAndWait(ctx context.Context, m *member.Member, n *pb.Node) error {
 	remote, done, err := m.RemoteTo(n.Id)
 	if err != nil {
 		return err
@@ -82,25 +82,25 @@ func (h *API) removeForGood(ctx context.Context, m *member.Member, n *pb.Node) e
 	if _, err := h.NodeRemove(ctx, connect.NewRequest(&apipb.NodeRemoveRequest{Node: n.Name})); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, departure)
+	ctx, cancel := context.WithTimeout(ctx, departureTimeout)
 	defer cancel()
-	const sure = 3 // answers in a row that are refused, since one may just be lost
+	const sure = 3 // consecutive refused requests, because a single one may just be lost
 	for refused := 0; refused < sure; refused++ {
 		if _, err := remote.Standing(ctx, connect.NewRequest(&apipb.StandingRequest{Node: m.ID.NodeID})); err == nil {
 			refused = 0
 		}
 		select {
 		case <-ctx.Done():
-			return wrong("%s was removed, but has not noticed it after %v: restart clusterd there, and repeat the command", n.Name, departure)
-		case <-time.After(departure / 100):
+			return wrong("%s was removed, but has not noticed it after %v: restart clusterd there, and repeat the command", n.Name, departureTimeout)
+		case <-time.After(departureTimeout / 100):
 		}
 	}
 	return nil
 }
 
-// destroyable refuses to destroy a cluster that was not meant, or that has something which runs, is saved or
-// cannot be asked.
-func destroyable(s *pb.State, name string) error {
+// checkDestroyable refuses to destroy a cluster with a different name, with running or saved groups, or with
+// nodes that are down.
+func checkDestroyable(s *pb.State, name string) error {
 	if !strings.EqualFold(name, s.Cluster.Name) {
 		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("this is cluster %s, not %q: nothing was done", s.Cluster.Name, name))
 	}
@@ -118,9 +118,9 @@ func destroyable(s *pb.State, name string) error {
 	}
 	switch {
 	case len(runs) > 0:
-		return wrong("these machines and groups are not off: %s. Stop them first", strings.Join(runs, ", "))
+		return wrong("these VMs and groups are not off: %s. Stop them first", strings.Join(runs, ", "))
 	case len(down) > 0:
-		return wrong("these nodes are not up, and would not hear of it: %s. Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", "))
+		return wrong("these nodes are not up, and could not be notified: %s. Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", "))
 	}
 	return nil
 }

@@ -35,9 +35,9 @@ func (h *API) NodeDrain(ctx context.Context, r *connect.Request[apipb.NodeDrainR
 	if r.Msg.Check {
 		return connect.NewResponse(res), nil
 	}
-	if stuck := cannotGo(res.Plan); r.Msg.Force == "" && len(stuck) > 0 {
+	if stuck := unmovable(res.Plan); r.Msg.Force == "" && len(stuck) > 0 {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"not all machines and groups can move from %s, so nothing was changed: %s. With --force stop or --force save they are stopped or saved; with --force wait the drain begins and waits for them", res.Node, strings.Join(stuck, "; ")))
+			"not all VMs and groups can move from %s, so nothing was changed: %s. With --force stop or --force save they are stopped or saved; with --force wait the drain begins and waits for them", res.Node, strings.Join(stuck, "; ")))
 	}
 	cmd := &pb.NodeDrain{Node: id, Force: force, Shutdown: r.Msg.Shutdown, Why: r.Msg.Why}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeDrain{NodeDrain: cmd}}); err != nil {
@@ -46,8 +46,7 @@ func (h *API) NodeDrain(ctx context.Context, r *connect.Request[apipb.NodeDrainR
 	return connect.NewResponse(res), nil
 }
 
-// nodeOrSelf is the node that is named, or the one that is asked, by what is committed
-// now.
+// nodeOrSelf returns the named node, or this node if name is empty, after a barrier.
 func (h *API) nodeOrSelf(ctx context.Context, name string) (*member.Member, uint64, error) {
 	m, err := h.member()
 	if err != nil {
@@ -63,7 +62,7 @@ func (h *API) nodeOrSelf(ctx context.Context, name string) (*member.Member, uint
 	return m, id, err
 }
 
-func cannotGo(plan []*apipb.DrainItem) (out []string) {
+func unmovable(plan []*apipb.DrainItem) (out []string) {
 	for _, l := range plan {
 		if l.How == cluster.LeaveNot {
 			out = append(out, l.Name+" ("+l.Why+")")

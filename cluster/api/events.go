@@ -53,13 +53,13 @@ func (h *API) Events(ctx context.Context, r *connect.Request[apipb.EventsRequest
 		case <-ctx.Done():
 			return nil
 		case <-m.Ctx.Done():
-			return connect.NewError(connect.CodeUnavailable, errors.New("clusterd stops: ask again"))
+			return connect.NewError(connect.CodeUnavailable, errors.New("clusterd is stopping: retry the command"))
 		case <-next:
 		}
 	}
 }
 
-// maxNote bounds an administrator's note, in bytes.
+// maxNote is the maximum size of an administrator's note, in bytes.
 const maxNote = 1000
 
 // EventAdd implements the service.
@@ -70,7 +70,7 @@ func (h *API) EventAdd(ctx context.Context, r *connect.Request[apipb.EventAddReq
 	}
 	text := r.Msg.Text
 	if text == "" || len(text) > maxNote || !utf8.ValidString(text) {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("a note has 1 to %d bytes of text, this one has %d", maxNote, len(text)))
+		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("a note must have 1 to %d bytes of text, but this one has %d", maxNote, len(text)))
 	}
 	level := cmp.Or(r.Msg.Level, cluster.Info)
 	if !slices.Contains([]string{cluster.Info, cluster.Warning, cluster.Error}, level) {

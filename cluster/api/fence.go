@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	// optionsTimeout bounds the answer of a fence agent to what options it has.
+	// optionsTimeout is the timeout for a fence agent to list its options.
 	optionsTimeout = 20 * time.Second
-	// powerTestTimeout bounds a test of fence agents, whatever they may take: whoever asks waits.
+	// powerTestTimeout limits a test of fence agents regardless of their own timeouts, because the caller is
+	// waiting.
 	powerTestTimeout = 2 * time.Minute
 )
 
@@ -55,7 +56,7 @@ func (h *API) FenceSet(ctx context.Context, r *connect.Request[apipb.FenceSetReq
 		if err := cluster.CheckPowerSwitch(cmd.Switch); err != nil {
 			return nil, connect.NewError(connect.CodeInvalidArgument, err)
 		}
-		if err := understood(ctx, cmd.Switch); err != nil {
+		if err := checkFenceOptions(ctx, cmd.Switch); err != nil {
 			return nil, err
 		}
 	}
@@ -71,7 +72,7 @@ func (h *API) FenceSet(ctx context.Context, r *connect.Request[apipb.FenceSetReq
 	return connect.NewResponse(res), nil
 }
 
-// newSwitch is the switch that a request makes of the one before.
+// newSwitch applies a request to the previous power switch, and returns the result.
 func newSwitch(old *pb.PowerSwitch, r *apipb.FenceSetRequest) *pb.PowerSwitch {
 	p := &pb.PowerSwitch{Agent: r.Agent, Options: map[string]string{}, Always: old.GetAlways(), StayOff: old.GetStayOff()}
 	if old.GetAgent() == r.Agent {
@@ -92,8 +93,8 @@ func newSwitch(old *pb.PowerSwitch, r *apipb.FenceSetRequest) *pb.PowerSwitch {
 	return p
 }
 
-// understood refuses options that the agent does not know.
-func understood(ctx context.Context, p *pb.PowerSwitch) error {
+// checkFenceOptions refuses options that the fence agent does not know.
+func checkFenceOptions(ctx context.Context, p *pb.PowerSwitch) error {
 	ctx, cancel := context.WithTimeout(ctx, optionsTimeout)
 	defer cancel()
 	options, err := power.Options(ctx, p.Agent)

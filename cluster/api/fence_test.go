@@ -13,7 +13,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestFenceSettingsAreKept: what is not named stays, as long as the agent is the same.
+// TestFenceSettingsAreKept checks that omitted settings are kept as long as the fence agent stays the same.
 func TestFenceSettingsAreKept(t *testing.T) {
 	old := &pb.PowerSwitch{Agent: "fence_ipmilan", Options: map[string]string{"ip": "10.0.0.11", "password": "a", "lanplus": "1"}, Always: true, TimeoutMs: 90_000}
 	for _, c := range []struct {
@@ -48,19 +48,19 @@ func TestFenceSettingsAreKept(t *testing.T) {
 	}
 }
 
-// TestFenceAgentHasTheTimeThatWasSet, also in the answer to whoever asks.
-func TestFenceAgentHasTheTimeThatWasSet(t *testing.T) {
+// TestFenceAgentTimeout checks that the configured timeout is used, and shown in responses.
+func TestFenceAgentTimeout(t *testing.T) {
 	set := &pb.PowerSwitch{Agent: "fence_azure_arm", TimeoutMs: 240_000}
 	if got := agent.SwitchOf(set).Timeout; got != 4*time.Minute {
-		t.Errorf("%v", got)
+		t.Errorf("SwitchOf().Timeout = %v, want 4m", got)
 	}
 	if got := answer.Fence(&pb.Node{Name: "s1", Power: set}).TimeoutMs; got != 240_000 {
-		t.Errorf("%d", got)
+		t.Errorf("Fence().TimeoutMs = %d, want 240000", got)
 	}
 }
 
-// TestFenceSecretsAreNotTold by any answer.
-func TestFenceSecretsAreNotTold(t *testing.T) {
+// TestFenceSecretsAreHidden checks that responses do not contain the secrets of fence agents.
+func TestFenceSecretsAreHidden(t *testing.T) {
 	told := answer.Fence(&pb.Node{Name: "s1", Power: &pb.PowerSwitch{Agent: "fence_x", Options: map[string]string{
 		"ip": "10.0.0.11", "password": "s", "passwd": "s", "snmp_priv_passwd": "s", "community": "s", "api_token": "s", "password_script": "/root/ipmi",
 	}}}).Options
@@ -68,6 +68,6 @@ func TestFenceSecretsAreNotTold(t *testing.T) {
 		"ip": "10.0.0.11", "password": "(hidden)", "passwd": "(hidden)", "snmp_priv_passwd": "(hidden)", "community": "(hidden)", "api_token": "(hidden)", "password_script": "/root/ipmi",
 	}
 	if !maps.Equal(told, want) {
-		t.Errorf("%v", told)
+		t.Errorf("Fence().Options = %v, want %v", told, want)
 	}
 }

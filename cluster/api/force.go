@@ -27,7 +27,7 @@ func (h *API) QuorumForce(ctx context.Context, r *connect.Request[apipb.QuorumFo
 	}
 	reached, newer := m.Survivors(ctx)
 	if newer != "" {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s answers and knows more than this node: force quorum there", newer))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is reachable and has a newer copy of the database than this node: force quorum there", newer))
 	}
 	res := &apipb.QuorumForceResponse{ClusterName: s.Cluster.Name, Warnings: cluster.ForceWarnings(s, m.ID.NodeID, reached)}
 	if r.Msg.ClusterName == "" {

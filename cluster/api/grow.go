@@ -16,17 +16,16 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 )
 
-// growTimeout bounds the growth of a volume: a READ CAPACITY on each node, and a few
-// writes.
+// growTimeout limits growing a volume, which takes a READ CAPACITY on each node and a few writes.
 const growTimeout = 30 * time.Second
 
-// noVolume says that there is none of that name.
+// noVolume returns the error for an unknown volume.
 func noVolume(name string) error {
 	return connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no volume %q: see `clusterctl csv list`", name))
 }
 
-// CsvGrow implements the service. Every node looks at the LUN first: one that still
-// sees the old size could not read what is written behind it.
+// CsvGrow implements the service. Every node rescans the LUN first, because a node that still sees the old
+// size could not read data beyond it.
 func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -59,13 +58,13 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 		}
 		n := s.Nodes[id]
 		if n.State != pb.NodeState_NODE_STATE_UP {
-			continue // it reads the size when it comes up
+			continue // the node reads the size when it comes up
 		}
 		seen, err := h.growVolume(ctx, id, &apipb.GrowVolumeRequest{Volume: v.Name, Look: true})
 		if err != nil {
 			res.Unasked = append(res.Unasked, n.Name)
 		} else if seen.LunSize < lun.LunSize {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s sees %d bytes of the LUN of %s, %s sees %d: have the SAN show it in full to every node first",
+			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s sees %d bytes of the LUN of %s, but %s sees %d: first make the SAN present the full size to every node",
 				n.Name, seen.LunSize, v.Name, cluster.NodeName(s, v.Coordinator), lun.LunSize))
 		}
 	}
@@ -84,7 +83,7 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 		if now == nil {
 			return false, noVolume(v.Name)
 		}
-		return now.Size > v.Size, nil // its coordinator has reported it
+		return now.Size > v.Size, nil // the coordinator has reported the new size
 	})
 	if err != nil {
 		return nil, err
@@ -94,7 +93,7 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 	return connect.NewResponse(res), nil
 }
 
-// growVolume asks a node, which may be this one.
+// growVolume calls GrowVolume on a node, which may be this one.
 func (h *API) growVolume(ctx context.Context, at uint64, q *apipb.GrowVolumeRequest) (*apipb.GrowVolumeResponse, error) {
 	m, err := h.member()
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"quorate/internal/bounded"
 )
 
-// Services are all that this clusterd serves. Who may call what of it, access.Guard decides.
+// Services returns the handler for all of clusterd's services. access.Guard decides who may call what.
 func (h *API) Services() http.Handler {
 	mux := http.NewServeMux()
 	enrolPath, enrol := apipbconnect.NewEnrolmentServiceHandler(peer.LimitEnrolment(h.Enrolment), bounded.Requests(maxEnrolRequest))
@@ -29,11 +29,11 @@ func (h *API) Services() http.Handler {
 	return mux
 }
 
-// ErrUnjoined is what most commands answer on a node that is in no cluster.
+// ErrUnjoined is the error of most requests on a node that is not in a cluster.
 var ErrUnjoined = connect.NewError(connect.CodeFailedPrecondition,
 	errors.New("this node is not in a cluster: create one with `clusterctl create`, or add the node with `clusterctl node add` on a member"))
 
-// member is this node's part in its cluster, or an error that says why it has none.
+// member returns this node's running membership, or an error that explains why there is none.
 func (h *API) member() (*member.Member, error) {
 	m, fault := h.Joined()
 	switch {
@@ -45,14 +45,14 @@ func (h *API) member() (*member.Member, error) {
 	return nil, ErrUnjoined
 }
 
-// current is this node's part in its cluster, or nil.
+// current returns this node's running membership, or nil.
 func (h *API) current() *member.Member {
 	m, _ := h.Joined()
 	return m
 }
 
-// codes gives errors of the cluster the codes by which tools tell them apart.
-func codes(err error) error {
+// withErrorCode gives the cluster's errors the RPC codes by which clients distinguish them.
+func withErrorCode(err error) error {
 	var ce *connect.Error
 	if err == nil {
 		return nil
@@ -60,7 +60,7 @@ func codes(err error) error {
 		if _, whole := err.(*connect.Error); whole { //nolint:errorlint // is it wrapped?
 			return err
 		}
-		// What was wrapped around it must not be lost.
+		// Keep the context that was wrapped around the connect error.
 		out := connect.NewError(ce.Code(), errors.New(strings.Replace(err.Error(), ce.Error(), ce.Message(), 1)))
 		for _, d := range ce.Details() {
 			out.AddDetail(d)
@@ -89,14 +89,14 @@ func codes(err error) error {
 }
 
 const (
-	// compressFrom is from what size an answer is compressed, in bytes: less would cost
+	// compressFrom is the minimum size of a compressed response, in bytes. Compressing smaller ones costs
 	// more than it saves.
 	compressFrom = 4 << 10
-	// maxEnrolRequest is the most that a request of a stranger may have, in bytes. It has
-	// two nonces and a proof of 32 bytes each.
+	// maxEnrolRequest is the maximum size of an unauthenticated request, in bytes. Such a request has two
+	// nonces and a proof of 32 bytes each.
 	maxEnrolRequest = 16 << 10
-	// maxRecordingRequest is the same for a recording of the balance, in bytes: clusterctl
-	// sends up to 64 MiB, which are a third more as JSON.
+	// maxRecordingRequest is the maximum size of a load-balancing recording, in bytes. clusterctl sends up to
+	// 64 MiB, which grow by a third as JSON.
 	maxRecordingRequest = 96 << 20
 )
 
@@ -110,7 +110,7 @@ func (h *API) options() connect.HandlerOption {
 		}))
 }
 
-// errorCodes is codes around every handler.
+// errorCodes returns an interceptor that applies withErrorCode to every handler.
 func errorCodes() connect.Interceptor { return codesInterceptor{} }
 
 type codesInterceptor struct{}
@@ -119,7 +119,7 @@ type codesInterceptor struct{}
 func (codesInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		res, err := next(ctx, r)
-		return res, codes(err)
+		return res, withErrorCode(err)
 	}
 }
 
@@ -130,5 +130,7 @@ func (codesInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) co
 
 // WrapStreamingHandler implements connect.Interceptor.
 func (codesInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, conn connect.StreamingHandlerConn) error { return codes(next(ctx, conn)) }
+	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+		return withErrorCode(next(ctx, conn))
+	}
 }

@@ -36,19 +36,19 @@ func TestErrorsCarryTheCodesThatToolsTellApart(t *testing.T) {
 		"anything":           {errors.New("x"), connect.CodeUnknown, "x"},
 		"late in a step":     {fmt.Errorf("read x: %w", context.DeadlineExceeded), connect.CodeDeadlineExceeded, "read x: timed out"},
 	} {
-		got := codes(c.err)
+		got := withErrorCode(c.err)
 		if connect.CodeOf(got) != c.code || !strings.Contains(got.Error(), c.text) {
 			t.Errorf("%s: %v, want %v with %q", name, got, c.code, c.text)
 		}
 	}
 	var ce *connect.Error
-	if errors.As(codes(&replica.QuorumError{Votes: replica.Votes{Have: 1, Needed: 2, Total: 3}}), &ce); len(ce.Details()) != 1 {
+	if errors.As(withErrorCode(&replica.QuorumError{Votes: replica.Votes{Have: 1, Needed: 2, Total: 3}}), &ce); len(ce.Details()) != 1 {
 		t.Error("the votes are not with the error")
 	}
 }
 
-// TestLargeRequestsAreRefused: a few kilobytes of gzip cannot fill the memory of clusterd, by
-// whichever of its services.
+// TestLargeRequestsAreRefused checks that a few kilobytes of gzip cannot fill clusterd's memory through any
+// of its services.
 func TestLargeRequestsAreRefused(t *testing.T) {
 	enrolment, err := peer.NewEnrolment(self(t), func() []byte { return nil })
 	if err != nil {
@@ -74,11 +74,11 @@ func TestLargeRequestsAreRefused(t *testing.T) {
 	for _, procedure := range []string{
 		apipbconnect.EnrolmentServiceChallengeProcedure, apipbconnect.ClusterServiceVmShowProcedure, apipbconnect.NodeServiceDescribeProcedure, keeperpbconnect.LeaseServiceRenewProcedure,
 	} {
-		if w := ask(procedure); w.Code != http.StatusTooManyRequests { // how the protocol sends "resource exhausted"
+		if w := ask(procedure); w.Code != http.StatusTooManyRequests { // the HTTP status of "resource exhausted"
 			t.Errorf("%s: status %d, %s", procedure, w.Code, w.Body)
 		}
 	}
-	// A recording of the balance may be as large: this one is refused for what is in it.
+	// A load-balancing recording may be this large, so this one is refused for its contents.
 	if w := ask(apipbconnect.ClusterServiceBalanceTestProcedure); w.Code != http.StatusBadRequest {
 		t.Errorf("a recording: status %d, %s", w.Code, w.Body)
 	}

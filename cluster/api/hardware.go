@@ -14,7 +14,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// hardwareOf reads the hardware of a new machine. Nodes of an earlier version run only one without any.
+// hardwareOf converts the hardware settings of a new VM. Older nodes can run only VMs without such settings.
 func hardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 	if err := cluster.Has(s, cluster.MachineFormat); err != nil {
 		if r == nil || proto.Size(r) == 0 {
@@ -32,9 +32,8 @@ func hardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 	}, nil
 }
 
-// emulated refuses hardware that a node of the cluster cannot emulate, since a machine may have to
-// start on any of them.
-func emulated(s *pb.State, needs []string) error {
+// checkEmulated refuses hardware that some node cannot emulate, because a VM may have to start on any node.
+func checkEmulated(s *pb.State, needs []string) error {
 	g := &pb.Group{Cards: &pb.Cards{Hardware: needs}}
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		if lacks := cluster.DevicesLacking(s, g, s.Nodes[id]); lacks != "" {

@@ -52,7 +52,7 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 	if err != nil {
 		return nil, err
 	}
-	m.DB.View(func(st *pb.State) { err = emulated(st, s.Emulated()) })
+	m.DB.View(func(st *pb.State) { err = checkEmulated(st, s.Emulated()) })
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 		Os: s.OS, Firmware: cmp.Or(s.Firmware, vm.BIOS), SecureBoot: s.SecureBoot, Tpm: s.TPM, Left: left,
 	}
 	if s.MemoryMiB == 0 {
-		res.Needs = append(res.Needs, "the files do not say how much memory the machine has: give it with --memory and --cpus, as in --memory 4GiB --cpus 2")
+		res.Needs = append(res.Needs, "the files do not specify the VM's memory: set it with --memory and --cpus, as in --memory 4GiB --cpus 2")
 	}
 	for i, img := range images {
 		if img.File != nil {
@@ -91,7 +91,7 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 	return connect.NewResponse(res), h.importDisks(ctx, m, on, s, images)
 }
 
-// importDisks makes the folder of an imported machine on a volume.
+// importDisks creates the directory of an imported VM on a volume.
 func (h *API) importDisks(ctx context.Context, m *member.Member, on string, s vm.Settings, images []vm.Image) error {
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_IMPORT, Machine: s.Name, Detail: "to " + on}
 	return m.Claims.Run(ctx, task, func(ctx context.Context) error {
@@ -104,12 +104,12 @@ func (h *API) importDisks(ctx context.Context, m *member.Member, on string, s vm
 	})
 }
 
-// creationFailed is the error for whoever wanted a machine that could not be created.
+// creationFailed converts the failure to create a VM into the error for the caller.
 func creationFailed(m *member.Member, name, on string, err error) error {
 	switch {
 	case errors.Is(err, vm.ErrExists):
 		if _, bad := m.Find(name, on); bad == nil {
-			err = fmt.Errorf("%w, or make the existing machine highly available with `clusterctl vm add %s`", err, shell.Quote(name))
+			err = fmt.Errorf("%w, or make the existing VM highly available with `clusterctl vm add %s`", err, shell.Quote(name))
 		}
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	case errors.Is(err, vm.ErrSpec):
@@ -118,7 +118,7 @@ func creationFailed(m *member.Member, name, on string, err error) error {
 	return agent.Unfit(err)
 }
 
-// override changes what the caller wants to be different, and adds what disks alone do not say.
+// override applies the caller's settings, and adds those that bare disks do not specify.
 func override(m *appliance.Machine, r *apipb.VmImportRequest) (err error) {
 	m.MemoryMiB = cmp.Or(r.MemoryMib, m.MemoryMiB)
 	if r.Cpus != 0 {
@@ -153,7 +153,7 @@ func volumeOf(m *member.Member, name string) (v *pb.Volume) {
 	return v
 }
 
-// placeFor finds the volume and the name of an imported machine.
+// placeFor determines the volume and the name of an imported VM.
 func placeFor(m *member.Member, s *vm.Settings, r *apipb.VmImportRequest) (on string, err error) {
 	s.Name = cmp.Or(r.Name, names.Clean(s.Name))
 	if err := vm.CheckName(s.Name); err != nil {
@@ -171,7 +171,7 @@ func placeFor(m *member.Member, s *vm.Settings, r *apipb.VmImportRequest) (on st
 			return
 		}
 		if same, bad := names.Find(st, namespb.Kind_GROUP, s.Name); bad != nil || st.Groups[same] != nil {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a machine %s: choose another name with --name", same))
+			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a VM %s: choose another name with --name", same))
 		}
 	})
 	if err != nil {
@@ -183,12 +183,12 @@ func placeFor(m *member.Member, s *vm.Settings, r *apipb.VmImportRequest) (on st
 	return on, nil
 }
 
-// connectCards gives each card a network of the cluster: the one that the caller chose for its
-// former network, or for all, or the one that has the same name.
+// connectCards assigns a cluster network to each NIC: the caller's choice for its former network or for all
+// NICs, or else the network with the same name.
 func connectCards(m *member.Member, s *vm.Settings, chosen []*apipb.ImportNetwork, res *apipb.VmImportResponse) error {
 	for _, c := range chosen {
 		if c.From != "" && !slices.ContainsFunc(s.Networks, func(n vm.Network) bool { return resources.SameLabel(n.Name, c.From) }) {
-			return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the machine has no network card on %q", c.From))
+			return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the VM has no NIC on %q", c.From))
 		}
 	}
 	for i := range s.Networks {
@@ -203,7 +203,7 @@ func connectCards(m *member.Member, s *vm.Settings, chosen []*apipb.ImportNetwor
 		case to != card.Name || res.Source == "":
 			return err
 		default:
-			need := fmt.Sprintf("the cluster has no network %q: choose one for its card, as in --network %s", card.Name, shell.Quote(card.Name+"=br0"))
+			need := fmt.Sprintf("the cluster has no network %q: choose one for its NIC, as in --network %s", card.Name, shell.Quote(card.Name+"=br0"))
 			if !slices.Contains(res.Needs, need) {
 				res.Needs = append(res.Needs, need)
 			}
@@ -212,7 +212,7 @@ func connectCards(m *member.Member, s *vm.Settings, chosen []*apipb.ImportNetwor
 	return nil
 }
 
-// chosenFor is the network that the caller chose for the cards on a former network, if he did.
+// chosenFor returns the network that the caller chose for the NICs on a former network, if any.
 func chosenFor(from string, chosen []*apipb.ImportNetwork, described bool) (to string) {
 	for _, c := range chosen {
 		switch {

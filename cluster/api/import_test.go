@@ -30,8 +30,8 @@ const testOVF = `<Envelope><References><File id="f" href="web%20disk.vmdk"/></Re
 <Item><ResourceType>10</ResourceType><Connection>VM Network</Connection><Address>00:50:56:01:02:03</Address></Item>
 </VirtualHardwareSection></VirtualSystem></Envelope>`
 
-// importRig is a mediaRig whose database knows imported machines, with a disk image of 2 MiB in a
-// folder of the host's.
+// importRig returns a mediaRig whose database format supports imported VMs, and a 2 MiB disk image in a host
+// directory.
 func importRig(t *testing.T) (r *mediaRig, folder string, disk []byte) {
 	t.Helper()
 	r, folder = newMediaRig(t), t.TempDir()
@@ -51,7 +51,7 @@ func write(t *testing.T, path string, text []byte) {
 	}
 }
 
-// bridge is one of this computer's, until the test is over.
+// bridge creates a bridge on this host for the duration of the test.
 func bridge(t *testing.T) string {
 	t.Helper()
 	b := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: fmt.Sprintf("qi%d", os.Getpid())}}
@@ -78,7 +78,7 @@ func imports(t *testing.T, c apipbconnect.ClusterServiceClient, q *apipb.VmImpor
 	return res.Msg, nil
 }
 
-// TestApplianceIsImported by an administrator elsewhere, who has uploaded it.
+// TestApplianceIsImported checks that a remote administrator can import an uploaded appliance.
 func TestApplianceIsImported(t *testing.T) {
 	r, folder, disk := importRig(t)
 	lan := bridge(t)
@@ -104,7 +104,7 @@ func TestApplianceIsImported(t *testing.T) {
 	}
 	plan, err := imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}, Check: true})
 	if err != nil || len(plan.Needs) != 1 || !strings.Contains(plan.Needs[0], "--network 'VM Network=br0'") || plan.Name != "web1" || plan.Disks[0].Size != 2<<20 || plan.Disks[0].Bus != vm.SATA {
-		t.Fatalf("%v, %v", plan, err)
+		t.Fatalf("VmImport with Check = %v, %v; want web1 with a 2 MiB SATA disk and one missing network", plan, err)
 	}
 	_, err = imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}})
 	wantError(t, "without a network", err, connect.CodeInvalidArgument, "VM Network")
@@ -117,7 +117,7 @@ func TestApplianceIsImported(t *testing.T) {
 	}
 	s, err := vm.Load(filepath.Join(r.storage, "Volume1/web1"))
 	if err != nil || s.MemoryMiB != 512 || s.CPUs != 2 || s.Networks[0].Name != lan || s.Networks[0].MAC != "00:50:56:01:02:03" || s.Networks[0].Model != vm.E1000E {
-		t.Fatalf("%+v, %v", s, err)
+		t.Fatalf("imported settings = %+v, %v; want 512 MiB, 2 vCPUs and the appliance's NIC on %s", s, err, lan)
 	}
 	if got, err := os.ReadFile(filepath.Join(r.storage, "Volume1/web1/disk0.raw")); err != nil || !bytes.Equal(got, disk) {
 		t.Errorf("%d bytes, %v", len(got), err)
@@ -126,7 +126,8 @@ func TestApplianceIsImported(t *testing.T) {
 	wantError(t, "twice", err, connect.CodeFailedPrecondition, "`clusterctl vm add web1`")
 }
 
-// TestMachineIsImportedWithTheFilesBesideIt, and with those that are named too.
+// TestMachineIsImportedWithTheFilesBesideIt checks that an import finds disks in the description's directory
+// and among the named files.
 func TestMachineIsImportedWithTheFilesBesideIt(t *testing.T) {
 	r, folder, disk := importRig(t)
 	at := func(name string) string { return filepath.Join(folder, name) }
@@ -142,7 +143,7 @@ func TestMachineIsImportedWithTheFilesBesideIt(t *testing.T) {
 			q.MemoryMib, q.Os, q.Firmware = 64, "Windows", "BIOS"
 		}
 		if _, err := imports(t, r.root, q); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("VmImport of %s = %v, want nil", name, err)
 			continue
 		}
 		if got, err := os.ReadFile(filepath.Join(r.storage, "Volume1", name, "disk0.raw")); err != nil || !bytes.Equal(got, disk) {
@@ -150,11 +151,12 @@ func TestMachineIsImportedWithTheFilesBesideIt(t *testing.T) {
 		}
 	}
 	if s, err := vm.Load(filepath.Join(r.storage, "Volume1/web disk")); err != nil || s.OS != "windows" || s.Clock != vm.LocalClock || !s.HyperV {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("imported settings = %+v, %v; want Windows with a local clock and Hyper-V enlightenments", s, err)
 	}
 }
 
-// TestImportLeadsToNoOtherFile of the host's, whatever a description or a disk names.
+// TestImportLeadsToNoOtherFile checks that no description or disk can make an import open another file of the
+// host.
 func TestImportLeadsToNoOtherFile(t *testing.T) {
 	r, folder, disk := importRig(t)
 	shared := filepath.Join(r.storage, "Volume2/import")
@@ -184,8 +186,8 @@ func TestImportLeadsToNoOtherFile(t *testing.T) {
 	}
 }
 
-// TestFilesThatAreNoMachine are refused with the reason.
-func TestFilesThatAreNoMachine(t *testing.T) {
+// TestFilesThatAreNotAMachine checks that files that do not describe a VM are refused with the reason.
+func TestFilesThatAreNotAMachine(t *testing.T) {
 	r, folder, _ := importRig(t)
 	at := func(name string) string { return filepath.Join(folder, name) }
 	write(t, at("m.ovf"), []byte(testOVF))
@@ -222,8 +224,8 @@ func TestFilesThatAreNoMachine(t *testing.T) {
 	wantError(t, "an older cluster", err, connect.CodeFailedPrecondition, "clusterctl cluster upgrade")
 }
 
-// TestImportThatIsBrokenOffLeavesNothing, whenever the caller goes.
-func TestImportThatIsBrokenOffLeavesNothing(t *testing.T) {
+// TestCancelledImportLeavesNothing checks that an import leaves no files when the caller disconnects.
+func TestCancelledImportLeavesNothing(t *testing.T) {
 	r, folder, _ := importRig(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -236,7 +238,7 @@ func TestImportThatIsBrokenOffLeavesNothing(t *testing.T) {
 	m.MemoryMiB = 64
 	s, _ := vm.Adopt(m)
 	if _, err := vm.Import(ctx, filepath.Join(r.storage, "Volume1"), s, images, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
+		t.Errorf("cancelled Import = %v, want context.Canceled", err)
 	}
 	left, err := os.ReadDir(filepath.Join(r.storage, "Volume1"))
 	if err != nil || slices.ContainsFunc(left, func(e os.DirEntry) bool { return e.Name() != ".media" }) {

@@ -23,22 +23,22 @@ import (
 	"quorate/resources/vm/appliance"
 )
 
-// maxImportFiles is how many files can be named for one machine.
+// maxImportFiles is the maximum number of files named for one VM.
 const maxImportFiles = 100
 
-// importer opens the files of a machine that comes from another program. Those that the caller
-// names may be any that he may give to a machine. Those that a file names, which may come from a
-// stranger, must be in that file's folder.
+// importer opens the files of a VM exported by another program. The caller may name any file that the caller
+// may give to a VM. Files referenced by another file, which may be untrusted, must be in that file's
+// directory.
 type importer struct {
 	agent *agent.Agent
-	root  bool // root on this node asks
+	root  bool // the caller is root on this node
 	close []io.Closer
 }
 
-// given is a file that was named.
-type given struct {
-	name    string // as it was named
-	path    string // where it really is
+// inputFile is a file that the caller named.
+type inputFile struct {
+	name    string // as the caller wrote it
+	path    string // the real path
 	file    *os.File
 	size    int64
 	kind    image.Kind
@@ -55,14 +55,14 @@ func wrong(format string, a ...any) error {
 	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, a...))
 }
 
-// read returns the machine that files describe, with an image for each of its disks. Disks alone
-// are a machine of which nothing else is known.
+// read returns the VM that the files describe, with an image for each of its disks. Disks without a
+// description make a VM with no other settings.
 func (i *importer) read(files []string) (m appliance.Machine, images []vm.Image, err error) {
 	if len(files) == 0 || len(files) > maxImportFiles {
-		return m, nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("name the files of one machine: there are %d, and at most %d are allowed", len(files), maxImportFiles))
+		return m, nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("name the files of one VM: there are %d, and at most %d are allowed", len(files), maxImportFiles))
 	}
-	var from *given
-	var disks []*given
+	var from *inputFile
+	var disks []*inputFile
 	for _, name := range files {
 		g, err := i.open(name)
 		if err != nil {
@@ -73,7 +73,7 @@ func (i *importer) read(files []string) (m appliance.Machine, images []vm.Image,
 		case err != nil:
 			return m, nil, wrong("%s: %w", name, err)
 		case is && from != nil:
-			return m, nil, wrong("%s and %s both describe a machine: import one after the other", from.name, name)
+			return m, nil, wrong("%s and %s both describe a VM: import them one at a time", from.name, name)
 		case is:
 			from = g
 		default:
@@ -85,7 +85,7 @@ func (i *importer) read(files []string) (m appliance.Machine, images []vm.Image,
 	}
 	if from == nil {
 		if len(disks) == 0 {
-			return m, nil, wrong("%s names itself as the file with its data: it is damaged", files[0])
+			return m, nil, wrong("%s names itself as its data file: it is damaged", files[0])
 		}
 		for _, g := range disks {
 			m.Disks = append(m.Disks, appliance.Disk{File: g.name})
@@ -107,33 +107,33 @@ func (i *importer) read(files []string) (m appliance.Machine, images []vm.Image,
 		images = append(images, img)
 	}
 	if len(disks) > 0 {
-		return m, nil, wrong("%s is not a disk of the machine that %s describes: leave it out", disks[0].name, from.name)
+		return m, nil, wrong("%s is not a disk of the VM that %s describes: leave it out", disks[0].name, from.name)
 	}
 	return m, images, nil
 }
 
-// areRenamed tells whether the disks that were named are all those of a machine, under other names,
-// such as after a conversion. They are in the order of the description then.
-func areRenamed(disks []*given, of []appliance.Disk) bool {
+// areRenamed reports whether the named disks are all the disks of a VM under other names, for example after a
+// conversion. They are then matched in the order of the description.
+func areRenamed(disks []*inputFile, of []appliance.Disk) bool {
 	of = slices.DeleteFunc(slices.Clone(of), func(d appliance.Disk) bool { return d.File == "" })
-	return len(disks) == len(of) && len(disks) > 0 && !slices.ContainsFunc(disks, func(g *given) bool {
+	return len(disks) == len(of) && len(disks) > 0 && !slices.ContainsFunc(disks, func(g *inputFile) bool {
 		return slices.ContainsFunc(of, func(d appliance.Disk) bool { return g.isNamed(d.File) })
 	})
 }
 
-// isNamed tells whether a description means the file by this name, on whatever computer.
-func (g *given) isNamed(name string) bool {
+// isNamed reports whether a path in a description, from any operating system, refers to this file.
+func (g *inputFile) isNamed(name string) bool {
 	return strings.EqualFold(filepath.Base(g.name), appliance.Base(name))
 }
 
 // open opens a file that the caller names.
-func (i *importer) open(name string) (*given, error) {
+func (i *importer) open(name string) (*inputFile, error) {
 	named, _, err := i.agent.OpenNamed(name, i.root)
 	if err != nil {
 		return nil, err
 	}
 	defer named.Close()
-	g := &given{name: name}
+	g := &inputFile{name: name}
 	if g.path, err = os.Readlink(fmt.Sprintf("/proc/self/fd/%d", named.Fd())); err != nil {
 		return nil, err
 	}
@@ -142,9 +142,9 @@ func (i *importer) open(name string) (*given, error) {
 	}
 	i.close = append(i.close, g.file)
 	if info, err := g.file.Stat(); err != nil || info.IsDir() {
-		return nil, cmp.Or(err, wrong("%s is a folder: name the files in it", name))
+		return nil, cmp.Or(err, wrong("%s is a directory: name the files in it", name))
 	}
-	if g.size, err = g.file.Seek(0, io.SeekEnd); err != nil { // also of a device
+	if g.size, err = g.file.Seek(0, io.SeekEnd); err != nil { // works for devices too
 		return nil, wrong("%s is neither a file nor a disk", name)
 	}
 	if g.kind, err = image.Of(g.file, g.size); err == nil && g.kind == "tar" {
@@ -156,8 +156,8 @@ func (i *importer) open(name string) (*given, error) {
 	return g, nil
 }
 
-// describe reads the description of a machine, if the file is or contains one.
-func (g *given) describe(m *appliance.Machine) (is bool, err error) {
+// describe reads the description of a VM, if the file is or contains one.
+func (g *inputFile) describe(m *appliance.Machine) (is bool, err error) {
 	at, size := int64(0), g.size
 	switch {
 	case g.kind == "tar":
@@ -170,19 +170,19 @@ func (g *given) describe(m *appliance.Machine) (is bool, err error) {
 		return false, nil
 	}
 	if ext := strings.ToLower(filepath.Ext(g.name)); ext == ".vmcx" {
-		return false, errors.New("settings of Hyper-V cannot be read: import the machine's disks (VHDX), and say with --memory, --cpus and --os what else it has")
+		return false, errors.New("Hyper-V settings cannot be read: import the VM's disks (VHDX), and specify the rest with --memory, --cpus and --os")
 	}
 	text, err := io.ReadAll(io.NewSectionReader(g.file, at, min(size, appliance.MaxText+1)))
 	if err != nil {
 		return false, err
 	}
-	// A disk can begin with anything, but not like this: a description that cannot be read is not one.
+	// A disk never starts like XML, so an unparsable XML file is a bad description, not a disk.
 	isXML := bytes.HasPrefix(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))), []byte("<"))
 	if !isXML && size > appliance.MaxText {
 		return false, nil
 	}
 	found, err := appliance.Parse(text)
-	const least = 1 << 20 // bytes of a disk with a system
+	const least = 1 << 20 // minimum size of a disk with an operating system, in bytes
 	if errors.Is(err, appliance.ErrUnknown) && !isXML && size >= least {
 		return false, nil
 	}
@@ -193,9 +193,8 @@ func (g *given) describe(m *appliance.Machine) (is bool, err error) {
 	return true, nil
 }
 
-// withoutParts leaves out the files with the data of a disk that VMware has split, if the disk
-// itself is named too, as by *.vmdk.
-func withoutParts(disks []*given) ([]*given, error) {
+// withoutParts omits the extent files of a split VMware disk if the disk itself is named too, as with *.vmdk.
+func withoutParts(disks []*inputFile) ([]*inputFile, error) {
 	parts := map[string]bool{}
 	for _, g := range disks {
 		all, err := image.Split(g.file, g.size)
@@ -206,18 +205,18 @@ func withoutParts(disks []*given) ([]*given, error) {
 			parts[filepath.Join(filepath.Dir(g.path), p.Name)] = true
 		}
 	}
-	return slices.DeleteFunc(disks, func(g *given) bool { return parts[g.path] }), nil
+	return slices.DeleteFunc(disks, func(g *inputFile) bool { return parts[g.path] }), nil
 }
 
-func (i *importer) image(g *given) vm.Image {
-	return vm.Image{Name: g.name, File: g.file, Beside: i.beside(g.path)}
+func (i *importer) image(g *inputFile) vm.Image {
+	return vm.Image{Name: g.name, File: g.file, Beside: i.siblingOpener(g.path)}
 }
 
-// find returns the image of a disk: one of the disks that were named, or a file in the archive or
-// in the folder of the description. left are the disks that were named for others.
-func (i *importer) find(d appliance.Disk, from *given, disks []*given) (img vm.Image, left []*given, err error) {
+// find returns the image of a disk: one of the named disks, or a file in the archive or in the description's
+// directory. left holds the named disks that remain unmatched.
+func (i *importer) find(d appliance.Disk, from *inputFile, disks []*inputFile) (img vm.Image, left []*inputFile, err error) {
 	if d.Packed != "" {
-		return img, nil, wrong("the disk %s is compressed in %s (%s): export the machine again without compression", d.File, from.name, d.Packed)
+		return img, nil, wrong("the disk %s is compressed in %s (%s): export the VM again without compression", d.File, from.name, d.Packed)
 	}
 	names := []string{d.File}
 	if plain, err := url.PathUnescape(d.File); err == nil && plain != d.File { // DSP0243, 7.1: it is a URI
@@ -238,10 +237,10 @@ func (i *importer) find(d appliance.Disk, from *given, disks []*given) (img vm.I
 	if from.members != nil {
 		return img, nil, wrong("%s is incomplete: it lacks the disk %s", from.name, d.File)
 	}
-	open := i.beside(from.path)
+	open := i.siblingOpener(from.path)
 	for _, name := range slices.Concat(names, []string{appliance.Base(d.File)}) {
 		if !filepath.IsLocal(name) {
-			continue // a path on the computer where the machine was
+			continue // a path on the VM's former host
 		}
 		f, err := open(name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -251,21 +250,21 @@ func (i *importer) find(d appliance.Disk, from *given, disks []*given) (img vm.I
 		}
 		i.close = append(i.close, f)
 		path := filepath.Join(filepath.Dir(from.path), name)
-		return vm.Image{Name: path, File: f, Beside: i.beside(path)}, disks, nil
+		return vm.Image{Name: path, File: f, Beside: i.siblingOpener(path)}, disks, nil
 	}
-	return img, nil, wrong("the disk %s is not in the folder of %s: copy it there, or name it too, as in `clusterctl vm import %s %s`", d.File, from.name, shell.Quote(from.name), shell.Quote(d.File))
+	return img, nil, wrong("the disk %s is not in the directory of %s: copy it there, or name it too, as in `clusterctl vm import %s %s`", d.File, from.name, shell.Quote(from.name), shell.Quote(d.File))
 }
 
-// beside returns a function that opens files in the folder of a file, and none elsewhere: neither
-// by their names nor by links.
-func (i *importer) beside(path string) func(name string) (*os.File, error) {
+// siblingOpener returns a function that opens files in the directory of path. Neither names nor symlinks can
+// escape that directory.
+func (i *importer) siblingOpener(path string) func(name string) (*os.File, error) {
 	return func(name string) (*os.File, error) {
 		folder, err := os.OpenRoot(filepath.Dir(path))
 		if err != nil {
 			return nil, err
 		}
 		defer folder.Close()
-		f, err := folder.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0) // a pipe would be waited for
+		f, err := folder.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0) // opening a pipe would block
 		if err != nil {
 			return nil, err
 		}
@@ -280,7 +279,7 @@ func (i *importer) beside(path string) func(name string) (*os.File, error) {
 		if err != nil {
 			return nil, err
 		}
-		// The folder may have become another one since it was judged.
+		// The directory may have been replaced since it was checked.
 		lies, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", f.Fd()))
 		if err != nil {
 			return nil, err

@@ -13,14 +13,14 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 )
 
-// keeperFault says why this server's noded could not serve a cluster, as far as that is seen
-// before it is in one: noded listens to other nodes only then.
+// keeperFault returns why this server's noded could not serve a cluster, as far as that can be checked
+// beforehand. noded listens for other nodes only once it is in a cluster.
 func (h *API) keeperFault(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, agent.KeeperTimeout)
 	defer cancel()
 	res, err := h.Keeper().Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 	if err != nil {
-		return fmt.Sprintf("its noded does not answer: start it, and see its log (%v)", err)
+		return fmt.Sprintf("its noded does not respond: start it, and see its log (%v)", err)
 	}
 	_, port, err := net.SplitHostPort(res.Msg.Listen)
 	if have := strconv.Itoa(h.Opt.KeeperPort); err == nil && port != have {
@@ -29,8 +29,8 @@ func (h *API) keeperFault(ctx context.Context) string {
 	return ""
 }
 
-// serviceable refuses a server whose noded could not serve a cluster.
-func serviceable(d *apipb.NodeDescription) error {
+// checkNoded refuses a server whose noded could not serve a cluster.
+func checkNoded(d *apipb.NodeDescription) error {
 	if d.KeeperFault == "" || d.Joined {
 		return nil
 	}

@@ -18,7 +18,7 @@ func (h *API) Load(context.Context, *connect.Request[apipb.LoadRequest]) (*conne
 	}
 	l, known := m.Meter.Load()
 	if !known {
-		return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s has only begun to measure its load", m.Server.Opt.Name))
+		return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s has only just started measuring its load", m.Server.Opt.Name))
 	}
 	return connect.NewResponse(answer.Load(l)), nil
 }

@@ -11,14 +11,15 @@ import (
 	"quorate/cluster/member"
 )
 
-// location is where a machine can be changed: in its folder by this node, or by the node that has it.
+// location says where a VM can be changed: by this node in the VM's directory, or by the node that owns the
+// VM.
 type location struct {
 	volume, folder string
-	there          apipbconnect.ClusterServiceClient // nil: this node changes it
-	done           func()                            // to be called after there was used
+	there          apipbconnect.ClusterServiceClient // nil if this node makes the change
+	done           func()                            // closes there
 }
 
-// locate finds a machine. One that is not highly available can be changed by every node.
+// locate finds a VM. Any node can change a VM that is not highly available.
 func locate(ctx context.Context, m *member.Member, name string) (at location, err error) {
 	var owner uint64
 	m.DB.View(func(s *pb.State) { owner, at.volume = s.Groups[name].GetOwner(), s.Groups[name].GetVolume() })

@@ -31,7 +31,7 @@ func (h *API) MediaList(_ context.Context, _ *connect.Request[apipb.MediaListReq
 	res := &apipb.MediaListResponse{}
 	by, unknown := m.MediaUsers()
 	if len(unknown) > 0 {
-		res.Notes = append(res.Notes, fmt.Sprintf("%s cannot be read on %s now, so its media are not listed, and it is unknown what its machines use", strings.Join(unknown, ", "), m.Server.Opt.Name))
+		res.Notes = append(res.Notes, fmt.Sprintf("%s cannot be read on %s now, so its images are not listed, and it is unknown which images its VMs use", strings.Join(unknown, ", "), m.Server.Opt.Name))
 	}
 	if own, is := m.Server.OwnMedia(); is {
 		if err := m.CheckDirectory(own.Folder); err != nil {
@@ -68,12 +68,12 @@ func (h *API) MediaRemove(_ context.Context, r *connect.Request[apipb.MediaRemov
 	if err := place.Remove(one.Name); err != nil {
 		return nil, member.MediaError(err)
 	}
-	m.Log.Info("medium removed", zap.String("path", info.Path))
+	m.Log.Info("image removed", zap.String("path", info.Path))
 	return connect.NewResponse(&apipb.MediaRemoveResponse{Medium: info}), nil
 }
 
-// MediaAdd implements the service. What is sent goes to the disk piece by piece; the caller is as
-// fast as that is.
+// MediaAdd implements the service. The upload is written to disk chunk by chunk, so the disk's speed
+// throttles the caller.
 func (h *API) MediaAdd(_ context.Context, s *connect.ClientStream[apipb.MediaAddRequest]) (*connect.Response[apipb.MediaAddResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -89,7 +89,7 @@ func (h *API) MediaAdd(_ context.Context, s *connect.ClientStream[apipb.MediaAdd
 	}
 	end, err := receiveMedium(s, up)
 	if err == nil {
-		err = m.Replaceable(place, start) // it may have got into a drive meanwhile
+		err = m.Replaceable(place, start) // a VM may have started using the image meanwhile
 	}
 	if err != nil {
 		return nil, errors.Join(member.MediaError(err), up.Abort())
@@ -102,12 +102,11 @@ func (h *API) MediaAdd(_ context.Context, s *connect.ClientStream[apipb.MediaAdd
 		return nil, err
 	}
 	info := mediumInfo(place, one, nil)
-	m.Log.Info("medium added", zap.String("path", info.Path), zap.Int64("bytes", info.Size))
+	m.Log.Info("image added", zap.String("path", info.Path), zap.Int64("bytes", info.Size))
 	return connect.NewResponse(&apipb.MediaAddResponse{Medium: info}), nil
 }
 
-// receiveMedium writes what comes until its end was said. A stream that breaks off before was
-// interrupted.
+// receiveMedium writes the uploaded data until the end message. A stream that ends earlier was interrupted.
 func receiveMedium(s *connect.ClientStream[apipb.MediaAddRequest], up *media.Upload) (*apipb.MediumEnd, error) {
 	for {
 		if _, err := up.Write(s.Msg().Data); err != nil {
@@ -117,7 +116,7 @@ func receiveMedium(s *connect.ClientStream[apipb.MediaAddRequest], up *media.Upl
 			return end, nil
 		}
 		if !s.Receive() {
-			return nil, errors.Join(s.Err(), errors.New("the upload ended before the medium was complete, and was discarded"))
+			return nil, errors.Join(s.Err(), errors.New("the upload ended before the image was complete, and was discarded"))
 		}
 	}
 }

@@ -31,18 +31,17 @@ import (
 	"quorate/resources/vm"
 )
 
-// mediaRig is a clusterd with two volumes that are folders, and all that machines need but a machine
-// that runs.
+// mediaRig is a clusterd with two directory volumes, and everything that VMs need except a running VM.
 type mediaRig struct {
 	h       *API
 	m       *member.Member
 	storage string
-	secret  string // a file of the host's
-	// root asks over the socket, admin over the network, member for root on another node.
+	secret  string // a private file of the host
+	// root calls over the socket, admin over the network, and member on behalf of root on another node.
 	root, admin, member apipbconnect.ClusterServiceClient
 }
 
-// joined is a node that has this part in a cluster.
+// joined is a fake Node with a fixed membership.
 type joined struct {
 	Node
 	m *member.Member
@@ -60,7 +59,7 @@ func self(t *testing.T) *trust.Self {
 	return s
 }
 
-// state changes the replica, which nobody else has.
+// state changes the replica, which no other goroutine uses.
 func (r *mediaRig) state(change func(*pb.State)) { r.m.DB.View(change) }
 
 func newMediaRig(t *testing.T) *mediaRig {
@@ -97,7 +96,7 @@ func newMediaRig(t *testing.T) *mediaRig {
 	return r
 }
 
-// serveAs answers one caller.
+// serveAs returns a client whose requests come from the given caller.
 func serveAs(t *testing.T, h *API, who access.Caller) apipbconnect.ClusterServiceClient {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -113,13 +112,13 @@ func serveAs(t *testing.T, h *API, who access.Caller) apipbconnect.ClusterServic
 	return apipbconnect.NewClusterServiceClient(&http.Client{Transport: tr}, "http://"+l.Addr().String())
 }
 
-// add sends a medium; without an end it is cut off.
+// add uploads an image. If ends is false, the upload is cut off.
 func (r *mediaRig) add(t *testing.T, start *apipb.MediumStart, data string, ends bool) (*apipb.MediumInfo, error) {
 	t.Helper()
 	s := r.admin.MediaAdd(t.Context())
 	sum := sha256.Sum256([]byte(data))
 	_ = s.Send(&apipb.MediaAddRequest{Start: start})
-	_ = s.Send(&apipb.MediaAddRequest{Data: []byte(data)}) // what it fails for, the answer says
+	_ = s.Send(&apipb.MediaAddRequest{Data: []byte(data)}) // the response reports any error
 	if ends {
 		_ = s.Send(&apipb.MediaAddRequest{End: &apipb.MediumEnd{Size: int64(len(data)), Sha256: sum[:]}})
 	}
@@ -142,7 +141,7 @@ func (r *mediaRig) list(t *testing.T) (out []string) {
 	return out
 }
 
-// create makes a machine on Volume2.
+// create creates a VM on Volume2.
 func (r *mediaRig) create(t *testing.T, name, iso, image string) error {
 	t.Helper()
 	_, err := r.admin.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: name, Volume: "Volume2", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: iso, Image: image}))
@@ -155,7 +154,7 @@ func (r *mediaRig) remove(t *testing.T, named string) error {
 	return err
 }
 
-// insert puts a medium into the drive of web, or takes it out, and returns what is in the drive then.
+// insert inserts or ejects an ISO image in the VM web, and returns the drive's contents afterwards.
 func (r *mediaRig) insert(t *testing.T, iso string) string {
 	t.Helper()
 	res, err := r.admin.VmMedium(t.Context(), connect.NewRequest(&apipb.VmMediumRequest{Name: "web", Iso: iso}))
@@ -178,8 +177,8 @@ func wantError(t *testing.T, what string, err error, code connect.Code, parts ..
 	}
 }
 
-// TestHostsFilesStayWithTheHost: over the network nobody gets a file of the host's into a machine, by whatever
-// request; root on a node does.
+// TestHostsFilesStayWithTheHost checks that no remote request can give a VM a file of the host, while root on
+// a node can.
 func TestHostsFilesStayWithTheHost(t *testing.T) {
 	r := newMediaRig(t)
 	create := func(c apipbconnect.ClusterServiceClient, name, image, iso string) error {
@@ -219,8 +218,8 @@ func TestHostsFilesStayWithTheHost(t *testing.T) {
 	wantError(t, "one that is not there", insert(r.root, "/none.iso", false), connect.CodeFailedPrecondition, "/none.iso", "s1")
 }
 
-// TestMediumThatIsRefusedLeavesNothing, and neither does one that is cut off.
-func TestMediumThatIsRefusedLeavesNothing(t *testing.T) {
+// TestRefusedUploadLeavesNothing checks that a refused or interrupted upload leaves no file.
+func TestRefusedUploadLeavesNothing(t *testing.T) {
 	r := newMediaRig(t)
 	const name = "Установка 1.ISO"
 	_, err := r.add(t, &apipb.MediumStart{Name: name}, "data", true)
@@ -236,13 +235,13 @@ func TestMediumThatIsRefusedLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestMediumComesAndGoes as an administrator wants it, by its name alone.
-func TestMediumComesAndGoes(t *testing.T) {
+// TestMediumLifecycle checks that an administrator can upload, use and remove an image by its name alone.
+func TestMediumLifecycle(t *testing.T) {
 	r := newMediaRig(t)
 	const name = "Установка 1.ISO"
 	one, err := r.add(t, &apipb.MediumStart{Name: `C:\Users\Иван\` + name + "\r\n", Volume: "Volume1", Size: 4}, "data", true)
 	if err != nil || one.Path != filepath.Join(r.storage, "Volume1/.media", name) || one.Size != 4 || one.Kind != "raw" {
-		t.Fatalf("%v, %v", one, err)
+		t.Fatalf("MediaAdd = %v, %v; want a raw image of 4 bytes named %q on Volume1", one, err, name)
 	}
 	_, err = r.add(t, &apipb.MediumStart{Name: name, Volume: "Volume1"}, "other", true)
 	wantError(t, "it is there", err, connect.CodeFailedPrecondition, "--replace")
@@ -282,7 +281,7 @@ func TestMediumComesAndGoes(t *testing.T) {
 	}
 }
 
-// TestMediumIsRemovedByItsName: where two have the name, one is removed by its path.
+// TestMediumIsRemovedByItsName checks that an image is removed by name, or by path if two have that name.
 func TestMediumIsRemovedByItsName(t *testing.T) {
 	r := newMediaRig(t)
 	const name = "Установка 1.ISO"
@@ -306,7 +305,8 @@ func TestMediumIsRemovedByItsName(t *testing.T) {
 	wantError(t, "removed twice", r.remove(t, name), connect.CodeNotFound, name)
 }
 
-// TestMachineIsAddedWithItsOwnFilesAlone, by whoever: it could not start with others.
+// TestMachineIsAddedWithItsOwnFilesAlone checks that no caller can add a VM with files that it could not
+// start with.
 func TestMachineIsAddedWithItsOwnFilesAlone(t *testing.T) {
 	r := newMediaRig(t)
 	if _, err := r.root.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: r.secret})); err != nil {
@@ -329,8 +329,9 @@ func TestMachineIsAddedWithItsOwnFilesAlone(t *testing.T) {
 	wantError(t, "added", err, connect.CodeFailedPrecondition, r.secret)
 }
 
-// TestCallerWhoIsGoneLeavesNothing: his computer was switched off, or the cable cut.
-func TestCallerWhoIsGoneLeavesNothing(t *testing.T) {
+// TestDisconnectedCallerLeavesNothing checks that an upload leaves no file when the caller's computer or
+// network fails.
+func TestDisconnectedCallerLeavesNothing(t *testing.T) {
 	r := newMediaRig(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -363,28 +364,29 @@ func TestCallerWhoIsGoneLeavesNothing(t *testing.T) {
 	there(0)
 }
 
-// TestOwnFolderOfMedia: where the node's configuration names one, media go there.
-func TestOwnFolderOfMedia(t *testing.T) {
+// TestLocalMediaDirectory checks that images go to the node's local media directory if one is configured.
+func TestLocalMediaDirectory(t *testing.T) {
 	r := newMediaRig(t)
 	own := t.TempDir()
 	r.m.Server.Opt.MediaDir = own + "/"
 	one, err := r.add(t, &apipb.MediumStart{Name: "a.iso"}, "data", true)
 	if err != nil || one.Path != filepath.Join(own, "a.iso") {
-		t.Fatalf("%v, %v", one, err)
+		t.Fatalf("MediaAdd = %v, %v; want a.iso in %s", one, err, own)
 	}
 	if _, err := r.admin.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: "a.iso"})); err != nil {
 		t.Fatal(err)
 	}
 	if s, err := vm.Load(filepath.Join(r.storage, "Volume1/web")); err != nil || s.ISO != one.Path {
-		t.Errorf("%q, %v", s.ISO, err)
+		t.Errorf("ISO in the settings = %q, %v; want %q", s.ISO, err, one.Path)
 	}
 	if got, want := r.list(t), []string{"/a.iso web"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
-// TestFilesThatCannotBeUsedSo are refused with what to type instead, and nothing is made.
-func TestFilesThatCannotBeUsedSo(t *testing.T) {
+// TestUnsuitableFilesAreRefused checks that unsuitable files are refused with a remedy, and that no VM is
+// created.
+func TestUnsuitableFilesAreRefused(t *testing.T) {
 	r := newMediaRig(t)
 	path := filepath.Join(r.storage, "Volume1/file")
 	iso := append(make([]byte, 32769), "CD001"...)
@@ -410,8 +412,8 @@ func TestFilesThatCannotBeUsedSo(t *testing.T) {
 	}
 }
 
-// TestCopyingOfAnImageTellsHowFarItIs, until it is over.
-func TestCopyingOfAnImageTellsHowFarItIs(t *testing.T) {
+// TestImageCopyReportsProgress checks that the copy of an image reports its progress until it ends.
+func TestImageCopyReportsProgress(t *testing.T) {
 	r := newMediaRig(t)
 	far := func(copied, total int64) {
 		t.Helper()
@@ -428,8 +430,8 @@ func TestCopyingOfAnImageTellsHowFarItIs(t *testing.T) {
 	far(0, 0)
 }
 
-// TestMachineThatCannotBeMade: who asks for one is told what is wrong, and what to do instead.
-func TestMachineThatCannotBeMade(t *testing.T) {
+// TestCreateErrorsHaveRemedies checks that a failed VmCreate says what is wrong and what to do instead.
+func TestCreateErrorsHaveRemedies(t *testing.T) {
 	r := newMediaRig(t)
 	image := filepath.Join(t.TempDir(), "disk.raw")
 	if err := os.WriteFile(image, make([]byte, 3<<20), 0o600); err != nil {
@@ -458,7 +460,7 @@ func TestMachineThatCannotBeMade(t *testing.T) {
 		err := create(c.change)
 		wantError(t, c.what, err, c.code, c.says...)
 		if err != nil && strings.Contains(err.Error(), "vm: ") {
-			t.Errorf("%s: %v", c.what, err)
+			t.Errorf("%s: error %q contains the package prefix \"vm: \"", c.what, err)
 		}
 	}
 	if made, _ := filepath.Glob(filepath.Join(r.storage, "Volume*", "*")); len(made) > 0 {
@@ -476,14 +478,14 @@ func TestMachineThatCannotBeMade(t *testing.T) {
 	wantError(t, "twice", create(same), connect.CodeFailedPrecondition, "the name is already in use", "`clusterctl vm add 'Сервер 1С'`")
 }
 
-// TestProcessorModelWhateverItsCase: QEMU knows its models by one spelling alone, and a machine with
-// another would not start.
-func TestProcessorModelWhateverItsCase(t *testing.T) {
+// TestCPUModelIsCaseInsensitive checks that a CPU model is normalized, because QEMU accepts only one
+// spelling.
+func TestCPUModelIsCaseInsensitive(t *testing.T) {
 	r := newMediaRig(t)
 	for typed, want := range map[string]string{"AUTO": "cluster", "Cluster": "cluster", "HOST": "host", "X86-64-V2": "x86-64-v2", "epyc_rome": "EPYC-Rome", "Opteron_G1": "Opteron_G1", "": "cluster"} {
 		name := "m" + typed
 		if _, err := r.root.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: name, Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, CpuModel: typed})); err != nil {
-			t.Errorf("%q: %v", typed, err)
+			t.Errorf("VmCreate with CPU model %q = %v, want nil", typed, err)
 			continue
 		}
 		if s, err := vm.Load(filepath.Join(r.storage, "Volume1", name)); err != nil || s.CPUModel != want {

@@ -13,7 +13,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// VmMedium implements the service: the machine's node does it.
+// VmMedium implements the service. The VM's node makes the change.
 func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumRequest]) (*connect.Response[apipb.VmMediumResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -40,7 +40,7 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 		iso, err = m.MediumFor(r.Msg.Iso, root)
 		code := connect.CodeOf(err)
 		if err != nil && (code == connect.CodeUnknown || code == connect.CodeNotFound && filepath.IsAbs(r.Msg.Iso)) {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be a medium on %s, the node of %s: %w", r.Msg.Iso, m.Server.Opt.Name, name, err))
+			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be used as an ISO image on %s, the node of %s: %w", r.Msg.Iso, m.Server.Opt.Name, name, err))
 		}
 		if err != nil {
 			return nil, err
@@ -53,7 +53,7 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 	res := &apipb.VmMediumResponse{Iso: iso}
 	err = changeHere(ctx, m, task, func(ctx context.Context, folder string) (err error) {
 		m.DB.View(func(s *pb.State) {
-			if isSaved(ctx, s.Groups[name]) { // while the claim waited
+			if isSaved(ctx, s.Groups[name]) { // saved while the claim was waiting
 				err = mediumMayChange(s, name)
 			}
 		})
@@ -66,14 +66,14 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 	return connect.NewResponse(res), err
 }
 
-// mediumMayChange refuses what has no drive of its own, or whose drive is in a saved state.
+// mediumMayChange refuses a group that is not a VM, and a VM whose CD drive is part of a saved state.
 func mediumMayChange(s *pb.State, name string) error {
 	g := s.Groups[name]
 	switch {
 	case g != nil && g.Type != cluster.TypeVM:
-		return fmt.Errorf("%s is not a machine, and has no CD drive", name)
+		return fmt.Errorf("%s is not a VM, and has no CD drive", name)
 	case g.GetSaved() != nil || g.GetSaving() != nil:
-		return fmt.Errorf("%s is saved, and continues with the medium that is in its drive: start it first", name)
+		return fmt.Errorf("%s is saved, and will resume with the ISO image that is in its drive: start it first", name)
 	}
 	return nil
 }

@@ -7,8 +7,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestWhoseMediumMayChange: not that of a machine that goes on with what it had.
-func TestWhoseMediumMayChange(t *testing.T) {
+// TestMediumMayChange checks that the ISO image of a saved VM cannot be changed.
+func TestMediumMayChange(t *testing.T) {
 	s := &pb.State{Groups: map[string]*pb.Group{
 		"sql01": {Type: "vm"}, "slept": {Type: "vm", Saved: &pb.SavedState{}}, "sleeps": {Type: "vm", Saving: &pb.Saving{}}, "shop": {Type: "role"},
 	}}

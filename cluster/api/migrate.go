@@ -11,7 +11,7 @@ import (
 	"quorate/internal/shell"
 )
 
-// LiveMigrate implements the service: it begins a move and follows it.
+// LiveMigrate implements the service. It starts a migration and streams its progress.
 func (h *API) LiveMigrate(ctx context.Context, r *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate]) error {
 	m, err := h.member()
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"quorate/migration"
 )
 
-// optionsIn are those of one migration.
+// optionsIn converts the options of one migration for the database.
 func optionsIn(o *apipb.MigrationOptions) *pb.MigrationOptions {
 	if o == nil {
 		return nil
@@ -26,8 +26,8 @@ func optionsIn(o *apipb.MigrationOptions) *pb.MigrationOptions {
 	}
 }
 
-// MigrationList implements the service: what the database has under way, with what the
-// sources say of it, and what they remember of others.
+// MigrationList implements the service. It lists the migrations in the database with the progress from their
+// sources, and the other migrations that the sources remember.
 func (h *API) MigrationList(ctx context.Context, _ *connect.Request[apipb.MigrationListRequest]) (*connect.Response[apipb.MigrationListResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -43,7 +43,7 @@ func (h *API) MigrationList(ctx context.Context, _ *connect.Request[apipb.Migrat
 			up := ups[q.Migration.Id]
 			delete(ups, q.Migration.Id)
 			switch {
-			case up != nil && !up.Done && q.Waits == "": // where it waits, only its target is prepared
+			case up != nil && !up.Done && q.Waits == "": // a queued migration only has its target prepared
 				up.Priority = q.Migration.Priority
 			default:
 				up = member.Waiting(s, q)
@@ -59,7 +59,7 @@ func (h *API) MigrationList(ctx context.Context, _ *connect.Request[apipb.Migrat
 		ended = append(ended, up)
 	}
 	slices.SortFunc(ended, func(a, b *apipb.MigrationUpdate) int {
-		if a.Done != b.Done { // a move by saved state that is under way goes first
+		if a.Done != b.Done { // a quick migration in progress comes first
 			if b.Done {
 				return -1
 			}
@@ -101,9 +101,9 @@ func (h *API) MigrationSet(ctx context.Context, r *connect.Request[apipb.Migrati
 		set.Options = &pb.MigrationOptions{}
 	}
 	changed := false
-	changed = change(&set.Out, r.Msg.Out) || changed
-	changed = change(&set.In, r.Msg.In) || changed
-	changed = change(&set.NodeBandwidth, r.Msg.NodeBandwidth) || changed
+	changed = assignIfGiven(&set.Out, r.Msg.Out) || changed
+	changed = assignIfGiven(&set.In, r.Msg.In) || changed
+	changed = assignIfGiven(&set.NodeBandwidth, r.Msg.NodeBandwidth) || changed
 	if o := r.Msg.Options; o != nil {
 		changed = changeOption(&set.Options.Streams, o.Streams) || changed
 		changed = changeOption(&set.Options.Compression, o.Compression) || changed
@@ -139,8 +139,8 @@ func remediesText(list []migration.Remedy) string {
 	return strings.Join(words, ",")
 }
 
-// change takes what was given.
-func change[T comparable](have, given *T) bool {
+// assignIfGiven copies given to have unless it is nil, and reports whether the value changed.
+func assignIfGiven[T comparable](have, given *T) bool {
 	if given == nil || *have == *given {
 		return false
 	}
@@ -148,7 +148,7 @@ func change[T comparable](have, given *T) bool {
 	return true
 }
 
-// changeOption takes what was given, where the default may stand.
+// changeOption is assignIfGiven for an optional setting, which is nil by default.
 func changeOption[T comparable](have **T, given *T) bool {
 	if given == nil || *have != nil && **have == *given {
 		return false

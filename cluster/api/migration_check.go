@@ -13,7 +13,7 @@ import (
 	"quorate/migration"
 )
 
-// MigrationCheck implements the service: the machine's node looks.
+// MigrationCheck implements the service. The VM's node runs the check.
 func (h *API) MigrationCheck(ctx context.Context, r *connect.Request[apipb.MigrationCheckRequest]) (*connect.Response[apipb.MigrationCheckResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -52,7 +52,7 @@ func (h *API) CheckMove(ctx context.Context, r *connect.Request[apipb.MigrationC
 	}
 	mc := m.Machine(r.Msg.Vm)
 	if mc == nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s does not run on %s", r.Msg.Vm, m.Server.Opt.Name))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not running on %s", r.Msg.Vm, m.Server.Opt.Name))
 	}
 	res := &apipb.MigrationCheckResponse{Vm: r.Msg.Vm, From: m.Server.Opt.Name, To: r.Msg.To, ExpectedMs: -1}
 	if to == m.ID.NodeID {

@@ -8,8 +8,8 @@ import (
 	"quorate/cluster/trust"
 )
 
-// isSelf tells whether a --node names this server. Its fingerprint does not tell: a copy
-// of this server has the same.
+// isSelf reports whether a --node value names this server. A matching fingerprint is not enough, because a
+// clone of this server has the same one.
 func (h *API) isSelf(ctx context.Context, spec string) bool {
 	if line, err := trust.ParseLine(spec); err == nil && line.Fingerprint != h.Self.Fingerprint() {
 		return false

@@ -10,17 +10,17 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// naming has every handler find in its requests the names that the cluster has for what they
-// name, whatever their case.
+// naming is an interceptor that replaces the names in requests, in any letter case, with their spelling in
+// the cluster.
 type naming struct{ h *API }
 
-// resolve puts the names into one request. Where this node's copy of the database lacks one, it
-// may be old.
+// resolve resolves the names in one request. If a name is unknown it retries after a barrier, because the
+// local replica may be stale.
 func (n naming) resolve(ctx context.Context, request any) error {
 	msg, is := request.(proto.Message)
 	m, err := n.h.member()
 	if !is || err != nil {
-		return nil // a handler says that this node is in no cluster, or needs no names
+		return nil // the handler reports that this node is not in a cluster, or needs no names
 	}
 	known, err := m.Resolve(msg)
 	if err == nil && !known && m.Raft != nil {
@@ -76,7 +76,7 @@ func (n naming) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.
 	}
 }
 
-// namedConn resolves the first request of a stream: the others have data alone.
+// namedConn resolves the names in the first request of a stream. Later requests carry only data.
 type namedConn struct {
 	connect.StreamingHandlerConn
 	ctx    context.Context

@@ -73,18 +73,17 @@ func (h *API) describe(ctx context.Context) (*apipb.NodeDescription, error) {
 	return d, nil
 }
 
-// factsLife is for how long what this server is counts as known: to find it out takes
-// several processes of QEMU's.
+// factsLife is how long this server's facts are cached. Collecting them starts several QEMU processes.
 const factsLife = 3 * time.Second
 
-// recentFacts are this server's facts, found out by one request for all that ask meanwhile.
-// The bridges, which an administrator may have made just now, are looked for each time.
+// recentFacts returns this server's cached facts; concurrent requests share one refresh. Bridges are always
+// listed again, because an administrator may just have created one.
 func (h *API) recentFacts(ctx context.Context) *pb.NodeFacts {
 	h.recent.Lock()
 	defer h.recent.Unlock()
 	if h.recent.facts == nil || time.Since(h.recent.at) > factsLife {
 		facts := h.Facts(ctx)
-		if ctx.Err() != nil { // it was not found out in full
+		if ctx.Err() != nil { // the facts are incomplete
 			return facts
 		}
 		h.recent.facts, h.recent.at = facts, time.Now()
@@ -191,7 +190,7 @@ func (h *API) ProbeLun(ctx context.Context, r *connect.Request[apipb.ProbeLunReq
 		Conflict: res.Conflict, Error: res.Error, Keys: res.Keys, Holder: res.Holder, Type: uint32(res.Type), Generation: res.Generation,
 		Reservations: res.Reservations, Persist: res.Persist, PreemptAbort: res.PreemptAbort, Spared: res.Spared,
 	}
-	if res.Reservations && res.Type == 0 { // one that others have reserved does not say it (SPC-4 5.13)
+	if res.Reservations && res.Type == 0 { // a LUN reserved by another node does not report these (SPC-4 5.13)
 		out.TaskAborted = &res.TaskAborted
 		if res.CacheReported {
 			out.WriteCache, out.Fua = &res.WriteCache, &res.FUA

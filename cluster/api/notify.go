@@ -74,7 +74,7 @@ func (h *API) NotifyRemove(ctx context.Context, r *connect.Request[apipb.NotifyR
 	return connect.NewResponse(&apipb.NotifyRemoveResponse{}), nil
 }
 
-// NotifyTest implements the service. Any node may lead one day, so each sends its own message.
+// NotifyTest implements the service. Any node may become the leader, so each sends its own message.
 func (h *API) NotifyTest(ctx context.Context, r *connect.Request[apipb.NotifyTestRequest]) (*connect.Response[apipb.NotifyTestResponse], error) {
 	m, err := h.member()
 	if err != nil {

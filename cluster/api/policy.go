@@ -83,7 +83,7 @@ func (h *API) Explain(ctx context.Context, r *connect.Request[apipb.ExplainReque
 	s := m.DB.Clone()
 	g := s.Groups[r.Msg.Group]
 	if g == nil {
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is not a highly available machine: see `clusterctl vm list`", r.Msg.Group))
+		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is not a highly available VM: see `clusterctl vm list`", r.Msg.Group))
 	}
 	p := cluster.ExplainGroup(s, g, time.Now())
 	res := &apipb.ExplainResponse{Group: answer.Group(s, g), Best: p.Name, Why: p.Why, Notes: cluster.Notes(s, g, time.Now())}

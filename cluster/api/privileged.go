@@ -14,8 +14,7 @@ import (
 	"quorate/resources"
 )
 
-// privileged refuses requests that access.Guard lets through by their rpc, and of which a part
-// belongs to root.
+// privileged refuses requests whose rpc access.Guard allows, but whose contents only root may send.
 func (h *API) privileged(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		var err error
@@ -34,8 +33,8 @@ func (h *API) privileged(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-// harmlessResource refuses settings that belong to root. It names the resource's type in the
-// request: the database refuses that where this node's copy is old and the type is another.
+// harmlessResource refuses resource settings that only root may make. It writes the resource's type into the
+// request, so that the database refuses the command if the local replica was stale and the type differs.
 func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest) error {
 	if !r.Add && len(r.Settings) == 0 {
 		return nil
@@ -44,7 +43,7 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 	if err != nil {
 		return err
 	}
-	member.ReadType(r) // what is judged here is what the handler makes of it
+	member.ReadType(r) // check the same type that the handler will use
 	if !r.Add && r.Type == "" {
 		have := m.ResourcesOf(r.Group, r.Name)
 		if len(have) == 0 {
@@ -52,7 +51,7 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 		}
 		r.Type = have[0].Type
 	}
-	typ, _ := resources.TypeNamed(r.Type) // nothing is harmless in a type that this node does not know
+	typ, _ := resources.TypeNamed(r.Type) // no setting is harmless in an unknown type
 	if typ.Places {
 		if err := m.Barrier(ctx); err != nil {
 			return err
@@ -70,7 +69,7 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 		"a resource of type %s runs programs as root, so only root on a node can change its settings: run `clusterctl resource set` there. From here, you can set its dependencies, checks and restarts", r.Type))
 }
 
-// harmlessFence refuses another fence agent, or other options of the one that is set.
+// harmlessFence refuses a change of the fence agent or of its options, which only root may make.
 func (h *API) harmlessFence(r *apipb.FenceSetRequest) error {
 	m, err := h.member()
 	if err != nil {

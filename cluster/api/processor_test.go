@@ -12,7 +12,7 @@ import (
 	"quorate/migration"
 )
 
-// cpuCluster is one of two nodes of which one has less, with machines of all kinds.
+// cpuCluster returns a cluster of two nodes, one with fewer CPU features, and VMs of all kinds.
 func cpuCluster() *pb.State {
 	node := func(id uint64, name string, lacks ...string) *pb.Node {
 		f := &pb.NodeFacts{CpuVendor: "GenuineIntel", CpuFamily: "6", Accelerator: "kvm"}
@@ -34,17 +34,17 @@ func cpuCluster() *pb.State {
 	}
 }
 
-func TestProcessorsAreTold(t *testing.T) {
+func TestCPUModelsAreReported(t *testing.T) {
 	s := cpuCluster()
 	got := answer.CPU(s)
 	if got.Model != "IvyBridge" || !got.Set || got.Baseline != "IvyBridge" || len(got.Nodes) != 2 || len(got.Machines) != 4 {
-		t.Fatalf("%v", got)
+		t.Fatalf("CPU() = %v, want model and baseline IvyBridge, 2 nodes and 4 VMs", got)
 	}
 	if n := got.Nodes[0]; n.Most != "Haswell-noTSX" || n.LacksOf != "" || len(n.LacksOfSet) != 0 {
-		t.Errorf("%v", n)
+		t.Errorf("first node = %v, want Haswell-noTSX and nothing lacking", n)
 	}
 	if n := got.Nodes[1]; n.Most != "IvyBridge" || n.LacksOf != "Haswell-noTSX" || strings.Join(n.Lacks, " ") != "avx2" {
-		t.Errorf("%v", n)
+		t.Errorf("second node = %v, want IvyBridge, lacking avx2 of Haswell-noTSX", n)
 	}
 	for _, m := range got.Machines {
 		if want := m.Name == "old"; m.Waits != want {
@@ -53,24 +53,25 @@ func TestProcessorsAreTold(t *testing.T) {
 	}
 	s.Nodes[2].Facts.CpuVendor, s.Cluster.CpuModel = "AuthenticAMD", ""
 	if got := answer.CPU(s); got.Baseline != "" || !strings.Contains(got.WhyNone, "AuthenticAMD (s2)") || got.Model != migration.DefaultModel || got.Set {
-		t.Errorf("%v", got)
+		t.Errorf("CPU() with mixed vendors = %v, want no baseline and the default model", got)
 	}
 }
 
-// TestAutoIsTold: what it stands for now, and which machines a new node bars.
-func TestAutoIsTold(t *testing.T) {
+// TestAutoCPUModelIsReported checks the model that "auto" currently means, and which VMs cannot migrate to a
+// new node.
+func TestAutoCPUModelIsReported(t *testing.T) {
 	s := cpuCluster()
 	s.Cluster.CpuModel = "auto"
 	got := answer.CPU(s)
 	if !got.Auto || got.Model != "IvyBridge" {
-		t.Errorf("%v", got)
+		t.Errorf("CPU() = %v, want auto with the model IvyBridge", got)
 	}
 	if text := agent.LacksOfMachines(s, s.Nodes[2]); text != "" {
 		t.Errorf("of machines that run with less: %s", text)
 	}
 	s.Groups["own"].Status.CpuModel = "Haswell-noTSX"
 	if text := agent.LacksOfMachines(s, s.Nodes[2]); !strings.Contains(text, "s2 lacks features of the processor model with which own run") || !strings.Contains(text, "which gives them IvyBridge") {
-		t.Error(text)
+		t.Errorf("LacksOfMachines = %q, want it to name the VM own and the model IvyBridge", text)
 	}
 	for format, want := range map[uint32]string{10: "IvyBridge", 11: "auto"} {
 		s.Cluster.Format = format
@@ -84,29 +85,30 @@ func TestModelIsChosen(t *testing.T) {
 	s := cpuCluster()
 	for name, want := range map[string]string{"auto": "IvyBridge", "host": "host", "IvyBridge": "IvyBridge", "x86-64-v2": "x86-64-v2"} {
 		if got, err := agent.ChosenModel(s, name, false); got != want || err != nil {
-			t.Errorf("%s: %s, %v", name, got, err)
+			t.Errorf("ChosenModel(%q) = %q, %v; want %q", name, got, err, want)
 		}
 	}
 	if _, err := agent.ChosenModel(s, "Haswell-noTSX", false); err == nil || !strings.Contains(err.Error(), "s2 lacks avx2") {
-		t.Error(err)
+		t.Errorf("ChosenModel(Haswell-noTSX) = %v, want an error that s2 lacks avx2", err)
 	}
 	if got, err := agent.ChosenModel(s, "Haswell-noTSX", true); got != "Haswell-noTSX" || err != nil {
-		t.Errorf("%s, %v", got, err)
+		t.Errorf("ChosenModel(Haswell-noTSX) with force = %q, %v; want Haswell-noTSX", got, err)
 	}
 	if _, err := agent.ChosenModel(s, "Haswell,-avx2", true); !errors.Is(err, agent.ErrUnknownModel) {
-		t.Error(err)
+		t.Errorf("ChosenModel with feature flags = %v, want ErrUnknownModel", err)
 	}
 	s.Nodes[2].Facts = nil
 	if _, err := agent.ChosenModel(s, "auto", true); !errors.Is(err, migration.ErrNoBaseline) || !strings.Contains(err.Error(), "s2 did not report its models") {
-		t.Error(err)
+		t.Errorf("ChosenModel(auto) without facts of s2 = %v, want ErrNoBaseline that names s2", err)
 	}
 }
 
-// TestNewNodeIsKnownByWhatItSaid before it is a member, its processor too.
-func TestNewNodeIsKnownByWhatItSaid(t *testing.T) {
+// TestFactsOfANewNode checks that a node's facts, including its CPU, come from its description before it is a
+// member.
+func TestFactsOfANewNode(t *testing.T) {
 	f := agent.FactsBefore(&apipb.NodeDescription{Version: "1", Format: 5, CpuVendor: "V", Cpus: 8, MemoryMib: 4096, QemuVersion: "9.0", Accelerator: "kvm", CpuModels: []*apipb.CpuModel{{Name: "EPYC", Missing: []string{"avx2"}}}})
 	if f.Version != "1" || f.Format != 5 || f.CpuVendor != "V" || f.Accelerator != "kvm" || f.CpuModels[0].Missing[0] != "avx2" {
-		t.Errorf("%v", f)
+		t.Errorf("FactsBefore = %v, want the version, format, CPU and accelerator of the description", f)
 	}
 	if f.Cpus != 8 || f.MemoryMib != 4096 || f.QemuVersion != "9.0" {
 		t.Errorf("there would be no room on it, and its QEMU would be old: %v", f)

@@ -11,7 +11,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// QuickMigrate implements the service: it begins a move by saved state and follows it.
+// QuickMigrate implements the service. It starts a quick migration and streams its progress.
 func (h *API) QuickMigrate(ctx context.Context, r *connect.Request[apipb.QuickMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate]) error {
 	m, err := h.member()
 	if err != nil {
@@ -33,7 +33,7 @@ func (h *API) QuickMigrate(ctx context.Context, r *connect.Request[apipb.QuickMi
 	defer tick.Stop()
 	for {
 		up := q.Look()
-		if up.Phase == agent.QuickSave { // how far it is the source alone knows
+		if up.Phase == agent.QuickSave { // only the source knows the progress of the save
 			if there, err := m.MovesOf(ctx, from, q.Move); err == nil {
 				up.Bytes, up.Rate = there.Bytes, there.Rate
 			}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestSlotsAreRefusedAtOnce: the limit is named, and a slot that was given back is free.
+// TestSlotsAreRefusedAtOnce checks that a refusal names the limit, and that a released slot is free again.
 func TestSlotsAreRefusedAtOnce(t *testing.T) {
 	s := make(slots, 1)
 	release, err := s.take()

@@ -8,8 +8,8 @@ import (
 	"quorate/disk/iscsi"
 )
 
-// readPortals makes host:port of portals as people write them. One text may name several,
-// with commas between; a number behind a comma is a portal's group, as iscsiadm prints it.
+// readPortals normalizes user-typed portals to host:port. One string may hold several, separated by commas. A
+// number after a comma is a portal group tag, as iscsiadm prints it.
 func readPortals(texts []string) ([]string, error) {
 	var out []string
 	for _, text := range texts {

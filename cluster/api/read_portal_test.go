@@ -15,10 +15,10 @@ func TestPortalsOfARequest(t *testing.T) {
 		t.Errorf("%q, %v, want %q", got, err, want)
 	}
 	if _, err := readPortals([]string{"192.168.0.1", "http://san"}); connect.CodeOf(err) != connect.CodeInvalidArgument {
-		t.Errorf("%v", err)
+		t.Errorf("readPortals with a URL = %v, want InvalidArgument", err)
 	}
 	if got, err := readPortals(nil); got != nil || err != nil {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("readPortals(nil) = %q, %v; want nil, nil", got, err)
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 	"quorate/cluster/trust"
 )
 
-// open opens the enrolment of a new node: by its line, or by the shared key
-// where only its name or address is known.
-func (h *API) open(ctx context.Context, spec string) (*peer.Node, error) {
+// openEnrolment opens the enrolment of a new node, with its enrolment line or, given only a name or address,
+// with the shared key.
+func (h *API) openEnrolment(ctx context.Context, spec string) (*peer.Node, error) {
 	line := trust.Line{Name: spec, Address: spec}
 	if trust.IsLine(spec) {
 		var err error

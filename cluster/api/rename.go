@@ -18,8 +18,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// VmRename implements the service. The folder is renamed first, and gets its name back if the cluster refuses the new one. After
-// a crash, the same request completes the rest.
+// VmRename implements the service. The directory is renamed first, and renamed back if the cluster refuses
+// the new name. After a crash, repeating the request completes the rename.
 func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameRequest]) (*connect.Response[apipb.VmRenameResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -30,18 +30,18 @@ func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameReq
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if name == next {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the machine is already named %s", name))
+		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the VM is already named %s", name))
 	}
-	// The checks come before the claim too, since that interrupts a backup.
+	// Check before the claim too, because the claim interrupts a backup.
 	if err := m.Claims.Refusal(ctx, pb.Operation_OPERATION_RENAME, name); err != nil {
 		return nil, err
 	}
-	_, done, err := h.renamed(ctx, m, name, next)
+	_, done, err := h.checkRename(ctx, m, name, next)
 	if err != nil {
 		return nil, err
 	}
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RENAME, Machine: name, NewName: next, Detail: "to " + next}
-	if done && !m.Known(name) { // only the settings file is left to do, and the machine may already run
+	if done && !m.Known(name) { // only the settings file remains to be updated, and the VM may already be running
 		task = &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: next, Detail: "for its new name"}
 	}
 	return claimed(ctx, m, r, task, h.renameVM)
@@ -49,7 +49,7 @@ func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameReq
 
 func (h *API) renameVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmRenameRequest]) (*apipb.VmRenameResponse, error) {
 	name, next := r.Msg.Name, r.Msg.NewName
-	volume, done, err := h.renamed(ctx, m, name, next)
+	volume, done, err := h.checkRename(ctx, m, name, next)
 	if err == nil {
 		ctx, err = m.Claims.Commit(ctx)
 	}
@@ -72,20 +72,20 @@ func (h *API) renameVM(ctx context.Context, m *member.Member, r *connect.Request
 		if replica.IsRefused(err) && vm.Rename(to, folder) == nil {
 			return nil, errors.Join(err, vm.EndRename(folder, next))
 		} else if err != nil {
-			return nil, fmt.Errorf("the folder is now %s, but the cluster still has the name %s: repeat the command: %w", to, name, err)
+			return nil, fmt.Errorf("the directory is now %s, but the cluster still has the name %s: repeat the command: %w", to, name, err)
 		}
 	}
 	if err := vm.EndRename(to, name); err != nil {
 		return nil, err
 	}
 	protect.RecordName(ctx, m, to, name, next, since)
-	m.Log.Info("machine renamed", zap.String("machine", name), zap.String("name", next))
+	m.Log.Info("VM renamed", zap.String("machine", name), zap.String("name", next))
 	return &apipb.VmRenameResponse{Folder: to}, nil
 }
 
-// renamed returns the volume of a machine that can be renamed. done: its folder already has the new
-// name, because an earlier request was interrupted.
-func (h *API) renamed(ctx context.Context, m *member.Member, name, next string) (volume string, done bool, err error) {
+// checkRename checks that a VM can be renamed, and returns its volume. done is true if an interrupted request
+// has already renamed the directory.
+func (h *API) checkRename(ctx context.Context, m *member.Member, name, next string) (volume string, done bool, err error) {
 	if err := m.Barrier(ctx); err != nil {
 		return "", false, err
 	}
@@ -94,7 +94,7 @@ func (h *API) renamed(ctx context.Context, m *member.Member, name, next string) 
 	}
 	m.DB.View(func(s *pb.State) {
 		if err = cluster.Has(s, cluster.MachineFormat); err == nil && s.Groups[next] != nil {
-			err = fmt.Errorf("there is already a machine or group %s: choose another name", next)
+			err = fmt.Errorf("there is already a VM or group %s: choose another name", next)
 		}
 	})
 	if err != nil {
@@ -105,7 +105,7 @@ func (h *API) renamed(ctx context.Context, m *member.Member, name, next string) 
 	}
 	m.DB.View(func(s *pb.State) { err = cmp.Or(cluster.KeepsName(s, name), cluster.KeepsName(s, next)) })
 	if path, user := m.UsedByOthers(name, m.Folder(volume, name)); err == nil && path != "" {
-		err = fmt.Errorf("%s uses %s, which would get another path: give it a file of its own first", user, path)
+		err = fmt.Errorf("%s uses %s, whose path would change: give it a file of its own first", user, path)
 	}
 	if err != nil {
 		return "", false, connect.NewError(connect.CodeFailedPrecondition, err)

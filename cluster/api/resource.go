@@ -60,7 +60,7 @@ func (h *API) GroupMove(ctx context.Context, r *connect.Request[apipb.GroupMoveR
 		return nil, err
 	}
 	if !m.IsRole(r.Msg.Name) {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is a machine: move it with `clusterctl live-migrate %s`", r.Msg.Name, shell.Quote(r.Msg.Name)))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is a VM: move it with `clusterctl live-migrate %s`", r.Msg.Name, shell.Quote(r.Msg.Name)))
 	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: r.Msg.Name, To: to}}}); err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (h *API) GroupMove(ctx context.Context, r *connect.Request[apipb.GroupMoveR
 	return connect.NewResponse(&apipb.GroupMoveResponse{Group: g}), err
 }
 
-// startedHere tells whether a group runs where it is now; an error says that it does not start.
+// startedHere reports whether a group is running on its current owner. An error means that it will not start.
 func startedHere(s *pb.State, g *pb.Group) (bool, error) {
 	if g.Status.GetEpoch() != g.Epoch {
 		return false, nil
@@ -140,22 +140,22 @@ func (h *API) ResourceSet(ctx context.Context, r *connect.Request[apipb.Resource
 	m.DB.View(func(s *pb.State) { begins = member.AboutToStart(s.Groups[r.Msg.Group], before, r.Msg.Name, time.Now()) })
 	if begins && r.Msg.Wait {
 		if err := m.AwaitResource(ctx, r.Msg.Group, r.Msg.Name); err != nil {
-			return nil, noted(err, notes)
+			return nil, withNotes(err, notes)
 		}
 	}
 	g, err := m.GroupInfo(r.Msg.Group)
 	return connect.NewResponse(&apipb.ResourceSetResponse{Group: g, Notes: notes}), err
 }
 
-// noted adds to an error what could not be found out.
-func noted(err error, notes []string) error {
+// withNotes appends to an error the notes about checks that could not be made.
+func withNotes(err error, notes []string) error {
 	if len(notes) == 0 {
 		return err
 	}
 	return connect.NewError(connect.CodeOf(err), fmt.Errorf("%w; %s", agent.Plain(err), strings.Join(notes, "; ")))
 }
 
-// resourceSet is the command that a request comes to.
+// resourceSet converts a request into its command.
 func resourceSet(r *apipb.ResourceSetRequest) *pb.ResourceSet {
 	p := &pb.ResourcePolicy{}
 	set := &pb.ResourceSet{Group: r.Group, Add: r.Add, Resource: &pb.Resource{Name: r.Name, Type: r.Type, Settings: r.Settings, Policy: p}}

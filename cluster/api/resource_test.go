@@ -7,8 +7,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestStartIsNotWaitedForInVain: of a group that stays though all of it failed nothing more is to
-// be expected.
+// TestStartIsNotWaitedForInVain checks that a start is not waited for if all resources of a group have failed
+// and it does not fail over.
 func TestStartIsNotWaitedForInVain(t *testing.T) {
 	s := &pb.State{Nodes: map[uint64]*pb.Node{1: {Id: 1, Name: "s1"}}}
 	g := &pb.Group{Name: "db", Type: cluster.TypeRole, Owner: 1, Epoch: 2, Status: &pb.GroupStatus{Epoch: 1, State: pb.GroupState_GROUP_STATE_PAUSED, Detail: "nothing of it runs"}}
@@ -17,9 +17,9 @@ func TestStartIsNotWaitedForInVain(t *testing.T) {
 	}
 	g.Status.Epoch = 2
 	if _, err := startedHere(s, g); err == nil || err.Error() != "db does not start on s1: nothing of it runs" {
-		t.Errorf("%v", err)
+		t.Errorf("startedHere of a failed group = %v, want an error that db does not start on s1", err)
 	}
-	g.Type = cluster.TypeVM // one whose volume is full goes on by itself
+	g.Type = cluster.TypeVM // a VM paused by a full volume resumes by itself
 	if runs, err := startedHere(s, g); runs || err != nil {
 		t.Errorf("a machine: %v, %v", runs, err)
 	}

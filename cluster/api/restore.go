@@ -26,13 +26,13 @@ func (h *API) ClusterBackup(_ context.Context, r *connect.Request[apipb.ClusterB
 	if err != nil {
 		return nil, err
 	}
-	// Without quorum this node's replica is the best that there is.
+	// Without a quorum, the local replica is the best available state.
 	file, err := backup.Of(m.DB.Clone(), time.Now(), r.Msg.Passphrase != "").Write(r.Msg.Passphrase)
 	return connect.NewResponse(&apipb.ClusterBackupResponse{File: file}), err
 }
 
-// ClusterRestore implements the service. It makes only what is missing, so that it can be repeated after
-// an error.
+// ClusterRestore implements the service. It creates only what is missing, so it can be repeated after an
+// error.
 func (h *API) ClusterRestore(ctx context.Context, r *connect.Request[apipb.ClusterRestoreRequest], out *connect.ServerStream[apipb.Progress]) error {
 	b, err := backup.Read(r.Msg.File, r.Msg.Passphrase)
 	if err != nil {
@@ -46,7 +46,7 @@ func (h *API) ClusterRestore(ctx context.Context, r *connect.Request[apipb.Clust
 	}
 	m, err := h.member()
 	if err != nil && h.current() == nil {
-		return connect.NewError(connect.CodeFailedPrecondition, errors.New("this server is in no cluster: name the nodes of the new one with --node"))
+		return connect.NewError(connect.CodeFailedPrecondition, errors.New("this server is not in a cluster: name the nodes of the new one with --node"))
 	} else if err != nil {
 		return err
 	}
@@ -67,36 +67,36 @@ func (h *API) ClusterRestore(ctx context.Context, r *connect.Request[apipb.Clust
 	for _, text := range b.Missing(m.DB.Clone()) {
 		tell.Warn("missing", "%s", text)
 	}
-	end := fmt.Sprintf("everything in the backup of %s is there", b.Made.Format("2006-01-02 15:04 MST"))
+	end := fmt.Sprintf("everything in the backup of %s is restored", b.Made.Format("2006-01-02 15:04 MST"))
 	if restore.failed > 0 {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%d steps failed, as said above: solve the problems, and repeat the command, which makes only what is missing", restore.failed))
+		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%d steps failed, as shown above: solve the problems, and repeat the command, which restores only what is missing", restore.failed))
 	}
 	return tell(&apipb.Progress{Step: "done", Detail: end, Done: true})
 }
 
-// createAgain creates the cluster as it was, with these nodes.
+// createAgain recreates the saved cluster with the nodes in the request.
 func (h *API) createAgain(ctx context.Context, r *apipb.ClusterRestoreRequest, saved *pb.State, tell member.Teller) error {
 	if m := h.current(); m != nil {
 		done := false
 		m.DB.View(func(s *pb.State) { done = s.GetCluster().GetName() == saved.Cluster.Name })
 		if _, err := os.Stat(h.Opt.CreatingPath()); err != nil && done {
-			return nil // by an earlier run
+			return nil // an earlier run has created the cluster
 		}
 	}
 	create := &apipb.CreateRequest{Name: saved.Cluster.Name, Ip: saved.Cluster.Address, Nodes: r.Nodes, Portals: saved.Portals, Force: r.Force}
-	if q := saved.Quorum; q != nil { // the same LUN, for another one may hold a volume
+	if q := saved.Quorum; q != nil { // reuse the same LUN, because another one may hold a volume
 		create.Witness, create.Share = q.WitnessDisk, q.WitnessShare
 		if q.WitnessDisk != "" || q.WitnessShare != "" {
 			create.Quorum = cluster.ModeOf(q.Mode)
 		}
 	}
 	return h.CreateCluster(ctx, create, func(p *apipb.Progress) error {
-		p.Done = false // the restore goes on
+		p.Done = false // the restore continues
 		return tell(p)
 	})
 }
 
-// restoring is a restore under way. A step that fails does not keep the others from being made.
+// restoring is a restore in progress. A failed step does not stop the other steps.
 type restoring struct {
 	h      *API
 	m      *member.Member
@@ -106,8 +106,8 @@ type restoring struct {
 	failed int
 }
 
-// did tells what became of one step.
-func (r *restoring) did(step, what string, err error) {
+// report reports the result of one step.
+func (r *restoring) report(step, what string, err error) {
 	if err == nil {
 		r.tell.Say(step, "%s", what)
 		return
@@ -123,11 +123,11 @@ func (r *restoring) did(step, what string, err error) {
 func (r *restoring) steps(ctx context.Context, step string, all []backup.Step) {
 	for _, s := range all {
 		_, err := r.m.Propose(ctx, s.Command)
-		r.did(step, s.What, err)
+		r.report(step, s.What, err)
 	}
 }
 
-// lacksDisks tells whether the cluster does not know a disk that it had.
+// lacksDisks reports whether a disk in the backup is missing from the cluster.
 func (r *restoring) lacksDisks() (lacks bool) {
 	r.m.DB.View(func(s *pb.State) {
 		for id := range r.saved.Disks {
@@ -137,18 +137,18 @@ func (r *restoring) lacksDisks() (lacks bool) {
 	return lacks
 }
 
-// volumes takes the shared volumes in, with all that is on them.
+// volumes adopts the shared volumes with their contents.
 func (r *restoring) volumes(ctx context.Context) {
 	if !r.saved.Cluster.CsvEnabled {
 		return
 	}
 	if _, err := r.h.CsvEnable(ctx, connect.NewRequest(&apipb.CsvEnableRequest{Enabled: true})); err != nil {
-		r.did("volumes", "enable shared volumes", err)
+		r.report("volumes", "enable shared volumes", err)
 		return
 	}
-	if r.lacksDisks() { // which every node must be up for
+	if r.lacksDisks() { // adding disks requires every node to be up
 		if err := r.m.AddFormerDisks(ctx, r.saved.Disks); err != nil {
-			r.did("volumes", "look for disks", err)
+			r.report("volumes", "look for disks", err)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.saved.Volumes)) {
@@ -163,15 +163,15 @@ func (r *restoring) volumes(ctx context.Context) {
 			add = &apipb.CsvAddRequest{Name: name, Path: v.Directory}
 		}
 		_, err := r.h.CsvAdd(ctx, connect.NewRequest(add))
-		r.did("volumes", name, err)
+		r.report("volumes", name, err)
 		if err == nil && len(v.WarnAt) > 0 {
 			_, err = r.m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: name, WarnAt: v.WarnAt}}})
-			r.did("volumes", "warnings of "+name, err)
+			r.report("volumes", "warnings of "+name, err)
 		}
 	}
 }
 
-// groups makes machines highly available again, and groups with their resources.
+// groups makes the VMs highly available again, and recreates the groups with their resources.
 func (r *restoring) groups(ctx context.Context) {
 	for _, name := range slices.Sorted(maps.Keys(r.saved.Groups)) {
 		g := r.saved.Groups[name]
@@ -181,18 +181,18 @@ func (r *restoring) groups(ctx context.Context) {
 		case cluster.TypeVM:
 			if is == nil {
 				_, err := r.h.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: g.Volume}))
-				r.did("machines", name, err)
+				r.report("machines", name, err)
 			}
 		case cluster.TypeRole:
 			if is == nil {
 				_, err := r.h.GroupCreate(ctx, connect.NewRequest(&apipb.GroupCreateRequest{Name: name}))
-				if r.did("groups", name, err); err != nil {
+				if r.report("groups", name, err); err != nil {
 					continue
 				}
 			}
 			for _, res := range g.Resources {
 				if member.ResourceOf(is, res.Name) == nil {
-					r.did("groups", res.Name+" of "+name, r.resource(ctx, name, res))
+					r.report("groups", res.Name+" of "+name, r.resource(ctx, name, res))
 				}
 			}
 		}
@@ -207,7 +207,7 @@ func (r *restoring) resource(ctx context.Context, group string, res *pb.Resource
 	switch lun := res.Settings["lun"]; {
 	case res.Type != resources.TypeDisk:
 	case lun != "":
-		res.Settings["lun"] = r.identity(lun)
+		res.Settings["lun"] = r.diskID(lun)
 		delete(res.Settings, "format")
 		end, err = r.m.AddDisk(ctx, set, r.force)
 	default:
@@ -223,8 +223,9 @@ func (r *restoring) resource(ctx context.Context, group string, res *pb.Resource
 	return err
 }
 
-// identity is that of a disk which had a name in the old cluster. It may have another name now.
-func (r *restoring) identity(name string) string {
+// diskID returns the ID of the disk that had this name in the old cluster. The disk may have another name
+// now.
+func (r *restoring) diskID(name string) string {
 	for id, d := range r.saved.Disks {
 		if d.Name == name {
 			return id
@@ -233,7 +234,7 @@ func (r *restoring) identity(name string) string {
 	return name
 }
 
-// start starts what ran. A machine that waits for another one does so after that.
+// start starts the groups that were running. Start dependencies between VMs take effect afterwards.
 func (r *restoring) start(ctx context.Context) {
 	for _, name := range slices.Sorted(maps.Keys(r.saved.Groups)) {
 		var is *pb.Group
@@ -242,6 +243,6 @@ func (r *restoring) start(ctx context.Context) {
 			continue
 		}
 		_, err := r.h.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name}))
-		r.did("start", name, err)
+		r.report("start", name, err)
 	}
 }

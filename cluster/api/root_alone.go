@@ -14,22 +14,22 @@ import (
 	"quorate/internal/trash"
 )
 
-// ownEntries are what a directory has by itself.
+// ownEntries are the entries that an otherwise empty directory may contain.
 var ownEntries = []string{"lost+found", ".snapshot", ".quorate", trash.Dir}
 
-// emptyDirectory refuses a directory with files in it: as a volume it would show them to machines.
+// emptyDirectory refuses a directory that contains files, because as a volume it would expose them to VMs.
 func (h *API) emptyDirectory(dir string) error {
 	if _, err := h.SharedKind(dir); err != nil {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be a volume: %w", dir, err))
 	}
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // as who asks next says
+		return nil // the next check reports the missing directory
 	} else if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !slices.Contains(ownEntries, e.Name()) }) {
-		return member.RootAlone("%s has files, which machines could read once it is a volume", filepath.Clean(dir))
+		return member.RootAlone("%s has files, which VMs could read once it is a volume", filepath.Clean(dir))
 	}
 	return nil
 }

@@ -11,8 +11,9 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// TestDirectoryWithFilesIsRoots: made a volume over the network, it would show them to machines.
-func TestDirectoryWithFilesIsRoots(t *testing.T) {
+// TestDirectoryWithFilesNeedsRoot checks that a remote caller cannot make a non-empty directory a volume,
+// which would expose its files to VMs.
+func TestDirectoryWithFilesNeedsRoot(t *testing.T) {
 	r := newMediaRig(t)
 	r.m.Server.Opt.DirectoryGuard = func(string) (string, error) { return "nfs", nil }
 	dir := t.TempDir()
@@ -28,7 +29,8 @@ func TestDirectoryWithFilesIsRoots(t *testing.T) {
 	wantError(t, "one with files", r.h.emptyDirectory(dir), connect.CodePermissionDenied, dir, "as root on a node")
 }
 
-// TestSettingsShowNoOtherFile: who may write to a volume does not get a server's files shown by a link.
+// TestSettingsShowNoOtherFile checks that a user who can write to a volume cannot read a server's files
+// through a symlink.
 func TestSettingsShowNoOtherFile(t *testing.T) {
 	r := newMediaRig(t)
 	folder := filepath.Join(r.storage, "Volume1/web")
@@ -40,7 +42,7 @@ func TestSettingsShowNoOtherFile(t *testing.T) {
 	}
 	res, err := r.admin.VmShow(t.Context(), connect.NewRequest(&apipb.VmShowRequest{Name: "web"}))
 	if err == nil || !strings.Contains(err.Error(), "is a link") {
-		t.Errorf("%v, %v", res, err)
+		t.Errorf("VmShow with symlinked settings = %v, %v; want an error about the link", res, err)
 	}
 	_, err = r.admin.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "web"}))
 	if err == nil || strings.Contains(err.Error(), "the host's own key") {

@@ -22,7 +22,7 @@ func (h *API) VmSave(ctx context.Context, r *connect.Request[apipb.VmSaveRequest
 		return nil, err
 	}
 	if r.Msg.Wait {
-		err = m.Until(ctx, agent.StateTimeout, r.Msg.Name+" is saved", func(s *pb.State) (bool, error) { return saved(s, r.Msg.Name, res.Number) })
+		err = m.Until(ctx, agent.StateTimeout, r.Msg.Name+" is saved", func(s *pb.State) (bool, error) { return saveFinished(s, r.Msg.Name, res.Number) })
 		if err != nil {
 			return nil, err
 		}
@@ -31,8 +31,8 @@ func (h *API) VmSave(ctx context.Context, r *connect.Request[apipb.VmSaveRequest
 	return connect.NewResponse(&apipb.VmSaveResponse{Group: g}), err
 }
 
-// saved tells whether a save has come to its end, with the machine off.
-func saved(s *pb.State, name string, id uint64) (bool, error) {
+// saveFinished reports whether a save has finished and the VM is off.
+func saveFinished(s *pb.State, name string, id uint64) (bool, error) {
 	g := s.Groups[name]
 	switch {
 	case g.GetSaving().GetId() == id:

@@ -14,7 +14,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// onItsNode does something with a machine that runs: here where it has its process here, and else through
+// onItsNode runs an operation on a running VM: locally if its process is on this node, and otherwise through
 // its node.
 func onItsNode[T any](ctx context.Context, h *API, name string, here func(*vm.Machine) (*T, error), there func(apipbconnect.ClusterServiceClient) (*connect.Response[T], error)) (*connect.Response[T], error) {
 	m, err := h.member()
@@ -36,7 +36,7 @@ func onItsNode[T any](ctx context.Context, h *API, name string, here func(*vm.Ma
 		return nil, err
 	}
 	if mc == nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s does not run: start it with `clusterctl vm start %s`", name, shell.Quote(name)))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not running: start it with `clusterctl vm start %s`", name, shell.Quote(name)))
 	}
 	res, err := here(mc)
 	if err != nil {
@@ -55,13 +55,13 @@ func (h *API) VmScreenshot(ctx context.Context, r *connect.Request[apipb.VmScree
 	})
 }
 
-// maxCombinations is how many combinations of keys one request may have. QEMU takes up to 1024 events.
+// maxCombinations is the maximum number of key combinations in one request. QEMU queues up to 1024 events.
 const maxCombinations = 100
 
 // VmSendKeys implements the service.
 func (h *API) VmSendKeys(ctx context.Context, r *connect.Request[apipb.VmSendKeysRequest]) (*connect.Response[apipb.VmSendKeysResponse], error) {
 	if n := len(r.Msg.Keys); n == 0 || n > maxCombinations {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("there are %d combinations of keys; between 1 and %d are possible at once", n, maxCombinations))
+		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%d key combinations were given; between 1 and %d are allowed at once", n, maxCombinations))
 	}
 	var all [][]string
 	for _, text := range r.Msg.Keys {

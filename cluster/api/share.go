@@ -15,7 +15,7 @@ import (
 // ProbeShare implements the service.
 func (h *API) ProbeShare(ctx context.Context, r *connect.Request[apipb.ProbeShareRequest]) (*connect.Response[apipb.ProbeShareResponse], error) {
 	if !strings.HasPrefix(filepath.Base(r.Msg.Folder), "quorate-witness-") {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%q is not the folder of a witness", r.Msg.Folder))
+		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%q is not the directory of a witness", r.Msg.Folder))
 	}
 	ctx, cancel := context.WithTimeout(ctx, agent.OpenTimeout)
 	defer cancel()

@@ -12,11 +12,11 @@ import (
 	"quorate/resources/vm/changes"
 )
 
-// ownerTimeout is how long the node of a machine may take to say what the machine has.
+// ownerTimeout is the timeout for a VM's node to report the VM's running settings.
 const ownerTimeout = 5 * time.Second
 
-// showDevices adds to an answer the devices in the settings of a machine of this node, and what the
-// machine gets at its next start if it runs. Settings with errors have none.
+// showDevices adds the devices in a VM's settings to a response and, if the VM runs on this node, the changes
+// that wait for its next start. Invalid settings add nothing.
 func showDevices(ctx context.Context, m *member.Member, name string, res *apipb.VmShowResponse) {
 	next, err := vm.Load(res.Folder)
 	if err != nil {
@@ -24,7 +24,7 @@ func showDevices(ctx context.Context, m *member.Member, name string, res *apipb.
 	}
 	for _, d := range next.Disks {
 		if d.Bus == vm.Flash {
-			continue // the variables of the firmware
+			continue // the firmware's variable store
 		}
 		res.Disks = append(res.Disks, &apipb.VmDiskInfo{Path: d.Path, Format: d.Format, Size: d.Size, Bus: cmp.Or(d.Bus, vm.VirtIO)})
 	}
@@ -38,17 +38,17 @@ func showDevices(ctx context.Context, m *member.Member, name string, res *apipb.
 	ctx, cancel := context.WithTimeout(ctx, agent.SettingsRead)
 	defer cancel()
 	now, err := mc.Now(ctx)
-	if err != nil { // its QEMU hangs
+	if err != nil { // QEMU hangs
 		now = mc.Settings()
 	}
 	res.Waits = differences(changes.Differences(now, next))
 }
 
-// askOwner adds to an answer what only the machine's node knows.
+// askOwner adds to a response the information that only the VM's node has.
 func askOwner(ctx context.Context, m *member.Member, owner uint64, r *apipb.VmShowRequest, res *apipb.VmShowResponse) error {
 	if !r.Console {
 		if res.CpuModel == "" {
-			return nil // it is off
+			return nil // the VM is off
 		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, ownerTimeout)

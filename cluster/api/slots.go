@@ -6,15 +6,15 @@ import (
 	"connectrpc.com/connect"
 )
 
-// maxValidations bounds the validations that run at once on a node: each asks every server
-// several times over, and the processors are for leases and elections first. Two would also
-// take each other's reservations for faults of the SAN.
+// maxValidations limits the concurrent validations on a node. Each one queries every server several times,
+// and leases and elections need the CPUs first. Two validations would also mistake each other's reservations
+// for SAN faults.
 const maxValidations = 1
 
-// slots bound how many validations run at once.
+// slots limits how many validations run concurrently.
 type slots chan struct{}
 
-// take refuses at once where all slots are taken; release gives the slot back.
+// take takes a slot, or fails immediately if none is free. release returns the slot.
 func (s slots) take() (release func(), err error) {
 	select {
 	case s <- struct{}{}:

@@ -9,8 +9,8 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// Status implements the service. It answers from any node: where there is no
-// majority, from this node's own replica, and says so.
+// Status implements the service. Any node can respond. Without a quorum it uses its own replica, and marks
+// the response as stale.
 func (h *API) Status(ctx context.Context, _ *connect.Request[apipb.StatusRequest]) (*connect.Response[apipb.StatusResponse], error) {
 	m, err := h.member()
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestDiskIsAsLargeAsItsVolume: a volume has grown, and the command that was to say so was
-// lost with whoever proposed it; its coordinator reports the size.
+// TestDiskIsAsLargeAsItsVolume checks that a disk shows the size that the coordinator reports for its volume,
+// even if the command that records the growth was lost.
 func TestDiskIsAsLargeAsItsVolume(t *testing.T) {
 	d := &pb.Disk{Id: "a", Name: "Disk1", Size: 10 << 30}
 	s := &pb.State{
@@ -20,7 +20,7 @@ func TestDiskIsAsLargeAsItsVolume(t *testing.T) {
 	if got := answer.Disk(s, d).Size; got != 12<<30 {
 		t.Errorf("%d bytes", got)
 	}
-	s.Volumes["Volume1"].Size = 9 << 30 // it does not fill its disk
+	s.Volumes["Volume1"].Size = 9 << 30 // the volume does not fill its disk
 	if got := answer.Disk(s, d).Size; got != 10<<30 {
 		t.Errorf("%d bytes", got)
 	}

@@ -27,12 +27,12 @@ func (h *API) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest
 		by := m.StopTime(ctx, q.Name)
 		may = max(by, time.Duration(q.TimeoutMs)*time.Millisecond)
 		ask := time.Duration(q.AskMs) * time.Millisecond
-		// Before the database has that, every guest has the time that its settings say.
+		// Before this format, every guest gets the timeout in its settings.
 		m.DB.View(func(s *pb.State) {
 			asks = cluster.Has(s, cluster.SizeFormat) == nil
 			if g := s.Groups[q.Name]; g.GetDesire() == pb.Desire_DESIRE_STOPPED && g.GetStatus().GetState() != pb.GroupState_GROUP_STATE_OFFLINE {
-				// It shuts down already: who stops it as well neither takes time from its guest nor gives
-				// it back the power that somebody wants cut.
+				// The VM is already shutting down. A second stop neither shortens the guest's timeout nor
+				// cancels a requested power-off.
 				cmd.StopTimeoutMs, cmd.Hard = g.StopTimeoutMs, q.Hard || g.HardStop
 			}
 		})
@@ -55,13 +55,13 @@ func (h *API) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest
 			g := s.Groups[q.Name]
 			off := g == nil || g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE
 			if !off && g.Desire == pb.Desire_DESIRE_STARTED {
-				return false, connect.NewError(connect.CodeAborted, fmt.Errorf("the stop of %s was cancelled: it is to run", q.Name))
+				return false, connect.NewError(connect.CodeAborted, fmt.Errorf("the stop of %s was cancelled by a request to start it", q.Name))
 			}
 			return off, nil
 		})
 	}
 	if asks && ctx.Err() == nil && connect.CodeOf(err) == connect.CodeDeadlineExceeded {
-		res.TimeoutMs = may.Milliseconds() // it is for the caller to say what now
+		res.TimeoutMs = may.Milliseconds() // the caller decides what to do next
 	} else if err != nil {
 		return nil, err
 	}

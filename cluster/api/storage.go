@@ -9,8 +9,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// VmMoveStorage implements the service: it begins a move between volumes and follows it,
-// or gives it up.
+// VmMoveStorage implements the service. It starts or cancels a storage move, and streams its progress.
 func (h *API) VmMoveStorage(ctx context.Context, r *connect.Request[apipb.VmMoveStorageRequest], out *connect.ServerStream[apipb.StorageUpdate]) error {
 	m, err := h.member()
 	if err != nil {

@@ -28,7 +28,7 @@ var operatorsCancel = []pb.Operation{
 	pb.Operation_OPERATION_MERGE, pb.Operation_OPERATION_BACKUP, pb.Operation_OPERATION_REPLICATION,
 }
 
-// withTasks returns this node's part in its cluster, if the database has tasks. Its replica is current.
+// withTasks returns this node's membership after a barrier, or an error if the database format has no tasks.
 func (h *API) withTasks(ctx context.Context) (*member.Member, error) {
 	m, err := h.member()
 	if err != nil {
@@ -101,7 +101,7 @@ func (h *API) TaskCancel(ctx context.Context, r *connect.Request[apipb.TaskReque
 		return t == nil || postponed || t.Outcome != pb.TaskOutcome_TASK_OUTCOME_NONE, nil
 	})
 	if err != nil && claim {
-		_ = cancel(true) // it is refused if the task has ended meanwhile; the response has its state in any case
+		_ = cancel(true) // refused if the task has ended meanwhile; the response has the task's state either way
 	}
 	info, _, err = findTask(m, id)
 	return connect.NewResponse(info), err

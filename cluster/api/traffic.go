@@ -12,7 +12,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 )
 
-// trafficTime limits how long nodes are asked for their traffic.
+// trafficTime is the timeout for collecting the nodes' traffic counters.
 const trafficTime = time.Second
 
 // CsvTraffic implements the service.
@@ -36,7 +36,7 @@ func (h *API) CsvTraffic(ctx context.Context, r *connect.Request[apipb.CsvTraffi
 		return connect.NewResponse(res), nil
 	}
 	var mu sync.Mutex
-	h.others(func(c apipbconnect.ClusterServiceClient) {
+	h.forOtherNodes(func(c apipbconnect.ClusterServiceClient) {
 		if other, err := c.CsvTraffic(ctx, connect.NewRequest(&apipb.CsvTrafficRequest{Local: true})); err == nil {
 			mu.Lock()
 			defer mu.Unlock()

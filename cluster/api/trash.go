@@ -55,7 +55,7 @@ func (h *API) TrashEmpty(ctx context.Context, r *connect.Request[apipb.TrashEmpt
 				unreadable = append(unreadable, fmt.Sprintf("%s: %v", t.ID, err))
 			default:
 				out.Deleted = append(out.Deleted, t.Info(m.TrashKeep()))
-				m.NoteTrash(ctx, "trash-emptied", t.Volume, "%s is deleted from the trash of %s for good (%s)", t.Entry, t.Volume, t.ID)
+				m.NoteTrash(ctx, "trash-emptied", t.Volume, "%s is deleted permanently from the trash of %s (%s)", t.Entry, t.Volume, t.ID)
 			}
 		}
 		if len(unreadable) > 0 {
@@ -76,7 +76,7 @@ func (h *API) TrashSet(ctx context.Context, r *connect.Request[apipb.TrashSetReq
 			return nil, err
 		}
 		if keep >= 0 && keep < m.TrashKeep().Milliseconds() && access.CallerOf(ctx).Role != access.Root {
-			return nil, member.RootAlone("a shorter time than %s empties the trash", cluster.TrashKeepText(m.TrashKeep()))
+			return nil, member.RootAlone("a retention shorter than %s deletes entries from the trash", cluster.TrashKeepText(m.TrashKeep()))
 		}
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_TrashSet{TrashSet: &pb.TrashSet{KeepMs: keep}}})
 		return &apipb.TrashSetResponse{KeepMs: keep}, err

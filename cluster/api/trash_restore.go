@@ -58,7 +58,7 @@ func (h *API) TrashRestore(ctx context.Context, r *connect.Request[apipb.TrashRe
 		case entry.Kind != trash.Disk && entry.Kind != trash.Reverted:
 			err = notRestored("the description of the entry %s cannot be read: take what you need from %s", entry.ID, t.content())
 		case r.Msg.NewName != "":
-			err = connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s is %s, not a whole machine: leave out --as", entry.ID, entry.Entry))
+			err = connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s is %s, not a whole VM: leave out --as", entry.ID, entry.Entry))
 		case entry.Kind == trash.Disk:
 			var there *apipb.TrashRestoreResponse
 			if there, err = t.disk(ctx); there != nil {
@@ -71,7 +71,7 @@ func (h *API) TrashRestore(ctx context.Context, r *connect.Request[apipb.TrashRe
 			err = member.NoTrashEntry(entry.ID, nil)
 		}
 		if err == nil && !r.Msg.Check {
-			m.NoteTrash(ctx, "trash-restored", t.out.Name, "%s has got back %s from the trash of %s (%s)", t.out.Name, entry.Entry, entry.Volume, entry.ID)
+			m.NoteTrash(ctx, "trash-restored", t.out.Name, "%s: restored %s from the trash of %s (%s)", t.out.Name, entry.Entry, entry.Volume, entry.ID)
 		}
 		return t.out, err
 	})
@@ -79,7 +79,8 @@ func (h *API) TrashRestore(ctx context.Context, r *connect.Request[apipb.TrashRe
 
 func (t trashRestore) content() string { return t.m.Bin(t.entry.Volume).Content(t.entry.ID) }
 
-// owner finds the machine to which an entry belongs, under its present name. A new machine with its old name is not it.
+// owner finds the VM that an entry belongs to, under its current name. A new VM with the old name does not
+// match.
 func (t trashRestore) owner() (place vm.Place, found bool) {
 	same := func(p vm.Place) bool {
 		return t.entry.UUID != "" && strings.EqualFold(p.UUID, t.entry.UUID) || t.entry.UUID == "" && p.Name == t.entry.Machine
@@ -94,7 +95,7 @@ func (t trashRestore) owner() (place vm.Place, found bool) {
 }
 
 func (t trashRestore) errNoOwner() error {
-	return notRestored("%s belongs to a machine that does not exist any more (UUID %s): restore the machine first, see `clusterctl trash list`",
+	return notRestored("%s belongs to a VM that no longer exists (UUID %s): restore the VM first, see `clusterctl trash list`",
 		t.entry.Entry, t.entry.UUID)
 }
 
@@ -108,12 +109,12 @@ func (t trashRestore) reverted(ctx context.Context) (err error) {
 	return err
 }
 
-// claim runs a step of the restore under a claim on its machine.
+// claim runs a step of the restore under a claim on its VM.
 func (t trashRestore) claim(ctx context.Context, op pb.Operation, do func(context.Context) error) error {
 	return t.m.Claims.Run(ctx, &pb.TaskBegin{Operation: op, Machine: t.out.Name, Detail: "from the entry " + t.entry.ID + " of the trash"}, do)
 }
 
-// disk restores a disk on the node of its machine. It returns the response of that node, if it is another one.
+// disk restores a disk on the node of its VM. If that is another node, it returns that node's response.
 func (t trashRestore) disk(ctx context.Context) (*apipb.TrashRestoreResponse, error) {
 	place, found := t.owner()
 	if !found {
@@ -147,13 +148,14 @@ func (t trashRestore) disk(ctx context.Context) (*apipb.TrashRestoreResponse, er
 	})
 }
 
-// addDisk moves a disk's file back and adds it to its machine. A crash in between leaves it in the machine's directory.
+// addDisk moves a disk's file back and adds the disk to its VM. A crash in between leaves the file in the
+// VM's directory.
 func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	file := freeDiskName(place, t.entry.Disk.Path)
 	to, bin := filepath.Join(place.Folder, file), t.m.Bin(t.entry.Volume)
 	putBack := func() error { return durable.Rename(to, t.content()) }
 	err := trash.Move(t.content())(to)
-	if errors.Is(err, unix.EXDEV) { // the machine has moved to another volume
+	if errors.Is(err, unix.EXDEV) { // the VM has moved to another volume
 		putBack, err = func() error { return t.removeCopy(to) }, vm.CopyDiskInto(ctx, t.content(), place.Folder, file)
 	}
 	noSpace := notRestored("%s has no space for the %d MiB of the disk, which stays in the trash: free some space there",
@@ -168,18 +170,18 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 		return errors.Join(err, putBack())
 	}
 	res, err := t.h.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: place.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: add}}))
-	switch code := connect.CodeOf(codes(err)); {
+	switch code := connect.CodeOf(withErrorCode(err)); {
 	case err == nil:
-	case durable.IsFull(err): // the disk has fitted, but the settings do not
+	case durable.IsFull(err): // there was space for the disk, but not for the settings
 		return errors.Join(noSpace, putBack())
 	case code == connect.CodeFailedPrecondition, code == connect.CodeInvalidArgument, code == connect.CodeAborted:
 		return errors.Join(fmt.Errorf("the disk stays in the trash: %w", err), putBack())
-	default: // the machine may have got it
+	default: // the VM may have got the disk
 		return fmt.Errorf("the file is back as %s. If `clusterctl vm show %s` does not list it, add it with `clusterctl vm disk add`: %w",
 			to, shell.Quote(place.Name), err)
 	}
 	if len(res.Msg.Waits) > 0 {
-		t.out.Warnings = append(t.out.Warnings, "the machine gets the disk when it is stopped and started")
+		t.out.Warnings = append(t.out.Warnings, "the VM gets the disk when it is stopped and started")
 	}
 	if err := bin.Delete(t.entry.ID); err != nil && !errors.Is(err, trash.ErrNoEntry) {
 		return err
@@ -195,7 +197,7 @@ func (t trashRestore) removeCopy(path string) error {
 	return os.Remove(path)
 }
 
-// freeDiskName returns a name in a machine's directory for a restored disk: its old one, unless that is in use.
+// freeDiskName returns a name in a VM's directory for a restored disk: its old name, unless that is in use.
 func freeDiskName(place vm.Place, old string) string {
 	base, ext := filepath.Base(old), filepath.Ext(old)
 	for n, name := 1, base; ; n++ {
@@ -207,12 +209,12 @@ func freeDiskName(place vm.Place, old string) string {
 	}
 }
 
-// machine moves a machine's directory back, and makes the machine highly available if it was.
+// machine moves a VM's directory back, and makes the VM highly available if it was before.
 func (t trashRestore) machine(ctx context.Context) error {
 	name := cmp.Or(names.Clean(t.req.NewName), t.entry.Machine)
 	present, exists := t.owner()
 	if exists && t.req.NewName == "" && (t.entry.Kind == trash.Replaced || t.req.Replace) {
-		name = present.Name // it may have been renamed since
+		name = present.Name // the VM may have been renamed since
 	}
 	if err := cmp.Or(vm.CheckName(name), vm.CheckName(t.entry.Machine)); err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
@@ -251,7 +253,7 @@ func (t trashRestore) revive(ctx context.Context) error {
 	return nil
 }
 
-// planRevival refuses a machine that has no place.
+// planRevival plans the restore of a VM, and refuses it if the name or identity is in use.
 func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
 	name, volume := t.out.Name, t.entry.Volume
 	r := vm.Revival{From: t.content(), Name: t.entry.Machine, Folder: t.m.Folder(volume, name)}
@@ -264,11 +266,11 @@ func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
 	present, _ := vm.Load(r.Folder)
 	same := present.UUID != "" && strings.EqualFold(present.UUID, t.entry.UUID)
 	switch t.out.Replaces = absent == nil; {
-	case elsewhere != volume, g != nil && len(overlays) > 0: // the database would not take over the checkpoints
-		return r, notRestored("there is already a machine %s: restore beside it with --as NAME, or move it to the trash first with `clusterctl vm delete %s`",
+	case elsewhere != volume, g != nil && len(overlays) > 0: // the database would not adopt the checkpoints
+		return r, notRestored("there is already a VM %s: restore under another name with --as NAME, or move it to the trash first with `clusterctl vm delete %s`",
 			name, shell.Quote(name))
 	case t.out.Replaces && !t.req.Replace && (!same || t.entry.Kind != trash.Replaced || t.req.NewName != ""):
-		return r, notRestored("there is already a machine %s: restore beside it with --as NAME, or move it to the trash with --replace", name)
+		return r, notRestored("there is already a VM %s: restore under another name with --as NAME, or move it to the trash with --replace", name)
 	case g != nil:
 		if err := protect.CheckReplacement(ctx, s, name, volume); err != nil {
 			return r, err
@@ -281,16 +283,16 @@ func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
 		r.Discard = func(folder string) (string, error) {
 			movedTo, err := t.m.ReplaceVia(volume, name, &t.out.Trash)(folder)
 			if movedTo == "" && err == nil {
-				err = notRestored("the trash of %s cannot take the present %s: delete that with `clusterctl vm delete` first", volume, name)
+				err = notRestored("the trash of %s cannot accept the current %s: delete that with `clusterctl vm delete` first", volume, name)
 			}
 			return movedTo, err
 		}
 	}
 	settings, _, err := r.Settings()
 	if err != nil && name == r.Name {
-		return r, nil // it comes back as it was deleted, with settings that cannot be started
+		return r, nil // the VM is restored as it was deleted, with invalid settings
 	} else if err != nil {
-		return r, notRestored("%s cannot get another name: %w", t.entry.Entry, err)
+		return r, notRestored("%s cannot be renamed: %w", t.entry.Entry, err)
 	}
 	other, shared := t.m.SharedWithOthers(vm.Place{Settings: settings, Folder: r.Folder}, name)
 	if other != "" && (t.req.NewName == "" || name == r.Name) {
@@ -308,7 +310,7 @@ func (t trashRestore) warn(what string, err error) {
 	t.out.Warnings = append(t.out.Warnings, what+": "+text)
 }
 
-// rejoin adds a restored machine to the cluster, with the policy and the rules that it had.
+// rejoin adds a restored VM to the cluster, with its previous policy and rules.
 func (t trashRestore) rejoin(ctx context.Context) {
 	name := t.out.Name
 	if _, err := t.h.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: t.entry.Volume})); err != nil {
@@ -320,7 +322,7 @@ func (t trashRestore) rejoin(ctx context.Context) {
 		t.warn("its policy and its rules were not restored", err)
 		return
 	}
-	if t.out.NewIdentity { // it is a copy beside the machine that has these rules
+	if t.out.NewIdentity { // a copy does not inherit the rules of the original VM
 		had = &pb.State{Groups: map[string]*pb.Group{t.entry.Machine: had.Groups[t.entry.Machine]}}
 	}
 	for _, cmd := range cluster.Rejoin(t.m.DB.Clone(), had, t.entry.Machine, name) {

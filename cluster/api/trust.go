@@ -21,7 +21,7 @@ func (h *API) ConfigExport(ctx context.Context, r *connect.Request[apipb.ConfigE
 	return h.accessFile(ctx, r.Msg.User, pb.UserRole_USER_ROLE_ADMIN)
 }
 
-// accessFile makes what a user needs to reach the cluster from another computer.
+// accessFile creates the credentials with which a user reaches the cluster from another computer.
 func (h *API) accessFile(ctx context.Context, user string, role pb.UserRole) (*connect.Response[apipb.ConfigExportResponse], error) {
 	m, err := h.member()
 	if err != nil {

@@ -19,15 +19,16 @@ import (
 	"quorate/internal/choice"
 )
 
-// callerRoles are the roles of users by those that the database has. A user with a role of a later
-// version is a stranger here.
+// callerRoles maps the user roles in the database to access roles. A user with a role from a later version
+// gets no access here.
 var callerRoles = map[pb.UserRole]access.Role{
 	pb.UserRole_USER_ROLE_ADMIN: access.Administrator, pb.UserRole_USER_ROLE_OPERATOR: access.Operator, pb.UserRole_USER_ROLE_READER: access.Reader,
 }
 
-// certifiedUser identifies a user by his certificate. refused is why the database does not admit it.
+// certifiedUser identifies a user by certificate. refused is why the database does not admit the certificate,
+// if it does not.
 func certifiedUser(m *member.Member, cert *x509.Certificate, user string, refused error) (access.Caller, error) {
-	// The handshake lets certificates through that have expired, so that their users are told what to do.
+	// The handshake accepts expired certificates, so that their users get an error with a remedy.
 	if time.Now().After(cert.NotAfter) {
 		return access.Caller{}, connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
 			"the certificate of %s expired on %s: get another with `clusterctl user add` as root on a node", user, cert.NotAfter.UTC().Format(time.DateOnly)))

@@ -16,8 +16,8 @@ import (
 	"quorate/cluster/validate"
 )
 
-// Validate implements the service: nodes that were named are enrolled for it,
-// without using their secrets up; without names, it is the cluster's own.
+// Validate implements the service. Named nodes are enrolled for the validation without consuming their
+// secrets. Without names, the cluster's own nodes are validated.
 func (h *API) Validate(ctx context.Context, r *connect.Request[apipb.ValidateRequest], out *connect.ServerStream[apipb.ValidateUpdate]) error {
 	if err := checkNamed(r.Msg.Nodes); err != nil {
 		return err
@@ -56,29 +56,29 @@ func (h *API) Validate(ctx context.Context, r *connect.Request[apipb.ValidateReq
 	return sendErr
 }
 
-// readDisks reads the names of LUNs of the kernels. A node of a cluster would test them over the path that
-// its volumes use, and could take what the SAN reports there from them.
+// readDisks parses the names of kernel LUNs. It refuses them on a cluster member, which would test them over
+// the path that its volumes use, and could consume the SAN's notifications meant for those.
 func (h *API) readDisks(texts []string) ([]string, error) {
 	var out []string
 	for _, text := range texts {
 		name := strings.TrimSpace(text)
 		switch {
 		case !strings.HasPrefix(name, "/dev/"):
-			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%.100q is not a LUN of the kernel: write it as in /dev/disk/by-id/wwn-0x5000c500a1b2c3d4", text))
+			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%.100q is not a kernel LUN: write it as in /dev/disk/by-id/wwn-0x5000c500a1b2c3d4", text))
 		case h.current() != nil:
-			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be tested from a node of a cluster: test LUNs of the kernel before you create the cluster", name))
+			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be tested from a node of a cluster: test kernel LUNs before you create the cluster", name))
 		case !slices.Contains(out, name):
 			out = append(out, name)
 		}
 	}
 	if len(out) > validate.MaxDisks {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%d LUNs, at most %d at once", len(out), validate.MaxDisks))
+		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%d LUNs were given, but at most %d are allowed at once", len(out), validate.MaxDisks))
 	}
 	return out, nil
 }
 
-// toValidate are the nodes to look at: those that are named, or those of the cluster. This
-// one asks itself without a detour.
+// toValidate returns the nodes to validate: the named ones, or those of the cluster. This node is called
+// directly.
 func (h *API) toValidate(ctx context.Context, specs []string) (members []validate.Member, done func(), err error) {
 	m := h.current()
 	if m != nil && len(specs) == 0 {
@@ -91,7 +91,7 @@ func (h *API) toValidate(ctx context.Context, specs []string) (members []validat
 		}
 	}
 	self := validate.Member{Name: h.Opt.Name, Node: member.Asked{Service: member.LocalNode{NodeServiceHandler: h}}}
-	named := map[string]string{} // the --node by which a server was named, by its name
+	named := map[string]string{} // by server name: the --node value that named it
 	for _, spec := range specs {
 		id := uint64(0)
 		if m != nil {
@@ -108,7 +108,7 @@ func (h *API) toValidate(ctx context.Context, specs []string) (members []validat
 			members = append(members, self)
 		default:
 			var r *peer.Node
-			if r, err = h.open(ctx, spec); err == nil {
+			if r, err = h.openEnrolment(ctx, spec); err == nil {
 				members = append(members, validate.Member{Name: r.Name, Node: member.Asked{Service: r}})
 			}
 		}

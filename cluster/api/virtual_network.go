@@ -37,8 +37,8 @@ func (h *API) VirtualNetworkSet(ctx context.Context, r *connect.Request[apipb.Vi
 	return connect.NewResponse(res), nil
 }
 
-// VirtualNetworkRemove implements the service. The database knows what machines have
-// run with; what they would be started with stands in their settings.
+// VirtualNetworkRemove implements the service. The database knows only the networks that VMs have run with,
+// so the VMs' settings files are checked too.
 func (h *API) VirtualNetworkRemove(ctx context.Context, r *connect.Request[apipb.VirtualNetworkRemoveRequest]) (*connect.Response[apipb.VirtualNetworkRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {

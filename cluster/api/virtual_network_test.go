@@ -9,7 +9,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestVirtualNetworkNodeByNode: what is shown of it, and of nodes that have not said.
+// TestVirtualNetworkNodeByNode checks the per-node status of a virtual network, including nodes that have not
+// reported their bridges.
 func TestVirtualNetworkNodeByNode(t *testing.T) {
 	node := func(id uint64, name string, b *pb.Bridges) *pb.Node {
 		return &pb.Node{Id: id, Name: name, Facts: &pb.NodeFacts{Bridges: b}}
@@ -24,7 +25,7 @@ func TestVirtualNetworkNodeByNode(t *testing.T) {
 	}
 	all := answer.VirtualNetworks(s)
 	if len(all) != 1 || len(all[0].Nodes) != 3 || len(all[0].Machines) != 1 || all[0].Machines[0] != "sql" {
-		t.Fatalf("%v", all)
+		t.Fatalf("VirtualNetworks = %v, want one network with 3 nodes and the VM sql", all)
 	}
 	for i, want := range []struct {
 		bridge     string
@@ -36,12 +37,13 @@ func TestVirtualNetworkNodeByNode(t *testing.T) {
 	}
 }
 
-// TestBridgesOfANewNodeAreKnown before it is a member, and that it has not said.
+// TestBridgesOfANewNodeAreKnown checks that a node's bridges, or the lack of a report, are known before it is
+// a member.
 func TestBridgesOfANewNodeAreKnown(t *testing.T) {
 	said := answer.Bridges(&pb.Bridges{Bridges: []*pb.Bridge{{Name: "br0", Up: true}, {Name: "br1"}}})
 	f := agent.FactsBefore(&apipb.NodeDescription{Bridges: said})
 	if b := f.Bridges.GetBridges(); len(b) != 2 || b[0].Name != "br0" || !b[0].Up || b[1].Up {
-		t.Errorf("%v", f.Bridges)
+		t.Errorf("bridges = %v, want br0 up and br1 down", f.Bridges)
 	}
 	if answer.Bridges(nil) != nil || agent.FactsBefore(&apipb.NodeDescription{}).Bridges != nil {
 		t.Error("a node that has not said has bridges")

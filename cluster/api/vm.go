@@ -27,10 +27,10 @@ import (
 	"quorate/resources/vm"
 )
 
-// Bounds of machine commands.
+// Limits of VM commands.
 const (
 	vmStartWait = 90 * time.Second
-	maxConsole  = 1 << 20 // bytes of the console log in one answer
+	maxConsole  = 1 << 20 // bytes of the console log in one response
 	chunkSize   = 16 << 10
 )
 
@@ -50,7 +50,7 @@ func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request
 	var on string
 	var err error
 	model := cmp.Or(agent.ModelNamed(r.Msg.CpuModel), vm.ClusterCPU)
-	if model == migration.AutoModel { // a cluster chooses, and no machine by itself
+	if model == migration.AutoModel { // only the cluster chooses a model automatically
 		model = vm.ClusterCPU
 	}
 	var format uint32
@@ -60,7 +60,7 @@ func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request
 			err = cmp.Or(agent.NotDirect(on, s.Volumes[on].Status[m.ID.NodeID].GetState()), member.Fits(s.Volumes[on], r.Msg.DiskSize))
 		}
 		if err == nil && s.Groups[r.Msg.Name] != nil {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a machine %s", r.Msg.Name))
+			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a VM %s", r.Msg.Name))
 		}
 	})
 	if err != nil {
@@ -78,7 +78,7 @@ func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request
 	}
 	m.DB.View(func(s *pb.State) {
 		if spec.Hardware, err = hardwareOf(r.Msg.Hardware, s); err == nil {
-			err = emulated(s, spec.Needs())
+			err = checkEmulated(s, spec.Needs())
 		}
 	})
 	if err == nil {
@@ -107,7 +107,7 @@ func (h *API) VmAdd(ctx context.Context, r *connect.Request[apipb.VmAddRequest])
 	if err != nil {
 		return nil, err
 	}
-	if m.Known(r.Msg.Name) { // it is refused, and must not wait for the machine's operations
+	if m.Known(r.Msg.Name) { // the request will be refused, and must not wait for the VM's operations
 		res, err := addVM(ctx, m, r)
 		return connect.NewResponse(res), err
 	}
@@ -123,7 +123,7 @@ func addVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmAdd
 	if mc, err := m.Host.Lookup(ctx, r.Msg.Name); err != nil {
 		return nil, err
 	} else if mc != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s runs: a machine must be off when it is made highly available", r.Msg.Name))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is running: a VM must be off when it is made highly available", r.Msg.Name))
 	}
 	if r.Msg.NewIdentity { // before the settings are changed
 		if err := site.CheckName(ctx, m, r.Msg.Name, ""); err != nil {
@@ -231,7 +231,7 @@ func (h *API) VmStart(ctx context.Context, r *connect.Request[apipb.VmStartReque
 			case g == nil:
 				return false, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s was removed in the meantime", r.Msg.Name))
 			case g.Saved.GetFault() != "":
-				return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is saved, but its state cannot be restored: %s. The state is kept. To start the machine from its disk, run `clusterctl vm discard-state %s` first", g.Name, g.Saved.Fault, shell.Quote(g.Name)))
+				return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is saved, but its state cannot be restored: %s. The state is kept. To start the VM from its disk, run `clusterctl vm discard-state %s` first", g.Name, g.Saved.Fault, shell.Quote(g.Name)))
 			case g.Desire != pb.Desire_DESIRE_STARTED:
 				return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was stopped in the meantime", g.Name))
 			}
@@ -285,7 +285,7 @@ func (h *API) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRequest
 	return connect.NewResponse(res), err
 }
 
-// tail is the end of a file, or nothing where there is none.
+// tail returns the last bytes of a file, or nil if the file does not exist.
 func tail(path string, n int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -312,12 +312,11 @@ func (h *API) VmConsole(ctx context.Context, s *connect.BidiStream[apipb.Chunk, 
 
 // VmVnc implements the service.
 func (h *API) VmVnc(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb.Chunk]) error {
-	anyNumber := func(*vm.Machine, context.Context) bool { return false } // of programs can have the screen
+	anyNumber := func(*vm.Machine, context.Context) bool { return false } // any number of clients can share the screen
 	return h.pipe(ctx, s, (*vm.Machine).VNCPath, anyNumber, apipbconnect.ClusterServiceClient.VmVnc)
 }
 
-// pipe carries bytes between a caller and a machine's socket, here or through
-// the node that has it.
+// pipe relays bytes between a caller and a VM's socket, directly or through the VM's node.
 func (h *API) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb.Chunk], path func(*vm.Machine) string, held func(*vm.Machine, context.Context) bool,
 	there func(apipbconnect.ClusterServiceClient, context.Context) *member.BidiClient,
 ) error {
@@ -337,11 +336,11 @@ func (h *API) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb
 		var owner uint64
 		m.DB.View(func(s *pb.State) { owner = s.Groups[first.Name].GetOwner() })
 		if owner == 0 || owner == m.ID.NodeID || askedByNode(ctx) {
-			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%q does not run", first.Name))
+			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%q is not running", first.Name))
 		}
 		return m.PipeThrough(ctx, s, owner, first, there)
 	}
-	// QEMU has one monitor, which the agent's handle of the machine uses.
+	// QEMU has one monitor, which the agent's handle of the VM uses.
 	if known, is := m.Machine(first.Name).(*vm.Machine); is && held(known, ctx) {
 		if err := s.Send(&apipb.Chunk{Held: true}); err != nil {
 			return err
