@@ -9,32 +9,33 @@ import (
 	"quorate/csv/volume"
 )
 
-// readWindow is the minimum number of blocks for which an operation asks.
+// readWindow is the minimum number of blocks whose extents a read requests. A write requests only its own
+// blocks.
 const readWindow = 1024
 
-// held is what an operation may use until it calls release.
-type held struct {
-	segs []volume.Extent // of all blocks asked for, for reads up to the end
+// pinnedRange is the cached state that an operation may use until it unpins the inode.
+type pinnedRange struct {
+	segs []volume.Extent // extents of all requested blocks; for reads, only up to the end of the file
 	size int64
 	mode csv.Mode
 }
 
-// acquire pins the inode with everything that is needed to read [off, off+n), or to write it. When
-// it returns, blocks to be written have space. A write to a part of a device block first reads the
-// rest of that block, so nobody else may write there meanwhile: it gets the exclusive lease.
-func (c *Client) acquire(in *inode, off int64, n int, write bool) (held, error) {
+// acquire pins the inode with the lease and the extents needed to read or write [off, off+n). When it
+// returns, the blocks to be written are allocated. A write to part of a device block first reads the rest of
+// that block, so it takes the exclusive lease to keep other nodes from writing there meanwhile.
+func (c *Client) acquire(in *inode, off int64, n int, write bool) (pinnedRange, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	pinned := false
 	for {
 		if c.ctx.Err() != nil {
-			return held{}, errAborted
+			return pinnedRange{}, errAborted
 		}
 		if in.recalling && !pinned {
 			in.cond.Wait()
 			continue
 		}
-		if h, ok := in.enough(off, n, write); ok && (!write || in.mode == csv.Exclusive || c.whole(off, n)) {
+		if h, ok := in.cachedRange(off, n, write); ok && (!write || in.mode == csv.Exclusive || c.isAligned(off, n)) {
 			if !pinned {
 				in.pin()
 			}
@@ -45,7 +46,7 @@ func (c *Client) acquire(in *inode, off int64, n int, write bool) (held, error) 
 			c.unpin(in)
 			c.mu.Lock()
 		}
-		k := c.start(c.ask(in, off, n, write), func(r *csvpb.Response) {
+		k := c.start(c.mapRequest(in, off, n, write), func(r *csvpb.Response) {
 			if r.Errno == 0 {
 				in.pin()
 			}
@@ -54,22 +55,23 @@ func (c *Client) acquire(in *inode, off int64, n int, write bool) (held, error) 
 		_, err := c.finish(k, nil)
 		c.mu.Lock()
 		if pinned = err == nil; !pinned {
-			return held{}, err
+			return pinnedRange{}, err
 		}
 	}
 }
 
-// whole tells whether [off, off+n) of a file is whole blocks of the device.
-func (c *Client) whole(off int64, n int) bool {
+// isAligned reports whether [off, off+n) of a file consists of whole device blocks.
+func (c *Client) isAligned(off int64, n int) bool {
 	return off%c.blockSize == 0 && int64(n)%c.blockSize == 0
 }
 
-// enough tells whether the remembered data is sufficient; mu is held.
-func (in *inode) enough(off int64, n int, write bool) (held, bool) {
+// cachedRange returns the range if the cached lease and extents suffice for the operation. The caller holds
+// mu.
+func (in *inode) cachedRange(off int64, n int, write bool) (pinnedRange, bool) {
 	if in.mode == csv.None || in.attr == nil {
-		return held{}, false
+		return pinnedRange{}, false
 	}
-	h := held{size: in.attr.Size, mode: in.mode}
+	h := pinnedRange{size: in.attr.Size, mode: in.mode}
 	end := off + int64(n)
 	if !write {
 		if end = min(end, h.size); end <= off {
@@ -78,18 +80,18 @@ func (in *inode) enough(off int64, n int, write bool) (held, bool) {
 	}
 	var ok bool
 	if h.segs, ok = in.segs.get(uint64(off/volume.BlockSize), volume.Blocks(end)); !ok {
-		return held{}, false
+		return pinnedRange{}, false
 	}
-	if write && !overwrites(h, end) && (in.mode != csv.Exclusive || holes(h.segs)) {
-		return held{}, false
+	if write && !overwrites(h, end) && (in.mode != csv.Exclusive || hasHoles(h.segs)) {
+		return pinnedRange{}, false
 	}
 	return h, true
 }
 
-// overwrites tells whether a write up to end changes no metadata.
-func overwrites(h held, end int64) bool { return end <= h.size && !fresh(h.segs) }
+// overwrites reports whether a write up to end changes no metadata.
+func overwrites(h pinnedRange, end int64) bool { return end <= h.size && !hasUnwritten(h.segs) }
 
-func holes(es []volume.Extent) bool {
+func hasHoles(es []volume.Extent) bool {
 	for _, e := range es {
 		if e.Hole() {
 			return true
@@ -98,8 +100,8 @@ func holes(es []volume.Extent) bool {
 	return false
 }
 
-// fresh tells whether a part was never written.
-func fresh(es []volume.Extent) bool {
+// hasUnwritten reports whether any extent was never written.
+func hasUnwritten(es []volume.Extent) bool {
 	for _, e := range es {
 		if !e.Written {
 			return true
@@ -108,7 +110,7 @@ func fresh(es []volume.Extent) bool {
 	return false
 }
 
-func (c *Client) ask(in *inode, off int64, n int, write bool) *csvpb.Request {
+func (c *Client) mapRequest(in *inode, off int64, n int, write bool) *csvpb.Request {
 	m := &csvpb.Map{Ino: in.ino, From: uint64(off / volume.BlockSize), To: volume.Blocks(off + int64(n)), Write: write}
 	if !write {
 		m.To = min(max(m.To, m.From+readWindow), volume.MaxFileSize/volume.BlockSize)

@@ -30,7 +30,7 @@ func (c *Client) appendTo(in *inode, p []byte) error {
 	}
 }
 
-// appendAt writes at off if that is still the end.
+// appendAt writes at off if that is still the end of the file.
 func (c *Client) appendAt(in *inode, p []byte, off int64) (bool, error) {
 	h, err := c.acquire(in, off, len(p), true)
 	if err != nil {

@@ -21,13 +21,14 @@ type Options struct {
 	// Volume is the volume's name.
 	Volume string
 	Node   csv.NodeID
-	// NodeEpoch is the node's epoch in the cluster; 0: not reported.
+	// NodeEpoch is the node's epoch in the cluster, or 0 if unknown.
 	NodeEpoch uint64
-	// Incarnation is a random number for each client, not zero.
+	// Incarnation is a non-zero random number that identifies the client.
 	Incarnation uint64
 	// Device is the volume's LUN, behind the node's gate.
 	Device disk.Device
-	// Path tells whether the node reaches the LUN. Whoever sees the results of Device's commands updates it.
+	// Path tracks whether the node reaches the LUN. The code that sees the results of Device's commands
+	// updates it.
 	Path *Path
 	// Gate is nil if the coordinator can end the node's session, so that no key has to be removed.
 	Gate Gate
@@ -36,35 +37,36 @@ type Options struct {
 	Session []byte
 	// Dial connects to a coordinator, authenticated as this node.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Now is the clock for files' times.
+	// Now is the clock for file timestamps.
 	Now func() time.Time
 	Log *zap.Logger
 
-	// Resumed is the state of an earlier process of the same incarnation, whose I/O has ended; nil
-	// if there was none.
+	// Resumed is the state of a previous process of the same incarnation, whose I/O has ended. It is nil if
+	// there was none.
 	Resumed *Resumed
-	// Keep records what must outlive the process, before anybody is informed; it may be nil.
+	// Keep, if not nil, persists the state that must survive the process, before an operation is
+	// acknowledged.
 	Keep Keep
 }
 
-// Resumed is the state with which a client continues in place of one that was killed.
+// Resumed is the state from which a client takes over from a killed one.
 type Resumed struct {
 	// Turn counts the processes of the incarnation; the first is 0.
 	Turn uint32
-	// Opens are how many times each inode is open.
+	// Opens holds the open count of each inode.
 	Opens map[uint64]int
 	Locks []csv.Lock
-	// Written are writes that may not be recorded, oldest first.
+	// Written holds the writes that the coordinator may not have recorded, oldest first.
 	Written []csv.Written
 }
 
-// Keep stores a client's locks, and its writes that are not recorded.
+// Keep persists a client's locks, and its writes that the coordinator has not recorded yet.
 type Keep interface {
 	Locked(l csv.Lock)
 	Unlocked(ino, owner uint64)
 	// Written stores a part of a batch; batches of one inode have ascending numbers.
 	Written(batch uint64, w csv.Written)
-	// Recorded means that an inode's batches up to this one are recorded.
+	// Recorded reports that the coordinator has recorded an inode's batches up to this one.
 	Recorded(ino, batch uint64)
 }
 
@@ -96,21 +98,20 @@ func (o Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// maxInodes limits how many inodes a client remembers.
+// maxInodes limits how many inodes a client caches.
 const maxInodes = 8192
 
-// Client is one node's use of one volume. A client from From acts for one request of the kernel.
+// Client is one node's access to one volume. A client returned by From acts for one kernel request.
 type Client struct {
 	*state
 	origin uint64
 }
 
-// From returns the client for one request of the kernel, which the caller identifies. If a change
-// is requested again with the same identity, even from a later process of the incarnation, it is
-// not made twice.
+// From returns the client for the kernel request with the ID origin. A change that is requested again with
+// the same ID is not executed twice, even by a later process of the incarnation.
 func (c *Client) From(origin uint64) *Client { return &Client{c.state, origin} }
 
-// state is common to all users of the client.
+// state is shared by all copies of the client.
 type state struct {
 	o         Options
 	log       *zap.Logger
@@ -124,12 +125,12 @@ type state struct {
 	// All below is guarded by mu.
 	inodes map[uint64]*inode
 	opens  map[uint64]int
-	locks  *csv.Locks // those of this node
+	locks  *csv.Locks // the file locks of this node
 	link   link
-	paused csv.Reason // why I/O waits, if it does
+	paused csv.Reason // why I/O is paused, if it is
 	access access
 	tick   uint64 // counts uses of inodes
-	// batches numbers what is reported at once.
+	// batches numbers the batches of writes that are reported together.
 	batches uint64
 }
 
@@ -150,11 +151,10 @@ func New(o Options) (*Client, error) {
 	return c, nil
 }
 
-// requestsOfATurn limits how many requests, and batches, a process may have; the next process uses
-// higher IDs.
+// requestsOfATurn is the range of request and batch IDs of one process. The next process uses higher IDs.
 const requestsOfATurn = 1 << 40
 
-// resume continues the state of an earlier process.
+// resume restores the state of a previous process.
 func (c *Client) resume() {
 	if c.o.Gate == nil {
 		c.o.Gate = noGate{}
@@ -176,11 +176,10 @@ func (c *Client) resume() {
 		l.Owner.Node = c.o.Node
 		c.locks.Set(l)
 	}
-	c.takeUp(r.Written)
+	c.resumeWrites(r.Written)
 }
 
-// SetCoordinator sets where the volume's coordinator is, with its epoch. It ignores older
-// information than the client has.
+// SetCoordinator sets the address and the epoch of the volume's coordinator. It ignores an older epoch.
 func (c *Client) SetCoordinator(addr string, epoch uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,8 +212,8 @@ func (c *Client) Status() csv.Status {
 	return s
 }
 
-// Abort makes every operation fail with EIO, both waiting and new ones. It is called when the node
-// has lost its lease, after the machines were killed.
+// Abort makes all pending and future operations fail with EIO. It is called when the node has lost its lease,
+// after the VMs were killed.
 func (c *Client) Abort() {
 	c.cancel()
 	c.mu.Lock()
@@ -228,10 +227,10 @@ func (c *Client) Abort() {
 	c.work.Wait()
 }
 
-// Close makes sure that everything written is recorded, says goodbye to the coordinator, if there
-// is one, and aborts. No operation may be in progress.
+// Close waits until the coordinator has recorded all writes, disconnects cleanly, and aborts. No operation
+// may be in progress.
 func (c *Client) Close(ctx context.Context) error {
-	if err := c.tellBefore(ctx); err != nil {
+	if err := c.flushAllWithin(ctx); err != nil {
 		c.Abort()
 		return err
 	}

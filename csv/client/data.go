@@ -47,14 +47,14 @@ func clip(e volume.Extent, off, to int64) (lo, hi int64) {
 	return max(off, int64(e.File)*volume.BlockSize), min(to, int64(end(e))*volume.BlockSize)
 }
 
-// physical is where byte off of the file lies on the device; e contains it.
+// physical returns the device offset of byte off of the file, which must be in e.
 func physical(e volume.Extent, off int64) int64 {
 	return int64(e.Phys)*volume.BlockSize + off - int64(e.File)*volume.BlockSize
 }
 
-// Write writes p at byte off of a file or, if off is negative, at its end at that time. After nil,
-// every node sees the data, and it survives a change of the coordinator. It is durable, and
-// survives the loss of this node, only after Sync.
+// Write writes p at byte off of a file or, if off is negative, at its current end. On success every node sees
+// the data, and it survives a change of the coordinator. It is durable, and survives the loss of this node,
+// only after Sync.
 func (c *Client) Write(ino uint64, p []byte, off int64) error {
 	if len(p) == 0 {
 		return nil
@@ -76,8 +76,8 @@ func (c *Client) Write(ino uint64, p []byte, off int64) error {
 	}
 }
 
-// writeOnce writes while holding a lock of the range: the device's blocks if the write changes no
-// metadata, or whole blocks of the volume (wide) if it does. It returns false if it needs wide.
+// writeOnce writes while holding a range lock: on device blocks if the write changes no metadata, and on
+// whole volume blocks (wide) if it does. It returns false if it must be retried with wide.
 func (c *Client) writeOnce(in *inode, p []byte, off int64, wide bool) (bool, error) {
 	to := off + int64(len(p))
 	unit := c.blockSize
@@ -98,7 +98,7 @@ func (c *Client) writeOnce(in *inode, p []byte, off int64, wide bool) (bool, err
 		return false, nil
 	}
 	if off > h.size && h.size%volume.BlockSize != 0 {
-		// The rest of the last block behind the file's end is garbage: the coordinator clears it.
+		// The last block has garbage beyond the end of the file, which the coordinator clears.
 		c.unpin(in)
 		return false, c.growTo(in.ino, off)
 	}
@@ -112,13 +112,13 @@ func (c *Client) writeOnce(in *inode, p []byte, off int64, wide bool) (bool, err
 		c.mu.Unlock()
 		return true, nil
 	}
-	err = c.note(in, h, off, to)
+	err = c.trackWrite(in, h, off, to)
 	return err == nil, err
 }
 
-// writeSegments writes p to the places in h. Blocks that were never written are written completely,
-// with zeros around p.
-func (c *Client) writeSegments(h held, p []byte, off int64) error {
+// writeSegments writes p to the extents in h. Blocks that were never written are written completely, padded
+// with zeros.
+func (c *Client) writeSegments(h pinnedRange, p []byte, off int64) error {
 	for _, e := range h.segs {
 		lo, hi := clip(e, off, off+int64(len(p)))
 		if lo >= hi {
@@ -146,7 +146,7 @@ func (c *Client) writeSegments(h held, p []byte, off int64) error {
 }
 
 // commit makes the coordinator record an append, which must not be repeated. The inode is pinned.
-func (c *Client) commit(in *inode, h held, off, to int64) error {
+func (c *Client) commit(in *inode, h pinnedRange, off, to int64) error {
 	m := &csvpb.Commit{Ino: in.ino, Mtime: c.o.Now().UnixNano()}
 	if to > h.size {
 		m.Size = to
@@ -166,7 +166,7 @@ func (c *Client) commit(in *inode, h held, off, to int64) error {
 	return err
 }
 
-// lowerStale forgets data that was wrong; the lease is requested again.
+// lowerStale discards cached data that turned out to be wrong, so that the lease is requested again.
 func (in *inode) lowerStale() {
 	in.segs, in.attr = nil, nil
 	in.mode = csv.None
@@ -182,10 +182,10 @@ func (c *Client) growTo(ino uint64, size int64) error {
 // Sync makes a file's data durable, with its attributes unless dataOnly. This includes data from
 // other nodes that is not recorded yet.
 func (c *Client) Sync(ino uint64, dataOnly bool) error {
-	if err := c.tell(ino); err != nil {
+	if err := c.flushFile(ino); err != nil {
 		return err
 	}
-	if err := c.wasLost(ino); err != nil {
+	if err := c.takeWriteError(ino); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -203,11 +203,11 @@ func (c *Client) Sync(ino uint64, dataOnly bool) error {
 	if dataOnly {
 		return nil
 	}
-	return c.tellTime(ino)
+	return c.reportMtime(ino)
 }
 
-// tellTime reports to the coordinator when this node last overwrote data of a file.
-func (c *Client) tellTime(ino uint64) error {
+// reportMtime reports to the coordinator when this node last overwrote data of a file.
+func (c *Client) reportMtime(ino uint64) error {
 	c.mu.Lock()
 	in := c.inodes[ino]
 	var at int64
@@ -247,7 +247,8 @@ func (c *Client) Seek(ino uint64, off int64, data bool) (int64, error) {
 	}
 }
 
-// isHole reports whether [off, off+n) of a file is known to have no space. It asks the coordinator at most once.
+// isHole reports whether [off, off+n) of a file is known to be unallocated. It queries the coordinator at
+// most once.
 func (c *Client) isHole(ino uint64, off, n int64) bool {
 	if n <= 0 || off < 0 || off > volume.MaxFileSize-n {
 		return false

@@ -15,34 +15,33 @@ import (
 	"quorate/disk"
 )
 
-// ioPause is the time before I/O is repeated over a lost path.
+// ioPause is the delay before I/O is retried over a lost path.
 const ioPause = 50 * time.Millisecond
 
-// operation is one I/O of the device, with the way to do it through the coordinator.
+// operation is one device I/O, in its direct and its redirected form.
 type operation struct {
 	what     string
 	write    bool
 	direct   func(context.Context) error
 	redirect func() error
-	// failed is the result of a first attempt over the node's own path, or nil.
+	// failed is the error of a first attempt over the node's own path, or nil.
 	failed error
 }
 
-// device executes one I/O: over the node's own path, or through the coordinator if that path is
-// lost. It waits while there is neither. It returns only when the I/O was done, when the LUN
-// reports an error, or after Abort.
+// doIO executes one I/O over the node's own path, or through the coordinator if that path is lost. It waits
+// while neither works. It returns only when the I/O is done, when the LUN reports an error, or after Abort.
 //
-// A write without an answer may still be in progress at the target, and could overwrite later data
-// of this or another node. So before it is repeated through the coordinator, the coordinator ends
-// all commands in progress. On the node's own path, the gate in front of Device does the same.
-func (c *Client) device(op operation) error {
+// A write without a response may still be in progress at the target, and could overwrite later data of this
+// or another node. So before it is retried through the coordinator, the coordinator ends all commands in
+// progress. On the node's own path, the gate in front of Device does the same.
+func (c *Client) doIO(op operation) error {
 	uncertain := op.write && disk.Uncertain(op.failed)
 	for err := op.failed; ; err = nil {
 		if err == nil {
 			err = c.attempt(op, &uncertain)
 		}
 		if err == nil {
-			c.reached()
+			c.recordSuccess()
 			return nil
 		}
 		if c.ctx.Err() != nil {
@@ -50,7 +49,7 @@ func (c *Client) device(op operation) error {
 		}
 		var sense *disk.SenseError
 		reason := csv.ReasonPathLost
-		if w := c.way(); w.Withdrawn && w.Lost == 0 && !w.Lingers {
+		if w := c.accessState(); w.Withdrawn && w.Lost == 0 && !w.Lingers {
 			reason = csv.ReasonWithdrawn
 		}
 		switch {
@@ -68,25 +67,25 @@ func (c *Client) device(op operation) error {
 	}
 }
 
-// attempt tries it once. uncertain tells whether an earlier attempt may still take effect.
+// attempt tries an I/O once. uncertain tracks whether an earlier attempt may still take effect.
 func (c *Client) attempt(op operation, uncertain *bool) error {
-	turn := c.way().Turn(*uncertain)
+	turn := c.accessState().Turn(*uncertain)
 	if turn == csv.TurnReturn {
-		c.goBack()
-		turn = c.way().Turn(*uncertain)
+		c.returnToDirect()
+		turn = c.accessState().Turn(*uncertain)
 	}
 	if turn != csv.TurnDirect {
-		if done, err := c.through(op, uncertain); done {
+		if done, err := c.doRedirected(op, uncertain); done {
 			return err
 		}
 	}
-	err := op.direct(c.direct())
+	err := op.direct(c.directContext())
 	*uncertain = *uncertain || op.write && disk.Uncertain(err)
 	return err
 }
 
-// reached records that an I/O succeeded.
-func (c *Client) reached() {
+// recordSuccess records that an I/O succeeded.
+func (c *Client) recordSuccess() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.paused != csv.ReasonNone {
@@ -105,10 +104,10 @@ func (c *Client) pause(r csv.Reason, err error) {
 	c.log.Warn("I/O is waiting", zap.String("reason", string(r)), zap.Error(err))
 }
 
-// Touch reads something from the LUN, over any path. noded calls it when the path has changed, or may have.
+// Touch reads a block from the LUN over any path. noded calls it when the path may have changed.
 func (c *Client) Touch() error { return c.readDevice(make([]byte, c.blockSize), 0) }
 
-func (c *Client) readDevice(p []byte, at int64) error { return c.device(c.reading(p, at)) }
+func (c *Client) readDevice(p []byte, at int64) error { return c.doIO(c.reading(p, at)) }
 
 func (c *Client) reading(p []byte, at int64) operation {
 	return operation{
@@ -123,7 +122,7 @@ func (c *Client) reading(p []byte, at int64) operation {
 	}
 }
 
-func (c *Client) writeDevice(p []byte, at int64) error { return c.device(c.writing(p, at)) }
+func (c *Client) writeDevice(p []byte, at int64) error { return c.doIO(c.writing(p, at)) }
 
 func (c *Client) writing(p []byte, at int64) operation {
 	return operation{
@@ -136,7 +135,7 @@ func (c *Client) writing(p []byte, at int64) operation {
 }
 
 func (c *Client) flushDevice() error {
-	return c.device(operation{
+	return c.doIO(operation{
 		what: "flush", direct: c.o.Device.Flush,
 		redirect: func() error {
 			_, err := c.do(&csvpb.Request{Op: &csvpb.Request_FlushDevice{FlushDevice: &csvpb.FlushDevice{}}}, nil, nil)

@@ -10,13 +10,14 @@ import (
 	"quorate/csv/csvpb"
 )
 
-// growOnly is a mode of Allocate that fallocate(2) does not have: the file gets longer, without new space.
+// growOnly is a mode of Allocate that fallocate(2) does not have: it extends the file without allocating
+// space.
 const growOnly = 1 << 16
 
 // punchHole is FALLOC_FL_PUNCH_HOLE with FALLOC_FL_KEEP_SIZE.
 const punchHole = 0x03
 
-// Open records that a file is in use on this node, so that it outlives its last name.
+// Open records that a file is in use on this node, so that it survives the removal of its last name.
 func (c *Client) Open(ino uint64) error {
 	in := c.inode(ino)
 	in.opening.Lock()
@@ -38,7 +39,7 @@ func (c *Client) Open(ino uint64) error {
 
 // Release undoes one Open or CreateOpen.
 func (c *Client) Release(ino uint64) error {
-	if err := errors.Join(c.tell(ino), c.tellTime(ino)); err != nil {
+	if err := errors.Join(c.flushFile(ino), c.reportMtime(ino)); err != nil {
 		c.log.Debug("the last writes, or their time, were not recorded", zap.Error(err))
 	}
 	in := c.inode(ino)
@@ -63,7 +64,8 @@ func (c *Client) Allocate(ino uint64, mode uint32, off, n int64) error {
 	if mode&growOnly != 0 {
 		return syscall.EOPNOTSUPP
 	}
-	// A mirror of QEMU punches every hole of its source, 16 MiB at a time (mirror_iteration in block/mirror.c).
+	// QEMU's mirror job punches every hole of its source, 16 MiB at a time (mirror_iteration in
+	// block/mirror.c).
 	if mode == punchHole && c.isHole(ino, off, n) {
 		return nil
 	}

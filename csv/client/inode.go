@@ -10,7 +10,7 @@ import (
 	"quorate/csv/volume"
 )
 
-// inode is what this node remembers of an inode. The client's mu guards it.
+// inode is this node's cached state of an inode. The client's mu guards it.
 type inode struct {
 	ino  uint64
 	mode csv.Mode
@@ -19,7 +19,8 @@ type inode struct {
 	// stale means that attr must be requested again, although the lease is still valid.
 	stale bool
 	segs  segments
-	// names has the results of lookups in a directory, 0 for a missing name; they are valid as long as attr.
+	// names caches the lookups in a directory, with 0 for a missing name. The entries are valid as long as
+	// attr is.
 	names map[string]uint64
 
 	pins      int
@@ -27,23 +28,23 @@ type inode struct {
 	keep      csv.Mode
 	cond      *sync.Cond // signalled when pins, recalling or ranges change
 
-	ranges []span // of the file, under a writer's lock
-	mtime  int64  // of overwrites that were not reported to the coordinator; 0: none
+	ranges []span // byte ranges locked by writers
+	mtime  int64  // time of overwrites not yet reported to the coordinator; 0 if none
 	used   uint64
 
-	later   *untold     // writes that are not reported yet; nil: none
-	telling *untold     // writes that are being reported; nil: none
-	timer   *time.Timer // reports later
-	hurry   bool        // later is reported as soon as telling is answered
-	noted   uint64      // number of the last write
-	told    uint64      // number of the last write that was recorded, or lost
-	asked   uint64      // the block from which more space was last requested
-	lost    error       // why something was lost, until a Sync has returned it
+	pending      *pendingWrites // writes that are not reported yet, or nil
+	flushing     *pendingWrites // writes that are being reported, or nil
+	timer        *time.Timer    // flushes pending
+	flushAgain   bool           // pending is flushed as soon as flushing is acknowledged
+	lastWrite    uint64         // sequence number of the last write
+	lastRecorded uint64         // sequence number of the last write that was recorded or lost
+	asked        uint64         // the block from which more space was last requested
+	lost         error          // why writes were lost, until a Sync has returned the error
 
-	opening sync.Mutex // keeps open and close in order towards the coordinator
+	opening sync.Mutex // orders the open and close requests to the coordinator
 }
 
-// inodeLocked returns the remembered inode, and creates it if necessary.
+// inodeLocked returns the cached inode, and creates it if necessary.
 func (c *Client) inodeLocked(ino uint64) *inode {
 	c.tick++
 	in := c.inodes[ino]
@@ -56,7 +57,7 @@ func (c *Client) inodeLocked(ino uint64) *inode {
 	return in
 }
 
-// trim forgets some unused inodes if there are too many.
+// trim evicts some unused inodes if the cache is full.
 func (c *Client) trim() {
 	if len(c.inodes) < maxInodes {
 		return
@@ -65,19 +66,19 @@ func (c *Client) trim() {
 	for ino, in := range c.inodes {
 		if in.used < old && in.pins == 0 && !in.recalling && len(in.ranges) == 0 && c.opens[ino] == 0 && in.mtime == 0 {
 			in.lower(csv.None)
-			c.settled(in)
+			c.sendSettled(in)
 			delete(c.inodes, ino)
 		}
 	}
 }
 
-// current tells whether the remembered data of an inode is valid on all nodes.
+// current reports whether the cached data of an inode is up to date across all nodes.
 func (in *inode) current() bool {
 	return in != nil && in.mode != csv.None && in.attr != nil && !in.stale && !in.recalling
 }
 
-// learn stores the inode and the lease from an answer.
-func (c *Client) learn(r *csvpb.Response) {
+// cacheResponse caches the inode and the lease in a response.
+func (c *Client) cacheResponse(r *csvpb.Response) {
 	if r.Inode == nil || r.Grant == 0 {
 		return
 	}
@@ -91,11 +92,11 @@ func (c *Client) learn(r *csvpb.Response) {
 	for _, e := range r.Extents {
 		in.segs.set(volume.Extent{File: e.File, N: e.N, Phys: e.Phys, Written: e.Written})
 	}
-	in.amend()
+	in.applyPending()
 }
 
-// doubt marks attributes as outdated after an operation of this node has changed them.
-func (c *Client) doubt(inos ...uint64) {
+// markStale marks attributes as stale after an operation of this node has changed them.
+func (c *Client) markStale(inos ...uint64) {
 	for _, ino := range inos {
 		if in := c.inodes[ino]; in != nil {
 			in.stale = true
@@ -112,14 +113,14 @@ func (in *inode) lower(mode csv.Mode) {
 	}
 }
 
-func (c *Client) settled(in *inode) {
+func (c *Client) sendSettled(in *inode) {
 	c.enqueue(&csvpb.ToCoordinator{Body: &csvpb.ToCoordinator_Settled{Settled: &csvpb.Settled{
 		Ino: in.ino, Mode: uint32(in.mode), Seen: in.seen,
 	}}})
 }
 
-// recalled answers a recall as soon as no operation uses the lease.
-func (c *Client) recalled(ino uint64, keep csv.Mode) {
+// handleRecall acknowledges a recall as soon as no operation uses the lease.
+func (c *Client) handleRecall(ino uint64, keep csv.Mode) {
 	in := c.inodeLocked(ino)
 	if in.recalling {
 		in.keep = min(in.keep, keep)
@@ -127,17 +128,17 @@ func (c *Client) recalled(ino uint64, keep csv.Mode) {
 	}
 	if in.pins == 0 {
 		in.lower(keep)
-		c.settled(in)
+		c.sendSettled(in)
 		return
 	}
 	in.recalling, in.keep = true, keep
-	c.tellNow(in)
+	c.flushPending(in)
 }
 
-// pin delays answers to recalls; mu is held.
+// pin delays the acknowledgement of recalls. The caller holds mu.
 func (in *inode) pin() { in.pins++ }
 
-// unpin ends pin, and answers a waiting recall.
+// unpin undoes pin, and acknowledges a waiting recall.
 func (c *Client) unpin(in *inode) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,7 +150,7 @@ func (c *Client) unpinLocked(in *inode) {
 	if in.pins == 0 && in.recalling {
 		in.recalling = false
 		in.lower(in.keep)
-		c.settled(in)
+		c.sendSettled(in)
 		in.cond.Broadcast()
 	}
 }
@@ -157,7 +158,7 @@ func (c *Client) unpinLocked(in *inode) {
 // span is a range of bytes.
 type span struct{ lo, hi int64 }
 
-// lockRange waits until nobody writes within s.
+// lockRange waits until no other write holds a range that overlaps s, and locks s.
 func (c *Client) lockRange(in *inode, s span) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -173,7 +174,7 @@ func (c *Client) lockRange(in *inode, s span) error {
 	}
 }
 
-// locked tells whether somebody writes within s.
+// locked reports whether a write holds a range that overlaps s.
 func (in *inode) locked(s span) bool {
 	return slices.ContainsFunc(in.ranges, func(r span) bool { return r.lo < s.hi && s.lo < r.hi })
 }

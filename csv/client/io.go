@@ -29,9 +29,9 @@ func (c *Client) readAt(p []byte, at int64) error {
 	return nil
 }
 
-// writeAt writes p at byte at of the device. It first reads the rest of the device blocks. The
-// caller prevents other writes to those blocks: on this node with lockRange, on other nodes with
-// the exclusive lease.
+// writeAt writes p at byte at of the device, by read-modify-write if p is unaligned. The caller excludes
+// other writes to those device blocks: on this node with lockRange, and on other nodes with the exclusive
+// lease.
 func (c *Client) writeAt(p []byte, at int64) error {
 	lo, hi := at/c.blockSize*c.blockSize, (at+int64(len(p))+c.blockSize-1)/c.blockSize*c.blockSize
 	if lo == at && hi == at+int64(len(p)) {

@@ -22,17 +22,18 @@ const (
 	dialPause = 10 * time.Millisecond
 )
 
-// link is the connection to the coordinator, with everything that is to be sent.
+// link is the connection to the coordinator, with its send queue and pending requests.
 type link struct {
 	addr    string
 	epoch   uint64
 	changed chan struct{} // closed when addr or epoch change
 
 	conn    net.Conn
-	ended   chan struct{} // closed when conn is over
-	up      bool          // welcomed
+	ended   chan struct{} // closed when conn has ended
+	up      bool          // the coordinator has sent its welcome
 	evicted bool
-	// readmits: the coordinator can do without this node's session, and can restore direct access.
+	// readmits is true if the coordinator can redirect this node by removing its key, and can restore direct
+	// access.
 	readmits bool
 	closing  bool
 
@@ -44,7 +45,7 @@ type link struct {
 	outgoing chan struct{}
 	calls    map[uint64]*call
 	nextID   uint64
-	first    uint64 // the lowest id of this process; 0 where it is the first
+	first    uint64 // the lowest request ID of this process; 0 for the first process
 }
 
 // call is one request in progress.
@@ -55,7 +56,7 @@ type call struct {
 	install func(*csvpb.Response)
 	done    chan struct{}
 	resp    *csvpb.Response
-	stopped bool // is to be cancelled
+	stopped bool // the caller has asked to cancel the request
 }
 
 // enqueue is called with mu held.
@@ -67,8 +68,8 @@ func (c *Client) enqueue(m *csvpb.ToCoordinator) {
 	}
 }
 
-// do executes a request, however long it takes. install may be nil. stop, which may be nil, asks
-// the coordinator to cancel a waiting request.
+// do executes a request without a timeout. install may be nil. Closing stop, which may be nil, asks the
+// coordinator to cancel a waiting request.
 func (c *Client) do(req *csvpb.Request, install func(*csvpb.Response), stop <-chan struct{}) (*csvpb.Response, error) {
 	c.mu.Lock()
 	k := c.start(req, install)
@@ -76,7 +77,7 @@ func (c *Client) do(req *csvpb.Request, install func(*csvpb.Response), stop <-ch
 	return c.finish(k, stop)
 }
 
-// start is the first half of do, with mu held.
+// start sends a request without waiting for the response. The caller holds mu.
 func (c *Client) start(req *csvpb.Request, install func(*csvpb.Response)) *call {
 	k := &call{id: c.link.nextID, req: req, install: install, done: make(chan struct{})}
 	c.link.nextID++
@@ -88,7 +89,7 @@ func (c *Client) start(req *csvpb.Request, install func(*csvpb.Response)) *call 
 	return k
 }
 
-// oldest returns the lowest unanswered request, or id.
+// oldest returns the lowest ID of a pending request, or id if that is lower.
 func (c *Client) oldest(id uint64) uint64 {
 	for k := range c.link.calls {
 		id = min(id, k)
@@ -133,7 +134,7 @@ func (c *Client) connect() {
 			}
 			continue
 		}
-		err := c.once(addr)
+		err := c.runConnection(addr)
 		if c.ctx.Err() != nil {
 			return
 		}
@@ -146,8 +147,8 @@ func (c *Client) connect() {
 	}
 }
 
-// once connects, serves the connection, and returns when it has ended.
-func (c *Client) once(addr string) error {
+// runConnection connects, serves the connection, and returns when it has ended.
+func (c *Client) runConnection(addr string) error {
 	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
 	defer cancel()
 	conn, err := c.o.Dial(ctx, addr)
@@ -201,7 +202,8 @@ func (c *Client) once(addr string) error {
 	return err
 }
 
-// hello lists what this node holds. It is called with mu held, while there is no connection.
+// hello lists this node's leases, open files and locks. It is called with mu held, while there is no
+// connection.
 func (c *Client) hello() *csvpb.Hello {
 	h := &csvpb.Hello{Volume: c.o.Volume, Node: uint64(c.o.Node), NodeEpoch: c.o.NodeEpoch, Incarnation: c.o.Incarnation, First: c.link.first}
 	for ino, in := range c.inodes {
@@ -221,8 +223,8 @@ func (c *Client) hello() *csvpb.Hello {
 	return h
 }
 
-// resumed measures a pause: it has ended when a coordinator answers a request that needs the volume.
-func (c *Client) resumed() {
+// measurePause measures a pause, which ends when a coordinator responds to a request that needs the volume.
+func (c *Client) measurePause() {
 	_, _, err := c.StatFS()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -240,7 +242,7 @@ func (c *Client) Pauses() csv.Pauses {
 	return c.link.pauses
 }
 
-// welcome handles the coordinator's answer, and repeats unanswered requests.
+// welcome handles the coordinator's response to the hello, and resends pending requests.
 func (c *Client) welcome(w *csvpb.Welcome) error {
 	if w == nil {
 		return fmt.Errorf("the coordinator's first frame is not a welcome")
@@ -257,7 +259,7 @@ func (c *Client) welcome(w *csvpb.Welcome) error {
 	c.link.up, c.link.readmits = true, w.Readmits
 	if !c.link.lost.IsZero() && !c.link.measuring {
 		c.link.measuring = true
-		c.work.Go(c.resumed)
+		c.work.Go(c.measurePause)
 	}
 	c.link.epoch = max(c.link.epoch, w.Epoch)
 	calls := make([]*call, 0, len(c.link.calls))
@@ -272,7 +274,7 @@ func (c *Client) welcome(w *csvpb.Welcome) error {
 			again = append(again, cancelOf(k))
 		}
 	}
-	// What was settled after the hello is sent next, before requests.
+	// Lease releases queued since the hello are sent before the requests.
 	c.link.out = append(c.link.out, again...)
 	c.enqueue(&csvpb.ToCoordinator{})
 	c.log.Info("connected to the coordinator", zap.String("address", c.link.addr), zap.Uint64("epoch", w.Epoch),
@@ -324,14 +326,14 @@ func (c *Client) read(conn net.Conn) error {
 			if k := c.link.calls[b.Response.Id]; k != nil {
 				delete(c.link.calls, k.id)
 				k.resp = b.Response
-				c.learn(k.resp)
+				c.cacheResponse(k.resp)
 				if k.install != nil {
 					k.install(k.resp)
 				}
 				close(k.done)
 			}
 		case *csvpb.ToClient_Recall:
-			c.recalled(b.Recall.Ino, csv.Mode(b.Recall.Keep))
+			c.handleRecall(b.Recall.Ino, csv.Mode(b.Recall.Keep))
 		}
 		c.mu.Unlock()
 	}

@@ -20,20 +20,20 @@ func (c *Client) overlay(i *csvpb.Inode) *csvpb.Inode {
 		Atime: i.Atime, Mtime: i.Mtime, Ctime: i.Ctime, Target: i.Target, HasXattrs: i.HasXattrs,
 	}
 	if in := c.inodes[i.Ino]; in != nil {
-		size, mtime := in.alone()
+		size, mtime := in.localSize()
 		out.Size = max(out.Size, size)
-		if mtime != 0 && mtime > out.Mtime { // which may lie before 1970
+		if mtime != 0 && mtime > out.Mtime { // out.Mtime may be before 1970
 			out.Mtime, out.Ctime = mtime, max(mtime, out.Ctime)
 		}
 	}
 	return out
 }
 
-// ask executes a request whose answer is an inode. touched are other inodes that it changes.
+// inodeOf executes a request that returns an inode. touched lists the other inodes that the request changes.
 func (c *Client) inodeOf(req *csvpb.Request, touched ...uint64) (*csvpb.Inode, error) {
 	resp, err := c.do(req, func(r *csvpb.Response) {
 		if r.Errno == 0 {
-			c.doubt(touched...)
+			c.markStale(touched...)
 		}
 	}, nil)
 	if err != nil {
@@ -47,16 +47,16 @@ func (c *Client) inodeOf(req *csvpb.Request, touched ...uint64) (*csvpb.Inode, e
 	return c.overlay(resp.Inode), nil
 }
 
-// Lookup finds a name in a directory. Before another node changes a directory, its lease is
-// recalled, and answers arrive in the order of the operations. So a result from the time when this
-// node had the lease is valid as long as it has the lease.
+// Lookup finds a name in a directory. A directory's lease is recalled before another node changes it, and
+// responses arrive in the order of the operations. A result obtained under the lease is therefore valid for
+// as long as the lease is held.
 func (c *Client) Lookup(dir uint64, name string) (*csvpb.Inode, error) {
 	c.mu.Lock()
-	if i, err := c.known(dir, name); i != nil || err != nil {
+	if i, err := c.cachedLookup(dir, name); i != nil || err != nil {
 		c.mu.Unlock()
 		return i, err
 	}
-	k := c.lookup(dir, name)
+	k := c.startLookup(dir, name)
 	c.mu.Unlock()
 	resp, err := c.finish(k, nil)
 	if err != nil || resp.Inode == nil {
@@ -67,13 +67,11 @@ func (c *Client) Lookup(dir uint64, name string) (*csvpb.Inode, error) {
 	return c.overlay(resp.Inode), nil
 }
 
-// maxAhead is the number of requests in progress up to which names are requested ahead. A
-// coordinator closes the connection of a node that has 1,024, and while it waits for another node
-// it answers none.
+// maxAhead is the number of pending requests at which prefetching of names stops. A coordinator disconnects a
+// node with 1,024 pending requests, and responds to none while it waits for another node.
 const maxAhead = 512
 
-// LookAhead requests many names at once, if they are not remembered, so that looking them up one
-// after the other does not wait for each.
+// LookAhead prefetches the uncached names concurrently, so that subsequent lookups need no round trip each.
 func (c *Client) LookAhead(dir uint64, entries []*csvpb.Entry) {
 	var calls []*call
 	c.mu.Lock()
@@ -81,30 +79,30 @@ func (c *Client) LookAhead(dir uint64, entries []*csvpb.Entry) {
 		if len(c.link.calls) >= maxAhead {
 			break
 		}
-		if i, err := c.known(dir, string(e.Name)); i == nil && err == nil {
-			calls = append(calls, c.lookup(dir, string(e.Name)))
+		if i, err := c.cachedLookup(dir, string(e.Name)); i == nil && err == nil {
+			calls = append(calls, c.startLookup(dir, string(e.Name)))
 		}
 	}
 	c.mu.Unlock()
 	for _, k := range calls {
-		_, _ = c.finish(k, nil) // whoever looks up the name gets the error
+		_, _ = c.finish(k, nil) // a later Lookup of the name gets the error
 	}
 }
 
-// lookup asks for a name; with mu held.
-func (c *Client) lookup(dir uint64, name string) *call {
+// startLookup sends a lookup request. The caller holds mu.
+func (c *Client) startLookup(dir uint64, name string) *call {
 	return c.start(&csvpb.Request{Op: &csvpb.Request_Lookup{Lookup: &csvpb.Lookup{Dir: dir, Name: []byte(name)}}}, func(r *csvpb.Response) {
 		switch {
 		case r.Errno == 0 && r.Inode != nil:
-			c.found(dir, name, r.Inode.Ino)
+			c.cacheName(dir, name, r.Inode.Ino)
 		case syscall.Errno(r.Errno) == syscall.ENOENT:
-			c.found(dir, name, 0)
+			c.cacheName(dir, name, 0)
 		}
 	})
 }
 
-// known is Lookup in the remembered data, with mu held; it returns nothing if that is not sufficient.
-func (c *Client) known(dir uint64, name string) (*csvpb.Inode, error) {
+// cachedLookup looks a name up in the cache, and returns nil, nil on a miss. The caller holds mu.
+func (c *Client) cachedLookup(dir uint64, name string) (*csvpb.Inode, error) {
 	d := c.inodes[dir]
 	if !d.current() {
 		return nil, nil
@@ -124,8 +122,8 @@ func (c *Client) known(dir uint64, name string) (*csvpb.Inode, error) {
 	}
 }
 
-// found remembers a name; with mu held.
-func (c *Client) found(dir uint64, name string, ino uint64) {
+// cacheName caches the result of a lookup. The caller holds mu.
+func (c *Client) cacheName(dir uint64, name string, ino uint64) {
 	d := c.inodes[dir]
 	if !d.current() {
 		return
@@ -136,7 +134,7 @@ func (c *Client) found(dir uint64, name string, ino uint64) {
 	d.names[name] = ino
 }
 
-// Stat returns an inode's attributes as they are now on all nodes.
+// Stat returns an inode's current attributes, consistent across all nodes.
 func (c *Client) Stat(ino uint64) (*csvpb.Inode, error) {
 	c.mu.Lock()
 	if in := c.inodes[ino]; in.current() {
@@ -148,19 +146,18 @@ func (c *Client) Stat(ino uint64) (*csvpb.Inode, error) {
 	return c.inodeOf(&csvpb.Request{Op: &csvpb.Request_GetInode{GetInode: &csvpb.GetInode{Ino: ino}}})
 }
 
-// Create makes an inode under a new name.
+// Create creates an inode under a new name.
 func (c *Client) Create(m *csvpb.Create) (*csvpb.Inode, error) {
 	m.Open = false
 	return c.inodeOf(&csvpb.Request{Op: &csvpb.Request_Create{Create: m}, Origin: c.origin}, m.Dir)
 }
 
-// CreateOpen makes a file, or takes the one that is there unless m.Exclusive, and
-// opens it.
+// CreateOpen creates and opens a file. It opens an existing file unless m.Exclusive is set.
 func (c *Client) CreateOpen(m *csvpb.Create) (*csvpb.Inode, error) {
 	m.Open = true
 	resp, err := c.do(&csvpb.Request{Op: &csvpb.Request_Create{Create: m}, Origin: c.origin}, func(r *csvpb.Response) {
 		if r.Errno == 0 {
-			c.doubt(m.Dir)
+			c.markStale(m.Dir)
 		}
 		if r.Errno == 0 && r.Inode != nil {
 			c.opens[r.Inode.Ino]++
@@ -182,14 +179,14 @@ func (c *Client) Link(ino, dir uint64, name string) (*csvpb.Inode, error) {
 	return c.inodeOf(&csvpb.Request{Op: &csvpb.Request_Link{Link: &csvpb.Link{Ino: ino, Dir: dir, Name: []byte(name)}}, Origin: c.origin}, dir)
 }
 
-// Remove removes a name; directory says that it must be a directory's.
+// Remove removes a name. If directory is set, the name must refer to a directory.
 func (c *Client) Remove(dir uint64, name string, directory bool) error {
 	req := &csvpb.Request{Op: &csvpb.Request_Remove{Remove: &csvpb.Remove{Dir: dir, Name: []byte(name), Directory: directory}}, Origin: c.origin}
 	_, err := c.do(req, func(r *csvpb.Response) {
 		if r.Errno == 0 {
-			c.doubt(dir)
+			c.markStale(dir)
 			if r.Inode != nil {
-				c.doubt(r.Inode.Ino)
+				c.markStale(r.Inode.Ino)
 			}
 		}
 	}, nil)
@@ -199,7 +196,7 @@ func (c *Client) Remove(dir uint64, name string, directory bool) error {
 // Rename moves a name; flags are those of renameat2(2). Earlier writes are recorded first, so that
 // a file that replaces another one has either the old or the new contents, whatever fails.
 func (c *Client) Rename(dir uint64, name string, newDir uint64, newName string, flags uint32) error {
-	if err := c.tellAll(); err != nil {
+	if err := c.flushAll(); err != nil {
 		return err
 	}
 	req := &csvpb.Request{Op: &csvpb.Request_Rename{Rename: &csvpb.Rename{
@@ -209,12 +206,12 @@ func (c *Client) Rename(dir uint64, name string, newDir uint64, newName string, 
 		if r.Errno != 0 {
 			return
 		}
-		c.doubt(dir, newDir)
-		for _, in := range c.inodes { // what was moved is not named in the answer
+		c.markStale(dir, newDir)
+		for _, in := range c.inodes { // the response does not say which inode was moved
 			in.stale = true
 		}
 		if r.Inode != nil {
-			c.doubt(r.Inode.Ino)
+			c.markStale(r.Inode.Ino)
 		}
 	}, nil)
 	return err
@@ -222,7 +219,7 @@ func (c *Client) Rename(dir uint64, name string, newDir uint64, newName string, 
 
 // SetAttr changes attributes, including the size. Earlier writes are recorded first, with their time.
 func (c *Client) SetAttr(m *csvpb.SetAttr) (*csvpb.Inode, error) {
-	if err := c.tell(m.Ino); err != nil {
+	if err := c.flushFile(m.Ino); err != nil {
 		return nil, err
 	}
 	if m.Mtime != nil || m.Size != nil {
@@ -235,7 +232,7 @@ func (c *Client) SetAttr(m *csvpb.SetAttr) (*csvpb.Inode, error) {
 	return c.inodeOf(&csvpb.Request{Op: &csvpb.Request_SetAttr{SetAttr: m}, Origin: c.origin})
 }
 
-// ReadDir lists a directory in whole, without "." and "..".
+// ReadDir lists a whole directory, without "." and "..".
 func (c *Client) ReadDir(dir uint64) ([]*csvpb.Entry, error) {
 	var all []*csvpb.Entry
 	var after []byte
@@ -252,7 +249,7 @@ func (c *Client) ReadDir(dir uint64) ([]*csvpb.Entry, error) {
 	}
 }
 
-// StatFS returns the volume's size and what is free, in bytes.
+// StatFS returns the volume's size and free space, in bytes.
 func (c *Client) StatFS() (size, free int64, err error) {
 	resp, err := c.do(&csvpb.Request{Op: &csvpb.Request_StatFs{StatFs: &csvpb.StatFS{}}}, nil, nil)
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	"quorate/csv/csvpb"
 )
 
-// TestLookAheadLeavesRoom: while the coordinator answers nothing, large folders that are listed do
-// not take up all the requests that it lets a node have under way.
-func TestLookAheadLeavesRoom(t *testing.T) {
+// TestLookAheadLimitsPendingRequests checks that listing large directories does not use up the node's request
+// limit while the coordinator is unresponsive.
+func TestLookAheadLimitsPendingRequests(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // nobody waits for the answers
+	cancel() // so that no call waits for a response
 	c := &Client{state: &state{ctx: ctx}}
 	c.link.calls = map[uint64]*call{}
 	entries := make([]*csvpb.Entry, 256)

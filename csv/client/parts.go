@@ -6,13 +6,13 @@ import (
 )
 
 const (
-	// small is the size up to which a read or write is sent to the LUN in one piece.
-	small = 64 << 10
-	// partSize is the size of the parts of a larger one, in bytes.
+	// maxUnsplit is the largest read or write that is sent to the LUN in one piece.
+	maxUnsplit = 64 << 10
+	// partSize is the size of the parts of a larger read or write, in bytes.
 	partSize = 256 << 10
-	// window is how many parts are in progress at once. 2 MiB are enough for 10 Gbit/s with a
-	// latency of up to 1.7 ms. With more, the target's memory and ours no longer fit into the
-	// processors' caches, and small reads and writes are delayed.
+	// window is how many parts are in flight at once. 2 MiB are enough for 10 Gbit/s with a latency of up to
+	// 1.7 ms. With more, the buffers of the target and of this node no longer fit into the CPU caches, and
+	// small reads and writes are delayed.
 	window = 8
 )
 
@@ -22,7 +22,7 @@ type parts chan struct{}
 // do executes a read or write of n bytes. The parts of a large one may be executed in any order. If
 // one fails, others may have been executed, as with a single write.
 func (w parts) do(n int, do func(from, to int) error) error {
-	if n <= small {
+	if n <= maxUnsplit {
 		return do(0, n)
 	}
 	errs := make([]error, (n+partSize-1)/partSize)

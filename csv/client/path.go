@@ -9,28 +9,28 @@ import (
 	"quorate/csv"
 )
 
-// Path records whether a node reaches a volume's LUN, and since when it does not. Whoever sees
-// results of commands reports them here. No command in progress outlasts a lost path by more than
-// csv.RedirectAfter. NewPath makes it.
+// Path records whether a node reaches a volume's LUN, and for how long it has not. The code that sees the
+// results of commands reports them here. Commands in progress are cancelled csv.RedirectAfter after the path
+// is lost. Use NewPath to create a Path.
 type Path struct {
 	lost atomic.Bool
 
 	mu sync.Mutex
 	// All below is guarded by mu.
-	since time.Time       // when it was last lost
-	way   context.Context // of I/O over it
-	leave context.CancelFunc
-	timer *time.Timer // ends way; nil while there is a path
+	since    time.Time       // when the path was last lost
+	ioCtx    context.Context // context of I/O over the path
+	cancelIO context.CancelFunc
+	timer    *time.Timer // cancels ioCtx; nil while there is a path
 }
 
 // NewPath returns a Path that is available.
 func NewPath() *Path {
 	p := &Path{}
-	p.way, p.leave = context.WithCancel(context.Background())
+	p.ioCtx, p.cancelIO = context.WithCancel(context.Background())
 	return p
 }
 
-// Found reports that a command was answered.
+// Found records that a command got a response.
 func (p *Path) Found() {
 	if !p.lost.Load() {
 		return // the usual case
@@ -42,12 +42,12 @@ func (p *Path) Found() {
 	}
 	p.lost.Store(false)
 	if !p.timer.Stop() {
-		p.way, p.leave = context.WithCancel(context.Background())
+		p.ioCtx, p.cancelIO = context.WithCancel(context.Background())
 	}
 	p.timer = nil
 }
 
-// Lose reports that a command failed because there was no path.
+// Lose records that a command failed because there was no path.
 func (p *Path) Lose() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,10 +56,10 @@ func (p *Path) Lose() {
 	}
 	p.since = time.Now()
 	p.lost.Store(true)
-	p.timer = time.AfterFunc(csv.RedirectAfter, p.leave)
+	p.timer = time.AfterFunc(csv.RedirectAfter, p.cancelIO)
 }
 
-// Lost tells whether the latest command found no path.
+// Lost reports whether the latest command found no path.
 func (p *Path) Lost() bool { return p.lost.Load() }
 
 // LostFor returns for how long the path has been lost; 0 while it is available.
@@ -72,9 +72,9 @@ func (p *Path) LostFor() time.Duration {
 	return max(time.Since(p.since), 1)
 }
 
-// over is the context for I/O over the path. After each loss there is a new one.
-func (p *Path) over() context.Context {
+// ioContext returns the context for I/O over the path. It is replaced after a loss has cancelled it.
+func (p *Path) ioContext() context.Context {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.way
+	return p.ioCtx
 }

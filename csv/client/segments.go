@@ -7,8 +7,7 @@ import (
 	"quorate/csv/volume"
 )
 
-// segments is what is known about a file's blocks, including holes: sorted, without overlap. Gaps
-// are unknown.
+// segments holds the known extents of a file, including holes, sorted and without overlap. Gaps are unknown.
 type segments []volume.Extent
 
 func end(e volume.Extent) uint64 { return e.File + uint64(e.N) }
@@ -32,7 +31,7 @@ func (s segments) first(block uint64) int {
 	return sort.Search(len(s), func(i int) bool { return end(s[i]) > block })
 }
 
-// set replaces what is known of e's blocks.
+// set replaces the extents of e's blocks with e.
 func (s *segments) set(e volume.Extent) {
 	i := s.first(e.File)
 	j := i
@@ -72,8 +71,7 @@ func (s *segments) join(i, j int) {
 	*s = slices.Delete(all, i+len(out), j)
 }
 
-// get returns the segments of [from, to), cut to it; ok is false where something
-// of it is not known.
+// get returns the segments of [from, to), clipped to that range. ok is false if part of the range is unknown.
 func (s segments) get(from, to uint64) (out []volume.Extent, ok bool) {
 	at := from
 	for i := s.first(from); i < len(s) && at < to; i++ {
@@ -87,8 +85,8 @@ func (s segments) get(from, to uint64) (out []volume.Extent, ok bool) {
 	return out, at >= to
 }
 
-// find returns the first block from block on whose segment matches. If what is known ends before that, it
-// returns that end, and false.
+// find returns the first block from block on whose segment matches. If the known extents end before a match,
+// it returns that end and false.
 func (s segments) find(block uint64, matches func(volume.Extent) bool) (uint64, bool) {
 	for i := s.first(block); i < len(s) && s[i].File <= block; i++ {
 		if matches(s[i]) {

@@ -7,12 +7,12 @@ import (
 	"quorate/disk"
 )
 
-// Start begins a read or an overwrite of a file, as a disk.Starter does. It returns false unless the
-// transfer is one small command over this node's own path, for which nothing has to be waited for.
+// Start begins a read or an overwrite of a file, as a disk.Starter does. It returns false unless the transfer
+// is one small command over this node's own path that needs no waiting.
 func (c *Client) Start(ino uint64, t disk.Transfer, done func(error)) bool {
 	device, ok := c.o.Device.(disk.Starter)
 	n := len(t.Data)
-	if !ok || n == 0 || n > small || checkRange(ino, t.Offset, n) != nil || !c.whole(t.Offset, n) || c.way().Turn(false) != csv.TurnDirect {
+	if !ok || n == 0 || n > maxUnsplit || checkRange(ino, t.Offset, n) != nil || !c.isAligned(t.Offset, n) || c.accessState().Turn(false) != csv.TurnDirect {
 		return false
 	}
 	s := span{t.Offset, t.Offset + int64(n)}
@@ -25,7 +25,7 @@ func (c *Client) Start(ino uint64, t disk.Transfer, done func(error)) bool {
 		c.release(in, s, t.Write, err == nil)
 		done(err)
 	}
-	started := device.Start(c.direct(), t, func(err error) {
+	started := device.Start(c.directContext(), t, func(err error) {
 		if err == nil {
 			end(nil)
 			return
@@ -35,7 +35,7 @@ func (c *Client) Start(ino uint64, t disk.Transfer, done func(error)) bool {
 			op = c.writing(t.Data, at)
 		}
 		op.failed = err
-		go func() { end(c.device(op)) }()
+		go func() { end(c.doIO(op)) }()
 	})
 	if !started {
 		c.release(in, s, t.Write, false)
@@ -43,8 +43,8 @@ func (c *Client) Start(ino uint64, t disk.Transfer, done func(error)) bool {
 	return started
 }
 
-// tryAcquire pins an inode, and locks s for a write, if s is known to be one written extent. at is
-// where that lies on the device. It returns nil if it would have to ask or wait.
+// tryAcquire pins an inode, and locks s for a write, if s is known to be within one written extent. at is the
+// device offset of s. It returns nil if it would have to send a request or wait.
 func (c *Client) tryAcquire(ino uint64, s span, write bool) (_ *inode, at int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -52,7 +52,7 @@ func (c *Client) tryAcquire(ino uint64, s span, write bool) (_ *inode, at int64)
 	if c.ctx.Err() != nil || c.paused != csv.ReasonNone || in.recalling || write && in.locked(s) {
 		return nil, 0
 	}
-	h, ok := in.enough(s.lo, int(s.hi-s.lo), write)
+	h, ok := in.cachedRange(s.lo, int(s.hi-s.lo), write)
 	if !ok || len(h.segs) != 1 || !overwrites(h, s.hi) {
 		return nil, 0
 	}
@@ -76,8 +76,8 @@ func (c *Client) release(in *inode, s span, write, succeeded bool) {
 	c.unpinLocked(in)
 }
 
-// LacksSetID tells whether a file is known, without asking, to have neither the set-user-ID nor
-// the set-group-ID bit.
+// LacksSetID reports whether the cache shows that a file has neither the set-user-ID nor the set-group-ID
+// bit.
 func (c *Client) LacksSetID(ino uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

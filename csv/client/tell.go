@@ -9,25 +9,25 @@ import (
 	"quorate/csv/volume"
 )
 
-// tell returns when everything that this node has written to a file is recorded, or lost.
-func (c *Client) tell(ino uint64) error {
+// flushFile waits until all of this node's writes to a file are recorded or lost.
+func (c *Client) flushFile(ino uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	in := c.inodes[ino]
 	if in == nil {
 		return nil
 	}
-	for want := in.noted; in.told < want; in.cond.Wait() {
+	for want := in.lastWrite; in.lastRecorded < want; in.cond.Wait() {
 		if c.ctx.Err() != nil {
 			return errAborted
 		}
-		c.tellNow(in)
+		c.flushPending(in)
 	}
 	return nil
 }
 
-// wasLost returns once why something that was written to a file is lost; otherwise nil.
-func (c *Client) wasLost(ino uint64) error {
+// takeWriteError returns and clears the error with which writes to a file were lost.
+func (c *Client) takeWriteError(ino uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	in := c.inodes[ino]
@@ -39,28 +39,28 @@ func (c *Client) wasLost(ino uint64) error {
 	return err
 }
 
-// tellAll returns when everything that this node has written is recorded, or lost.
-func (c *Client) tellAll() error {
+// flushAll waits until all of this node's writes are recorded or lost.
+func (c *Client) flushAll() error {
 	c.mu.Lock()
 	var inos []uint64
 	for ino, in := range c.inodes {
-		if in.later != nil || in.telling != nil {
-			c.tellNow(in)
+		if in.pending != nil || in.flushing != nil {
+			c.flushPending(in)
 			inos = append(inos, ino)
 		}
 	}
 	c.mu.Unlock()
 	var errs []error
 	for _, ino := range inos {
-		errs = append(errs, c.tell(ino))
+		errs = append(errs, c.flushFile(ino))
 	}
 	return errors.Join(errs...)
 }
 
-// tellBefore is tellAll with a time limit.
-func (c *Client) tellBefore(ctx context.Context) error {
+// flushAllWithin is flushAll, but returns early when ctx ends.
+func (c *Client) flushAllWithin(ctx context.Context) error {
 	done := make(chan error, 1)
-	go func() { done <- c.tellAll() }()
+	go func() { done <- c.flushAll() }()
 	select {
 	case err := <-done:
 		return err
@@ -69,8 +69,8 @@ func (c *Client) tellBefore(ctx context.Context) error {
 	}
 }
 
-// takeUp continues with unrecorded writes of an earlier process. It has the exclusive lease for them.
-func (c *Client) takeUp(ws []csv.Written) {
+// resumeWrites adopts the unrecorded writes of a previous process, which held the exclusive lease for them.
+func (c *Client) resumeWrites(ws []csv.Written) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range ws {
@@ -80,12 +80,12 @@ func (c *Client) takeUp(ws []csv.Written) {
 		if w.N > 0 {
 			es = []volume.Extent{{File: w.File, N: w.N, Phys: w.Phys, Written: true}}
 		}
-		c.add(in, es, w.Size, w.Mtime)
-		if len(in.later.written) >= maxUntold {
-			c.tellNow(in)
+		c.addPending(in, es, w.Size, w.Mtime)
+		if len(in.pending.written) >= maxPendingExtents {
+			c.flushPending(in)
 		}
 	}
 	for _, in := range c.inodes {
-		c.tellNow(in)
+		c.flushPending(in)
 	}
 }

@@ -13,33 +13,33 @@ import (
 )
 
 const (
-	// tellAfter is how long writes may wait until they are reported.
-	tellAfter = 2 * time.Second
-	// fewUntold is the number of extents up to which a report can wait.
-	fewUntold = 128
-	// maxUntold limits how many extents are reported at once: a record of the smallest journal must
-	// have room for their changes.
-	maxUntold = 512
-	// enoughAhead is how many blocks a growing file should have in advance, if it has written as many in a row.
-	enoughAhead = (64 << 20) / volume.BlockSize
+	// flushDelay is how long writes may stay unreported.
+	flushDelay = 2 * time.Second
+	// flushThreshold is the number of pending extents that triggers a report.
+	flushThreshold = 128
+	// maxPendingExtents limits how many extents are reported at once. Their changes must fit into one record
+	// of the smallest journal.
+	maxPendingExtents = 512
+	// maxPreallocation is how many blocks are preallocated for a growing file, once it has written that many
+	// in a row.
+	maxPreallocation = (64 << 20) / volume.BlockSize
 )
 
-// untold has writes to a file with the exclusive lease that are not recorded: blocks that were
-// filled for the first time, and the new end of the file. Only this node sees them: if another node
-// accesses the file, the lease is recalled, and the recall is not answered until they are recorded.
-// So writers need not wait for the coordinator, and only data that was not synced can be lost with
-// this node.
-type untold struct {
+// pendingWrites holds the unrecorded writes to a file under the exclusive lease: blocks that were written for
+// the first time, and the new end of the file. Only this node sees them. If another node accesses the file,
+// the lease is recalled, and the recall is acknowledged only after they are recorded. Writers thus need not
+// wait for the coordinator, and only unsynced data can be lost with this node.
+type pendingWrites struct {
 	written segments
-	size    int64  // 0: the file did not become longer
+	size    int64  // 0 if the file did not grow
 	mtime   int64  // of the last write
-	batch   uint64 // identifies it if it outlives the process; the numbers are ascending
-	upTo    uint64 // the last write that it contains
+	batch   uint64 // identifies the batch in Keep; the numbers ascend
+	upTo    uint64 // sequence number of the last write in the batch
 }
 
-// note records a write of [off, to) before it is answered; the inode is pinned. It returns ESTALE
-// if the lease was lost.
-func (c *Client) note(in *inode, h held, off, to int64) error {
+// trackWrite adds a write of [off, to) to the pending writes before the write is acknowledged. The inode is
+// pinned. It returns ESTALE if the lease was lost.
+func (c *Client) trackWrite(in *inode, h pinnedRange, off, to int64) error {
 	first, last := uint64(off/volume.BlockSize), volume.Blocks(to)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,12 +50,12 @@ func (c *Client) note(in *inode, h held, off, to int64) error {
 			es = append(es, e)
 		}
 	}
-	for in.later != nil && len(in.later.written)+len(es) > maxUntold {
+	for in.pending != nil && len(in.pending.written)+len(es) > maxPendingExtents {
 		if c.ctx.Err() != nil {
 			return errAborted
 		}
-		c.tellNow(in)
-		if in.later != nil {
+		c.flushPending(in)
+		if in.pending != nil {
 			in.cond.Wait()
 		}
 	}
@@ -66,23 +66,24 @@ func (c *Client) note(in *inode, h held, off, to int64) error {
 	if to > in.attr.Size {
 		size = to
 	}
-	c.add(in, es, size, c.o.Now().UnixNano())
-	if len(in.later.written) >= fewUntold || in.recalling {
-		c.tellNow(in) // whoever waits for the lease also waits for it
+	c.addPending(in, es, size, c.o.Now().UnixNano())
+	if len(in.pending.written) >= flushThreshold || in.recalling {
+		c.flushPending(in) // a node that waits for the lease also waits for this report
 	}
 	if size > 0 {
-		c.askAhead(in, last)
+		c.preallocate(in, last)
 	}
 	return nil
 }
 
-// askAhead requests more space for a growing file before its space is used up, so that writers need
-// not wait. The result is stored, or ignored: a writer without space requests it again. mu is held.
-func (c *Client) askAhead(in *inode, last uint64) {
+// preallocate requests more space for a growing file before it runs out, so that writers need not wait. A
+// failure is ignored, because a writer without space requests it again. The caller holds mu.
+func (c *Client) preallocate(in *inode, last uint64) {
 	end, _ := in.segs.find(last, volume.Extent.Hole)
-	enough := in.segs.writtenBefore(last, enoughAhead)
+	enough := in.segs.writtenBefore(last, maxPreallocation)
 	if in.asked < end {
-		// The coordinator gives a small share of the free space. Asking again while that lasts would take all of it.
+		// The coordinator grants only a small share of the free space. Requesting more before that is used
+		// would take all of the space.
 		enough = min(enough, end-in.asked)
 	}
 	if end == in.asked || end-last >= enough || end >= volume.MaxFileSize/volume.BlockSize {
@@ -93,21 +94,21 @@ func (c *Client) askAhead(in *inode, last uint64) {
 	c.start(&csvpb.Request{Op: &csvpb.Request_Map{Map: m}}, nil)
 }
 
-// add adds a write; mu is held.
-func (c *Client) add(in *inode, es []volume.Extent, size, mtime int64) {
-	if in.later == nil {
-		if in.telling == nil {
-			in.pin() // until everything is reported
+// addPending adds a write to the pending batch. The caller holds mu.
+func (c *Client) addPending(in *inode, es []volume.Extent, size, mtime int64) {
+	if in.pending == nil {
+		if in.flushing == nil {
+			in.pin() // until all writes are recorded
 		}
 		c.batches++
-		in.later = &untold{batch: c.batches}
-		in.timer = time.AfterFunc(tellAfter, func() {
+		in.pending = &pendingWrites{batch: c.batches}
+		in.timer = time.AfterFunc(flushDelay, func() {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.tellNow(in)
+			c.flushPending(in)
 		})
 	}
-	u := in.later
+	u := in.pending
 	for _, e := range es {
 		u.written.set(e)
 		in.segs.set(e)
@@ -116,14 +117,14 @@ func (c *Client) add(in *inode, es []volume.Extent, size, mtime int64) {
 		in.attr.Size = max(in.attr.Size, size)
 	}
 	u.size, u.mtime = max(u.size, size), max(u.mtime, mtime)
-	in.noted++
-	u.upTo = in.noted
-	c.keep(in.ino, u.batch, es, size, mtime)
+	in.lastWrite++
+	u.upTo = in.lastWrite
+	c.persistWrite(in.ino, u.batch, es, size, mtime)
 }
 
-// keep stores a write so that it outlives the process. The size comes first, because no block
-// behind the end counts as written.
-func (c *Client) keep(ino, batch uint64, es []volume.Extent, size, mtime int64) {
+// persistWrite stores a write in Keep so that it survives the process. The size comes first, because no block
+// beyond the end of the file is considered written.
+func (c *Client) persistWrite(ino, batch uint64, es []volume.Extent, size, mtime int64) {
 	w := csv.Written{Ino: ino, Size: size, Mtime: mtime}
 	if len(es) == 0 {
 		c.o.Keep.Written(batch, w)
@@ -134,9 +135,10 @@ func (c *Client) keep(ino, batch uint64, es []volume.Extent, size, mtime int64) 
 	}
 }
 
-// amend adds changes that the coordinator may not have recorded to its answer; mu is held.
-func (in *inode) amend() {
-	for _, u := range []*untold{in.telling, in.later} {
+// applyPending applies the writes that the coordinator may not have recorded on top of its response. The
+// caller holds mu.
+func (in *inode) applyPending() {
+	for _, u := range []*pendingWrites{in.flushing, in.pending} {
 		if u == nil {
 			continue
 		}
@@ -149,10 +151,11 @@ func (in *inode) amend() {
 	}
 }
 
-// alone returns the minimum length of a file, and since when, as far as only this node knows; mu is held.
-func (in *inode) alone() (size, mtime int64) {
+// localSize returns a file's minimum size and its modification time from the writes that only this node
+// knows. The caller holds mu.
+func (in *inode) localSize() (size, mtime int64) {
 	mtime = in.mtime
-	for _, u := range []*untold{in.telling, in.later} {
+	for _, u := range []*pendingWrites{in.flushing, in.pending} {
 		if u != nil {
 			size, mtime = max(size, u.size), max(mtime, u.mtime)
 		}
@@ -160,47 +163,48 @@ func (in *inode) alone() (size, mtime int64) {
 	return size, mtime
 }
 
-// tellNow reports writes to the coordinator, now or after the answer to the present report; mu is held.
-func (c *Client) tellNow(in *inode) {
-	if in.later == nil {
+// flushPending reports the pending writes to the coordinator, now or when the report in flight is
+// acknowledged. The caller holds mu.
+func (c *Client) flushPending(in *inode) {
+	if in.pending == nil {
 		return
 	}
-	if in.hurry = in.telling != nil; in.hurry {
+	if in.flushAgain = in.flushing != nil; in.flushAgain {
 		return
 	}
-	u := in.later
-	in.telling, in.later = u, nil
+	u := in.pending
+	in.flushing, in.pending = u, nil
 	in.timer.Stop()
 	m := &csvpb.Commit{Ino: in.ino, Size: u.size, Mtime: u.mtime}
 	for _, e := range u.written {
 		m.Written = append(m.Written, &csvpb.Extent{File: e.File, N: e.N, Phys: e.Phys, Written: true})
 	}
-	c.start(&csvpb.Request{Op: &csvpb.Request_Commit{Commit: m}}, func(r *csvpb.Response) { c.recorded(in, r) })
+	c.start(&csvpb.Request{Op: &csvpb.Request_Commit{Commit: m}}, func(r *csvpb.Response) { c.handleFlushed(in, r) })
 }
 
-// recorded handles the answer; mu is held.
-func (c *Client) recorded(in *inode, r *csvpb.Response) {
-	c.over(in, &in.telling)
-	if r.Errno != 0 { // the volume was damaged, or given to others
-		in.lost = fmt.Errorf("what was written to inode %d could not be recorded: %s: %w", in.ino, r.Message, syscall.EIO)
+// handleFlushed handles the response to a report of writes. The caller holds mu.
+func (c *Client) handleFlushed(in *inode, r *csvpb.Response) {
+	c.dropBatch(in, &in.flushing)
+	if r.Errno != 0 { // the volume was damaged, or this node has lost access
+		in.lost = fmt.Errorf("writes to inode %d could not be recorded: %s: %w", in.ino, r.Message, syscall.EIO)
 		c.log.Error("some written data is lost", zap.Uint64("inode", in.ino), zap.String("reason", r.Message))
 		in.lowerStale()
-		c.over(in, &in.later)
+		c.dropBatch(in, &in.pending)
 	}
-	if in.later == nil && in.telling == nil {
+	if in.pending == nil && in.flushing == nil {
 		c.unpinLocked(in)
-	} else if in.hurry || in.recalling {
-		c.tellNow(in)
+	} else if in.flushAgain || in.recalling {
+		c.flushPending(in)
 	}
 	in.cond.Broadcast()
 }
 
-// over forgets what was recorded or lost, here and in Keep.
-func (c *Client) over(in *inode, u **untold) {
+// dropBatch forgets a batch that was recorded or lost, here and in Keep.
+func (c *Client) dropBatch(in *inode, u **pendingWrites) {
 	if *u == nil {
 		return
 	}
-	in.told = (*u).upTo
+	in.lastRecorded = (*u).upTo
 	c.o.Keep.Recorded(in.ino, (*u).batch)
 	*u = nil
 }

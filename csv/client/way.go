@@ -14,26 +14,27 @@ import (
 )
 
 const (
-	// returnPause is the time after a node failed to return to its own path, and returnLimit is how
-	// long its gate may take to open.
+	// returnPause is the delay after a node has failed to return to direct access. returnLimit is the timeout
+	// for its gate to open.
 	returnPause = time.Second
 	returnLimit = 3 * time.Second
 )
 
-// Gate is in front of the LUN if another node cannot take over this node's session: the coordinator
-// then removes its key instead.
+// Gate controls access to the LUN if another node cannot take over this node's session. The coordinator then
+// removes this node's key instead.
 type Gate interface {
-	// Withdraw shuts the gate before that, until Return. It fails if this node coordinates the volume itself.
+	// Withdraw shuts the gate before the key is removed, until Return. It fails if this node coordinates the
+	// volume itself.
 	Withdraw() error
 	Withdrawn() bool
-	// Lingers tells whether commands that this node has given up may still reach the LUN: the node
-	// cannot return before they have ended.
+	// Lingers reports whether commands that this node has abandoned may still reach the LUN. The node cannot
+	// return to direct access before they have ended.
 	Lingers() bool
 	// Return registers the key again, after a coordinator has restored this node's access.
 	Return(context.Context) error
 }
 
-// noGate is where there is none.
+// noGate is the default if Options has no Gate.
 type noGate struct{}
 
 func (noGate) Withdraw() error              { return nil }
@@ -43,23 +44,23 @@ func (noGate) Return(context.Context) error { return nil }
 
 // access is how this node accesses the LUN.
 type access struct {
-	// through is held shared for I/O through the coordinator, and exclusively by the return to
-	// direct access. It is taken before the client's mu.
-	through sync.RWMutex
+	// redirectMu is held shared for I/O through the coordinator, and exclusively for the return to direct
+	// access. It is taken before the client's mu.
+	redirectMu sync.RWMutex
 	// All below is guarded by the client's mu.
 
-	// redirected: the coordinator has ended this node's commands in progress, and executes its I/O.
+	// redirected is true if the coordinator has ended this node's commands in progress, and executes its I/O.
 	redirected bool
-	since      time.Time     // when it was last redirected
-	before     time.Duration // for which it was before
-	refused    time.Time     // when it last failed to return
-	// direct is the context for I/O over the node's own path. It ends with over, the context of the
-	// path, wherever the I/O waits: for an answer, a session, or others.
-	over, direct context.Context
+	since      time.Time     // when the current redirection began
+	before     time.Duration // total duration of earlier redirections
+	refused    time.Time     // when a return to direct access last failed
+	// direct is the context for I/O over the node's own path. It ends with pathCtx, the path's context,
+	// whether the I/O is waiting for a response, a session or other I/O.
+	pathCtx, direct context.Context
 }
 
-// way describes this node's access to the LUN.
-func (c *Client) way() csv.Way {
+// accessState describes this node's access to the LUN.
+func (c *Client) accessState() csv.Way {
 	w := csv.Way{Lost: c.o.Path.LostFor(), Withdrawn: c.o.Gate.Withdrawn()}
 	w.Lingers = w.Withdrawn && c.o.Gate.Lingers()
 	c.mu.Lock()
@@ -69,29 +70,29 @@ func (c *Client) way() csv.Way {
 	return w
 }
 
-// direct returns the context of I/O over the node's own path.
-func (c *Client) direct() context.Context {
+// directContext returns the context for I/O over the node's own path.
+func (c *Client) directContext() context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if over := c.o.Path.over(); over != c.access.over {
+	if over := c.o.Path.ioContext(); over != c.access.pathCtx {
 		direct, end := context.WithCancel(c.ctx)
 		context.AfterFunc(over, end)
-		c.access.over, c.access.direct = over, direct
+		c.access.pathCtx, c.access.direct = over, direct
 	}
 	return c.access.direct
 }
 
-// through executes it through the coordinator. It returns false if this node has returned to its
-// own path meanwhile.
-func (c *Client) through(op operation, uncertain *bool) (bool, error) {
-	c.access.through.RLock()
-	defer c.access.through.RUnlock()
-	turn := c.way().Turn(*uncertain)
+// doRedirected executes an I/O through the coordinator. It returns false if this node has returned to direct
+// access meanwhile.
+func (c *Client) doRedirected(op operation, uncertain *bool) (bool, error) {
+	c.access.redirectMu.RLock()
+	defer c.access.redirectMu.RUnlock()
+	turn := c.accessState().Turn(*uncertain)
 	if turn == csv.TurnDirect {
 		return false, nil
 	}
 	if turn == csv.TurnLeave || *uncertain {
-		if err := c.leave(); err != nil {
+		if err := c.beginRedirection(); err != nil {
 			return true, err
 		}
 		*uncertain = false
@@ -99,8 +100,9 @@ func (c *Client) through(op operation, uncertain *bool) (bool, error) {
 	return true, op.redirect()
 }
 
-// leave makes the coordinator end this node's commands in progress, and execute its I/O from then on.
-func (c *Client) leave() error {
+// beginRedirection makes the coordinator end this node's commands in progress, and execute its I/O from then
+// on.
+func (c *Client) beginRedirection() error {
 	c.mu.Lock()
 	readmits := c.link.readmits
 	c.mu.Unlock()
@@ -121,7 +123,7 @@ func (c *Client) leave() error {
 	return nil
 }
 
-// Redirected returns for how long this node's I/O has gone through a coordinator.
+// Redirected returns the total time for which this node's I/O has gone through a coordinator.
 func (c *Client) Redirected() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,22 +133,22 @@ func (c *Client) Redirected() time.Duration {
 	return c.access.before + time.Since(c.access.since)
 }
 
-// goBack returns this node to direct I/O, if the coordinator agrees. If the gate then fails to
-// open, the key may be registered again: the coordinator is asked to end all commands once more,
-// before anything goes through it.
-func (c *Client) goBack() {
-	c.access.through.Lock()
-	defer c.access.through.Unlock()
-	if c.way().Turn(false) != csv.TurnReturn {
-		return // another I/O has done it
+// returnToDirect returns this node to direct I/O, if the coordinator agrees. If the gate then fails to open,
+// the key may already be registered again, so the coordinator must end all commands once more before the next
+// redirected I/O.
+func (c *Client) returnToDirect() {
+	c.access.redirectMu.Lock()
+	defer c.access.redirectMu.Unlock()
+	if c.accessState().Turn(false) != csv.TurnReturn {
+		return // another I/O has already returned to direct access
 	}
 	_, err := c.do(&csvpb.Request{Op: &csvpb.Request_Readmit{Readmit: &csvpb.Readmit{}}}, nil, nil)
 	if errors.Is(err, syscall.ENOSYS) && !c.o.Gate.Withdrawn() {
-		err = nil // a coordinator of an earlier version, which was not asked
+		err = nil // an older coordinator does not know the request, and needs none
 	}
 	admitted := err == nil
 	if admitted {
-		ctx, cancel := context.WithTimeout(c.direct(), returnLimit)
+		ctx, cancel := context.WithTimeout(c.directContext(), returnLimit)
 		defer cancel()
 		err = c.o.Gate.Return(ctx)
 	}

@@ -8,8 +8,8 @@ import (
 	"quorate/csv/csvpb"
 )
 
-// Xattr returns an extended attribute's value as it is now on all nodes, or ENODATA. An
-// inode that has none costs no message.
+// Xattr returns the current value of an extended attribute, or ENODATA. An inode without attributes needs no
+// request.
 func (c *Client) Xattr(ino uint64, name string) ([]byte, error) {
 	i, err := c.Stat(ino)
 	if err != nil {
@@ -55,8 +55,8 @@ func (c *Client) RemoveXattr(ino uint64, name string) error {
 	return unsupported(err)
 }
 
-// unsupported is EOPNOTSUPP if a coordinator of an earlier version does not know the request: after
-// ENOSYS, the kernel would never ask again.
+// unsupported turns the ENOSYS of an older coordinator into EOPNOTSUPP. After ENOSYS the kernel would never
+// send the request again.
 func unsupported(err error) error {
 	if errors.Is(err, syscall.ENOSYS) {
 		return fmt.Errorf("%w: %w", syscall.EOPNOTSUPP, err)
