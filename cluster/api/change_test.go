@@ -106,7 +106,7 @@ func TestRefusedChangeChangesNothing(t *testing.T) {
 	}
 	refused(addDisk(&apipb.VmDiskAdd{Size: 1 << 30}), connect.CodeFailedPrecondition, "clusterctl cluster upgrade")
 	r.state(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: cluster.Format} })
-	refused(&apipb.VmChangeRequest{}, connect.CodeInvalidArgument, "names no change")
+	refused(&apipb.VmChangeRequest{}, connect.CodeInvalidArgument, "contains no change")
 	refused(addDisk(&apipb.VmDiskAdd{Size: 1 << 60}), connect.CodeInvalidArgument, "too large for Volume2")
 	for _, path := range []string{r.secret, "../other/disk0.raw", "web.yaml", ".hidden", "saved-1.state", "link.raw", "none.raw", "."} {
 		refused(addDisk(&apipb.VmDiskAdd{Path: path}), connect.CodeFailedPrecondition, "cannot be changed like this")

@@ -165,7 +165,7 @@ func TestImportLeadsToNoOtherFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		for named, says := range map[string]string{
-			r.secret: "is not in the folder of", "../../id_ed25519": "is not in the folder of", "link.raw": "escapes", "sub": "is not a file", "sub/a.raw": "",
+			r.secret: "is not in the directory of", "../../id_ed25519": "is not in the directory of", "link.raw": "escapes", "sub": "is not a file", "sub/a.raw": "",
 		} {
 			write(t, filepath.Join(dir, "m.xml"), []byte("<domain><name>m</name><memory>65536</memory><devices><disk><source file='"+named+"'/></disk></devices></domain>"))
 			clients := []apipbconnect.ClusterServiceClient{r.root}
@@ -191,7 +191,7 @@ func TestFilesThatAreNotAMachine(t *testing.T) {
 	r, folder, _ := importRig(t)
 	at := func(name string) string { return filepath.Join(folder, name) }
 	write(t, at("m.ovf"), []byte(testOVF))
-	write(t, at("m.vmcx"), []byte("settings of Hyper-V"))
+	write(t, at("m.vmcx"), []byte("Hyper-V settings"))
 	write(t, at("m.nvram"), []byte("variables"))
 	write(t, at("big.ovf"), append([]byte("<Envelope>"), make([]byte, 5<<20)...))
 	write(t, at("self.vmdk"), []byte("# Disk DescriptorFile\nRW 1 FLAT \"self.vmdk\" 0\n"))
@@ -203,7 +203,7 @@ func TestFilesThatAreNotAMachine(t *testing.T) {
 		says string
 	}{
 		{"no file", &apipb.VmImportRequest{}, connect.CodeInvalidArgument, "name the files"},
-		{"a folder", &apipb.VmImportRequest{Files: []string{folder}}, connect.CodeFailedPrecondition, "is a folder"},
+		{"a folder", &apipb.VmImportRequest{Files: []string{folder}}, connect.CodeFailedPrecondition, "is a directory"},
 		{"Hyper-V's settings", &apipb.VmImportRequest{Files: []string{at("m.vmcx")}}, connect.CodeFailedPrecondition, "VHDX"},
 		{"another file of VMware's", &apipb.VmImportRequest{Files: []string{at("m.nvram")}}, connect.CodeFailedPrecondition, "it is no OVF"},
 		{"a long description", &apipb.VmImportRequest{Files: []string{at("big.ovf")}}, connect.CodeFailedPrecondition, "at most 4194304"},

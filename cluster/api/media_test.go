@@ -229,7 +229,7 @@ func TestRefusedUploadLeavesNothing(t *testing.T) {
 	_, err = r.add(t, &apipb.MediumStart{Name: name, Volume: "Volume1", Size: 1 << 60}, "data", true)
 	wantError(t, "no room", err, connect.CodeFailedPrecondition, "not enough space")
 	_, err = r.add(t, &apipb.MediumStart{Name: name, Volume: "Volume1"}, "data", false)
-	wantError(t, "ended before the medium was complete", err, connect.CodeUnknown, "ended before the medium was complete")
+	wantError(t, "ended before the image was complete", err, connect.CodeUnknown, "ended before the image was complete")
 	if got := r.list(t); len(got) != 0 {
 		t.Errorf("there is %q", got)
 	}

@@ -17,7 +17,7 @@ func TestMediumMayChange(t *testing.T) {
 		{"created-not-added", ""},
 		{"slept", "start it first"},
 		{"sleeps", "start it first"},
-		{"shop", "is not a machine"},
+		{"shop", "is not a VM"},
 	} {
 		err := mediumMayChange(s, c.name)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

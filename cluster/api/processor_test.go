@@ -70,7 +70,7 @@ func TestAutoCPUModelIsReported(t *testing.T) {
 		t.Errorf("of machines that run with less: %s", text)
 	}
 	s.Groups["own"].Status.CpuModel = "Haswell-noTSX"
-	if text := agent.LacksOfMachines(s, s.Nodes[2]); !strings.Contains(text, "s2 lacks features of the processor model with which own run") || !strings.Contains(text, "which gives them IvyBridge") {
+	if text := agent.LacksOfMachines(s, s.Nodes[2]); !strings.Contains(text, "s2 lacks features of the CPU model used by own") || !strings.Contains(text, "which gives them IvyBridge") {
 		t.Errorf("LacksOfMachines = %q, want it to name the VM own and the model IvyBridge", text)
 	}
 	for format, want := range map[uint32]string{10: "IvyBridge", 11: "auto"} {

@@ -312,7 +312,7 @@ func (p *process) killHolder() {
 	p.r.t.Helper()
 	who := p.holderPID()
 	must(p.r.t, syscall.Kill(who, syscall.SIGKILL))
-	wait.For(p.r.t, "the holder process has ended", func() bool {
+	wait.For(p.r.t, "the holder process has exited", func() bool {
 		_, err := os.Stat(filepath.Join("/proc", itoa(who), "exe"))
 		return errors.Is(err, fs.ErrNotExist)
 	})

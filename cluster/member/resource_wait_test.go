@@ -96,7 +96,7 @@ func TestStartTimeoutReportsLastFault(t *testing.T) {
 		m := &Member{Agent: &agent.Agent{Config: agent.Config{DB: replica.New()}, Ctx: t.Context()}}
 		m.DB.View(func(s *pb.State) { s.Groups = shop(web, failures(1)).Groups })
 		err := m.AwaitResource(t.Context(), "shop", "web")
-		for _, want := range []string{"does not run after", "it does not start: exit status 7", "`clusterctl resource show shop web`"} {
+		for _, want := range []string{"is not running after", "it does not start: exit status 7", "`clusterctl resource show shop web`"} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%q is missing: %v", want, err)
 			}

@@ -26,8 +26,8 @@ func TestRemoteRequestsCannotExposeServerDirectories(t *testing.T) {
 		{"disk", "size=20GiB", ""},
 		{"share", "path=/srv/files", ""},
 		{"share", "path=/srv/files/pub", ""},
-		{"share", "path=/srv/filesystem", "is on no disk"},
-		{"share", "path=/etc", "is on no disk"},
+		{"share", "path=/srv/filesystem", "is not on a disk"},
+		{"share", "path=/etc", "is not on a disk"},
 	} {
 		name, value, _ := strings.Cut(c.set, "=")
 		set := map[string]string{name: value}

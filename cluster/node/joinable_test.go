@@ -47,7 +47,7 @@ func TestClusterIsFoundedWhereNodedCanServe(t *testing.T) {
 	create := func() error {
 		return n.api.CreateCluster(t.Context(), &apipb.CreateRequest{Name: "c", Quorum: "node-majority"}, func(*apipb.Progress) error { return nil })
 	}
-	if err := create(); err == nil || !strings.Contains(err.Error(), "noded does not answer") {
+	if err := create(); err == nil || !strings.Contains(err.Error(), "noded does not respond") {
 		t.Errorf("without noded: %v", err)
 	}
 	end := answerAsNoded(t, n, n.opt.KeeperPort+1)

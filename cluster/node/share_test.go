@@ -91,7 +91,7 @@ func TestCreateWithAShare(t *testing.T) {
 		"not an absolute path": {Name: "c", Share: "relative"},
 		"no disk":              {Name: "c", Share: share, Witness: "Cluster Disk 1"},
 		"the mode":             {Name: "c", Share: share, Quorum: "node-majority"},
-		"no quorum mode":       {Name: "c", Quorum: "most"},
+		"invalid quorum mode":  {Name: "c", Quorum: "most"},
 	} {
 		if err := create(r); connect.CodeOf(err) != connect.CodeInvalidArgument || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v", r, err)

@@ -19,9 +19,9 @@ func TestValidate(t *testing.T) {
 			t.Errorf("before the cluster: exit %d, %s, no %q in\n%s", code, errs, want, out)
 		}
 	}
-	refused(s, "s1", "is not a LUN of the kernel", "validate", "--node", "s1", "--disk", "sda")
+	refused(s, "s1", "is not a kernel LUN", "validate", "--node", "s1", "--disk", "sda")
 	s.Create()
-	refused(s, "s1", "test LUNs of the kernel before you create the cluster", "validate", "--disk", "/dev/sda")
+	refused(s, "s1", "test kernel LUNs before you create the cluster", "validate", "--disk", "/dev/sda")
 	s.Must("s1", "csv", "enable")
 	s.Must("s1", "csv", "add", "Cluster Disk 2")
 	for _, more := range [][]string{nil, {"--node", "S1", "--node", "192.168.0.12"}} {
@@ -48,5 +48,5 @@ func TestValidate(t *testing.T) {
 		t.Errorf("exit %d:\n%s", code, out)
 	}
 	refused(s, "s1", "s1 is named twice", "validate", "--node", "s1", "--node", "s1")
-	refused(s, "s1", "one command takes 64 at most", append([]string{"validate"}, strings.Split(strings.Repeat("--node s1 ", 65), " ")[:130]...)...)
+	refused(s, "s1", "one command accepts at most 64", append([]string{"validate"}, strings.Split(strings.Repeat("--node s1 ", 65), " ")[:130]...)...)
 }
