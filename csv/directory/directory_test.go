@@ -136,7 +136,7 @@ func TestUnresponsiveServerTimesOut(t *testing.T) {
 	heal := cut()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if err := d.Probe(ctx, "x", "1", "one"); err == nil || !strings.Contains(err.Error(), "does not answer") {
+	if err := d.Probe(ctx, "x", "1", "one"); err == nil || !strings.Contains(err.Error(), "does not respond") {
 		t.Errorf("Probe of a hung mount = %v, want a timeout", err)
 	}
 	heal()

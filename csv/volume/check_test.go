@@ -104,10 +104,10 @@ var damages = []struct {
 	{"an entry of nothing", "which does not exist", false, func(_ *testing.T, _ *disk.Memory, v *Volume) {
 		v.putEntry(rigDir, "ghost", Inode{Ino: 999, Mode: syscall.S_IFREG})
 	}},
-	{"an entry has another type", "has another type", false, func(_ *testing.T, _ *disk.Memory, v *Volume) {
+	{"an entry has another type", "has a different type", false, func(_ *testing.T, _ *disk.Memory, v *Volume) {
 		v.putEntry(rigDir, "a", Inode{Ino: rigFile, Mode: syscall.S_IFLNK})
 	}},
-	{"a lost file", "has no name", false, func(_ *testing.T, _ *disk.Memory, v *Volume) { v.del(direntKey(rigDir, "a")) }},
+	{"a lost file", "has no links", false, func(_ *testing.T, _ *disk.Memory, v *Volume) { v.del(direntKey(rigDir, "a")) }},
 	{"space used twice", "is used twice", false, func(_ *testing.T, _ *disk.Memory, v *Volume) {
 		e := v.overlapping(rigFile, 0, 1)[0]
 		v.replace(rigOther, 10, 10+uint64(e.N), []Extent{{File: 10, N: e.N, Phys: e.Phys}})

@@ -30,7 +30,7 @@ struct q_conn {
 	struct q_req *done, **done_tail;
 	struct q_req *retired; // sent data that libiscsi may still refer to
 	int state, ending, logged_out;
-	int unsent; // how many calls of send the commands since the last q_send take
+	int unsent; // send calls needed for the commands queued since the last q_send
 	char error[256];
 	char *found;
 	size_t found_len, found_cap;
@@ -40,7 +40,7 @@ enum { MAX_PINGS = 3, MAX_FOUND = 1 << 20 };
 // Directions of data, as in package scsi.
 enum { DATA_IN = 1, DATA_OUT = 2 };
 
-// no_memory ends the process, as the runtime of Go does where there is none.
+// no_memory aborts the process when memory runs out, as the Go runtime does.
 static void no_memory(void)
 {
 	fputs("out of memory for I/O\n", stderr);
@@ -166,7 +166,7 @@ const char *q_discovered(struct q_conn *c) { return c->found; }
 int q_state(struct q_conn *c) { return c->state; }
 const char *q_error(struct q_conn *c) { return c->error; }
 
-// release gives back what a request held.
+// release frees the resources of a request.
 static void release(struct q_req *q)
 {
 	if (q->task)
@@ -184,7 +184,7 @@ static void reap(struct q_conn *c)
 	}
 }
 
-// turn lets libiscsi do what the events allow, and notices what became of the connection.
+// turn passes the poll events to libiscsi, and updates the state of the connection.
 static void turn(struct q_conn *c, int events)
 {
 	if (iscsi_service(c->i, events) < 0)
@@ -197,7 +197,7 @@ static void turn(struct q_conn *c, int events)
 		reap(c);
 }
 
-// ready waits for what libiscsi waits for, and returns what there is of it.
+// ready polls for the events that libiscsi wants, and returns those that occurred.
 static int ready(struct q_conn *c, int timeout_ms)
 {
 	struct pollfd p = {.fd = iscsi_get_fd(c->i), .events = iscsi_which_events(c->i)};
@@ -276,7 +276,7 @@ static struct q_req *take(struct q_conn *c, uint64_t id)
 	return q;
 }
 
-// detach gives a request memory of its own, with what it sends.
+// detach gives a request its own buffer, with a copy of the data to send.
 static void detach(struct q_req *q)
 {
 	if (q->own || !q->data.iov_len)
@@ -453,7 +453,7 @@ void q_end(struct q_conn *c)
 	c->ending = 1;
 	c->state = Q_LOST;
 	if (iscsi_get_fd(c->i) >= 0)
-		shutdown(iscsi_get_fd(c->i), SHUT_RDWR); // whoever waits for it has a descriptor of his own
+		shutdown(iscsi_get_fd(c->i), SHUT_RDWR); // wakes the goroutines that wait on a duplicate descriptor
 	iscsi_destroy_context(c->i);
 	c->i = NULL;
 	while (c->live)

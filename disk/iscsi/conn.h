@@ -9,7 +9,7 @@
 
 enum { Q_CONNECTING = 0, Q_UP = 1, Q_LOST = -1 };
 enum { Q_ANSWERED = 0, Q_GONE = 1 };
-// What is left to do after a call: Q_ROOM, something waits for room in the socket; Q_NEWS,
+// Flags for the follow-up work after a call: Q_ROOM, data is waiting for a writable socket; Q_NEWS,
 // requests have finished, or the connection was lost.
 enum { Q_ROOM = 1, Q_NEWS = 2 };
 
@@ -32,14 +32,14 @@ const char *q_discovered(struct q_conn *c);
 int q_state(struct q_conn *c);
 const char *q_error(struct q_conn *c);
 
-// q_poll waits for the connection for so long, and lets libiscsi act once.
+// q_poll polls the connection with a timeout, and services libiscsi once.
 void q_poll(struct q_conn *c, int timeout_ms);
-// All of these return what is left to do.
+// The following functions return the flags for the follow-up work.
 //
 // q_serve does what can be done without waiting, beginning with the events (POLLIN, POLLOUT)
 // that were seen.
 int q_serve(struct q_conn *c, int events);
-// q_send sends what there is room for.
+// q_send sends as much queued data as the socket accepts.
 int q_send(struct q_conn *c);
 int q_ping(struct q_conn *c);
 
@@ -55,7 +55,7 @@ void q_detach(struct q_conn *c, uint64_t id);
 
 int q_fd(struct q_conn *c);
 int q_collect(struct q_conn *c, struct q_result *out, int max);
-// q_forget makes a request collectable as gone, to which no answer will come.
+// q_forget marks a request that will never get a response as collectable, with the outcome Q_GONE.
 void q_forget(struct q_conn *c, uint64_t id);
 int q_logout(struct q_conn *c);
 void q_end(struct q_conn *c);

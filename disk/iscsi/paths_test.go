@@ -155,7 +155,7 @@ func TestPathToAnotherLUNIsNotUsed(t *testing.T) {
 	must(t, o.Portals.Add(testIQN, twin.Portal))
 	g := admitted(t, o, 0xa)
 	wait.For(t, "the LUN is remembered", func() bool { return o.Portals.read(testIQN).Units[1] != "" })
-	wait.For(t, "the other portal is refused", func() bool { return strings.Contains(disk.PathsOf(g.LUN())[1].Reason, "it leads to the LUN") })
+	wait.For(t, "the other portal is refused", func() bool { return strings.Contains(disk.PathsOf(g.LUN())[1].Reason, "the path leads to the LUN") })
 	cable.Break()
 	wait.For(t, "no path is left", func() bool { return !g.LUN().(disk.Multipath).Reachable() })
 	if err := g.ReadAt(ctx, make([]byte, 512), 0); !errors.Is(err, disk.ErrPathLost) {

@@ -26,7 +26,7 @@ func TestPortalsAsPeopleWriteThem(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"": "no host", "http://san": "begins with http", "san:0": "not a port", "san:70000": "not a port", "san:iscsi": "not a port", "san 3260": "no host", ":3260": "no host", "user@san": "no host",
-		"2001:db8::5:3260": "can be the port", "2001:db8:::5": "not an IPv6 address", "san/iqn.2011-08.example:san/1": "no path", "192.168.1.5,192.168.1.6": "no host", "\x1b[31m": "no host",
+		"2001:db8::5:3260": "could be either the port", "2001:db8:::5": "not an IPv6 address", "san/iqn.2011-08.example:san/1": "no path", "192.168.1.5,192.168.1.6": "no host", "\x1b[31m": "no host",
 	} {
 		if got, err := ReadPortal(text); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "192.168.0.1:3260") {
 			t.Errorf("%q is %q, %v, want an error with %q", text, got, err, want)

@@ -9,7 +9,7 @@
 // cluster/consensus and quorum/witness call it. It keeps no records in memory, does not interpret
 // them, and starts no goroutine: it has one user at a time.
 //
-// Traps: after any failed write the state of the device is unknown, and the journal is permanently
+// Caveats: after any failed write the state of the device is unknown, and the journal is permanently
 // broken: open it again, after making sure that no earlier write is still in progress.
 package journal
 

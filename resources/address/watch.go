@@ -12,7 +12,7 @@ import (
 // ErrMissed means that Watch ended and that changes may have been missed.
 var ErrMissed = errors.New("the kernel's notifications about the network ended")
 
-// Watch calls changed whenever an address or an interface of this node has changed; up tells whether an
+// Watch calls changed whenever an address or an interface of this node has changed; up reports whether an
 // interface has started to carry traffic. It returns when ctx ends, or with ErrMissed. After that error, the
 // caller checks everything itself and calls Watch again.
 func Watch(ctx context.Context, changed func(up bool)) error {

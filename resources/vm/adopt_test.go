@@ -11,7 +11,7 @@ import (
 	"quorate/resources/vm/appliance"
 )
 
-// withFlash adds the disk that a machine with UEFI gets when it is created.
+// withFlash adds the disk that a VM with UEFI gets when it is created.
 func withFlash(s Settings) Settings {
 	if s.Firmware == UEFI {
 		s.Disks = append(s.Disks, Disk{Path: variablesFile, Format: "raw", Size: 1 << 20, Bus: Flash, Slot: 1})
@@ -19,8 +19,9 @@ func withFlash(s Settings) Settings {
 	return s
 }
 
-// TestMachineOfAnotherProgramKeepsWhatItHad, and gets no device for which its system may lack a driver.
-func TestMachineOfAnotherProgramKeepsWhatItHad(t *testing.T) {
+// TestImportedVMKeepsItsHardware checks that an imported VM keeps its hardware, and gets no device for which
+// the guest may lack a driver.
+func TestImportedVMKeepsItsHardware(t *testing.T) {
 	const id = "383dfa46-222f-4ef5-b3d6-e6c78e54d6e4"
 	m := appliance.Machine{
 		Name: "sql", UUID: id, MemoryMiB: 4096, CPUs: 4, Sockets: 2, System: appliance.Windows, UEFI: true, SecureBoot: true, TPM: true, LocalClock: true, Description: strings.Repeat("ж", 3000),
@@ -38,13 +39,13 @@ func TestMachineOfAnotherProgramKeepsWhatItHad(t *testing.T) {
 		}
 	}
 	if n := s.Networks; n[0].MAC != "00:50:56:01:02:03" || n[0].Model != E1000E || n[1].MAC == n[0].MAC || n[1].Model != VirtIO || n[1].VLAN != 42 || n[1].MAC+n[2].MAC != "" {
-		t.Errorf("%+v", n)
+		t.Errorf("Adopt gave the NICs %+v, want their models and VLAN, and no duplicate or invalid MAC", n)
 	}
 	if d := cmp.Diff([]string{"a parallel port", "the controller of disk 7: it is on virtio SCSI, for which Windows needs a driver"}, left); d != "" {
-		t.Error(d)
+		t.Errorf("items not imported (-want +got):\n%s", d)
 	}
 	if s.UUID != id || s.Firmware != UEFI || !s.SecureBoot || !s.TPM || !s.HyperV || s.Clock != LocalClock || s.Sockets != 2 || s.Disks[0].Size != 8192 {
-		t.Errorf("%+v", s)
+		t.Errorf("Adopt = %+v, want the UUID, firmware, TPM, clock, sockets and disk size of the description", s)
 	}
 }
 
@@ -63,7 +64,7 @@ func TestEveryDescriptionBecomesAMachine(t *testing.T) {
 		}
 		s, left := Adopt(m)
 		if err := withFlash(s).withMACs().Validate(); err != nil || len(s.Networks) < len(m.Cards) && len(left) == 0 {
-			t.Fatalf("%+v: %v", m, err)
+			t.Fatalf("Adopt(%+v) gave invalid settings or silently dropped a NIC: %v", m, err)
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestImportedMachineBoots from its disk on SATA. The guest has drivers for virtio alone. So it says that it
-// does not find its disk, after the firmware has read its system from there.
+// TestImportedMachineBoots boots an imported VM from SATA. The guest has only virtio drivers, so it reports a
+// missing disk, which shows that the firmware loaded it from there.
 func TestImportedMachineBoots(t *testing.T) {
 	img, err := guest.Build(t.Context(), guest.Options{})
 	if err != nil {
@@ -21,7 +21,7 @@ func TestImportedMachineBoots(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "guest.vmdk")
 	if out, err := exec.Command("qemu-img", "convert", "-f", "raw", "-O", "vmdk", "-o", "subformat=streamOptimized", img.Path, path).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("qemu-img convert failed: %v: %s", err, out)
 	}
 	file, err := os.Open(path)
 	if err != nil {

@@ -47,27 +47,28 @@ func TestCloneHasAnIdentityOfItsOwn(t *testing.T) {
 	}
 	back, err := vm.Load(to)
 	if d := cmp.Diff(s, back); d != "" || err != nil {
-		t.Error(d, err)
+		t.Errorf("Load of the clone: %v (-want +got):\n%s", err, d)
 	}
 	if s.UUID == was.UUID || s.Networks[0].MAC == was.Networks[0].MAC || s.Name != "Веб 2" || s.Startable() != nil {
-		t.Errorf("%+v", s)
+		t.Errorf("clone = %+v, want a startable VM with a new UUID, MAC and name", s)
 	}
 	files, err := os.ReadDir(to)
 	if err != nil || len(files) != 2 {
-		t.Errorf("%v, %v", files, err)
+		t.Errorf("the clone's directory has %v, %v; want 2 files", files, err)
 	}
 	if got, err := os.ReadFile(filepath.Join(to, "disk0.raw")); err != nil || !bytes.Equal(got, content) {
 		t.Errorf("the disk differs: %v", err)
 	}
 	if text, err := vm.ReadSettings(to); err != nil || !strings.Contains(string(text), "# mine") {
-		t.Errorf("%s, %v", text, err)
+		t.Errorf("the clone's settings = %s, %v; want the comment kept", text, err)
 	}
 	if _, err := (vm.Clone{From: from, To: to}).Make(t.Context()); !errors.Is(err, vm.ErrExists) {
 		t.Errorf("the name is taken: %v", err)
 	}
 }
 
-// TestMachineIsOffWhileItIsCloned: one that runs is not copied, and one that is copied does not start.
+// TestMachineIsOffWhileItIsCloned checks that a running VM cannot be cloned, and that a VM cannot start while
+// it is cloned.
 func TestMachineIsOffWhileItIsCloned(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")

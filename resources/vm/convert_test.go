@@ -22,8 +22,8 @@ func qemuImg(t *testing.T, args ...string) {
 	}
 }
 
-// TestEveryImageBecomesADisk: whatever QEMU reads has on a machine's disk what it had, in full, also
-// where the image is larger than it has to be for that.
+// TestEveryImageBecomesADisk checks that an image in any format that QEMU reads is copied completely to the
+// VM's disk.
 func TestEveryImageBecomesADisk(t *testing.T) {
 	dir := t.TempDir()
 	raw := filepath.Join(dir, "raw")
@@ -66,9 +66,9 @@ func TestEveryImageBecomesADisk(t *testing.T) {
 	}
 }
 
-// TestHalfAnImageBecomesNoDisk: qemu-img takes what is missing for zeros, and the machine would have half
-// of its disk.
-func TestHalfAnImageBecomesNoDisk(t *testing.T) {
+// TestTruncatedImageIsRejected matters because qemu-img reads missing data as zeros, which would leave the VM
+// with half a disk.
+func TestTruncatedImageIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	raw := filepath.Join(dir, "raw")
 	if err := os.WriteFile(raw, bytes.Repeat([]byte("a disk's data, "), 1<<19), 0o600); err != nil {
@@ -97,8 +97,8 @@ func TestHalfAnImageBecomesNoDisk(t *testing.T) {
 	}
 }
 
-// TestImageThatStillGrowsBecomesNoDisk, as one that is being downloaded.
-func TestImageThatStillGrowsBecomesNoDisk(t *testing.T) {
+// TestGrowingImageIsRejected covers an image that is still being downloaded.
+func TestGrowingImageIsRejected(t *testing.T) {
 	path, root := filepath.Join(t.TempDir(), "raw"), t.TempDir()
 	content := bytes.Repeat([]byte("a disk's data, "), 1<<18)
 	if err := os.WriteFile(path, content, 0o600); err != nil {
@@ -112,14 +112,14 @@ func TestImageThatStillGrowsBecomesNoDisk(t *testing.T) {
 		}
 	}
 	if s, err := Create(t.Context(), root, sp); err == nil || !strings.Contains(err.Error(), "changed during the copy") {
-		t.Errorf("%+v, %v", s.Disks, err)
+		t.Errorf("Create from a growing image = %+v, %v; want \"changed during the copy\"", s.Disks, err)
 	}
 	if left := entries(t, root); len(left) != 0 {
 		t.Errorf("it left %q", left)
 	}
 }
 
-// TestDeviceHasAnImage, as a logical volume on which another hypervisor has put it.
+// TestDeviceHasAnImage imports an image from a block device, such as another hypervisor's logical volume.
 func TestDeviceHasAnImage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "image")
 	qemuImg(t, "create", "-f", "qcow2", path, "8M")
@@ -136,11 +136,12 @@ func TestDeviceHasAnImage(t *testing.T) {
 	sp := spec("a")
 	sp.Image, sp.DiskSize = device, 0
 	if s, err := Create(t.Context(), t.TempDir(), sp); err != nil || s.Disks[0].Size != 8<<20 {
-		t.Errorf("%+v, %v", s.Disks, err)
+		t.Errorf("Create from a device = %+v, %v; want a disk of 8 MiB", s.Disks, err)
 	}
 }
 
-// TestImageLeadsToNoOtherFile of the host's, however it names one. What qemu-img itself reads is tested beside it.
+// TestImageLeadsToNoOtherFile checks that an image cannot refer to another host file in any way. Package
+// qemuimg tests what qemu-img itself can read.
 func TestImageLeadsToNoOtherFile(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, bytes.Repeat([]byte("secret"), 1<<20), 0o644); err != nil {
@@ -163,7 +164,7 @@ func TestImageLeadsToNoOtherFile(t *testing.T) {
 		sp.Image, sp.DiskSize = at(name), 0
 		_, err := Create(t.Context(), root, sp)
 		if !errors.Is(err, image.ErrUnfit) || !strings.Contains(err.Error(), "is incomplete") || !strings.Contains(err.Error(), "qemu-img convert -O qcow2 "+at(name)) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("Create from %s = %v, want ErrUnfit with a remedy", name, err)
 		}
 		if left := entries(t, root); len(left) != 0 {
 			t.Errorf("%s left %q", name, left)

@@ -42,7 +42,7 @@ type Spec struct {
 	ISO string
 	// Networks are the networks of the VM's NICs.
 	Networks []string
-	// Hardware is the rest of the machine's hardware.
+	// Hardware is the rest of the VM's hardware.
 	Hardware Hardware
 	// Seed writes a cloud-init ISO image for the VM with these settings. The image goes into the first CD
 	// drive that ISO and Hardware.Drivers leave empty. It may be nil.
@@ -96,7 +96,7 @@ type draft struct {
 	seed    func(path string, s Settings) error // as in Spec
 }
 
-// drafted completes the settings of a new machine, or returns an ErrSpec.
+// drafted completes the settings of a new VM, or returns an ErrSpec.
 func (s Settings) drafted(copied func(done, total int64)) (draft, error) {
 	s, variables, err := s.withVariables()
 	if err == nil {
@@ -194,7 +194,7 @@ func checkNameUnused(volumeRoot, name string) error {
 	return nil
 }
 
-// make creates the machine's folder.
+// make creates the VM's directory.
 func (d draft) make(ctx context.Context, volumeRoot string) (Settings, error) {
 	sweep(volumeRoot)
 	tmp, end, err := beginCreate(volumeRoot, d.Name)
@@ -219,7 +219,7 @@ func (d draft) make(ctx context.Context, volumeRoot string) (Settings, error) {
 	return d.Settings, syncPath(volumeRoot)
 }
 
-// fill writes disks and settings to a folder, durably.
+// fill writes disks and settings to a directory, durably.
 func (d draft) fill(ctx context.Context, dir string) error {
 	var done, total int64
 	for _, src := range d.sources {

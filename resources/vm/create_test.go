@@ -18,7 +18,7 @@ func spec(name string) Spec {
 	return Spec{Name: name, MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20}
 }
 
-// entries lists a folder, hidden files too.
+// entries lists a directory, hidden files too.
 func entries(t *testing.T, dir string) (names []string) {
 	t.Helper()
 	list, err := os.ReadDir(dir)
@@ -39,14 +39,14 @@ func TestCreateBlank(t *testing.T) {
 	}
 	folder := filepath.Join(root, "sql01")
 	if d := cmp.Diff([]string{"disk0.raw", "sql01.yaml"}, entries(t, folder)); d != "" {
-		t.Error(d)
+		t.Errorf("files of the new VM (-want +got):\n%s", d)
 	}
 	back, err := Load(folder)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff(s, back); d != "" {
-		t.Error(d)
+		t.Errorf("loaded settings (-want +got):\n%s", d)
 	}
 	if info, err := os.Stat(filepath.Join(folder, "disk0.raw")); err != nil || info.Size() != 1<<20 {
 		t.Errorf("disk: %v, %v", info, err)
@@ -55,7 +55,7 @@ func TestCreateBlank(t *testing.T) {
 		t.Errorf("twice: %v", err)
 	}
 	if d := cmp.Diff([]string{"sql01"}, entries(t, root)); d != "" {
-		t.Error(d)
+		t.Errorf("entries of the volume (-want +got):\n%s", d)
 	}
 }
 
@@ -89,7 +89,7 @@ func TestCreateFromImages(t *testing.T) {
 			t.Error("a disk smaller than its image was made")
 		}
 		if d := cmp.Diff([]string{"a", "b"}, entries(t, root)); d != "" {
-			t.Error(d)
+			t.Errorf("entries of the volume (-want +got):\n%s", d)
 		}
 	}
 	t.Run("raw", func(t *testing.T) { check(t, image) })
@@ -99,12 +99,12 @@ func TestCreateFromImages(t *testing.T) {
 		}
 		packed := filepath.Join(dir, "image.qcow2")
 		if out, err := exec.Command("qemu-img", "convert", "-f", "raw", "-O", "qcow2", image, packed).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("qemu-img convert failed: %v: %s", err, out)
 		}
 		check(t, packed)
 		backed := filepath.Join(dir, "backed.qcow2")
 		if out, err := exec.Command("qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", "/etc/shadow", backed).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("qemu-img create failed: %v: %s", err, out)
 		}
 		sp := spec("x")
 		sp.Image = backed
@@ -168,8 +168,8 @@ func TestCreateRefused(t *testing.T) {
 	}
 }
 
-// TestInstalledMachineStartsWithoutItsMedium where the node does not have that: it would be
-// off after the loss of the node that it was installed on.
+// TestInstalledMachineStartsWithoutItsMedium checks that an installed VM starts on a node without its ISO
+// image. Otherwise it could not fail over from the node where it was installed.
 func TestInstalledMachineStartsWithoutItsMedium(t *testing.T) {
 	dir := t.TempDir()
 	iso := filepath.Join(dir, "install.iso")
@@ -188,7 +188,7 @@ func TestInstalledMachineStartsWithoutItsMedium(t *testing.T) {
 	lacks := func(want bool, when string) {
 		t.Helper()
 		if lacksMedium(s, folder) != want {
-			t.Errorf("%s: %v", when, !want)
+			t.Errorf("%s: lacksMedium = %v, want %v", when, !want, want)
 		}
 	}
 	lacks(false, "the medium is there")
@@ -202,8 +202,9 @@ func TestInstalledMachineStartsWithoutItsMedium(t *testing.T) {
 	lacks(true, "it is installed")
 }
 
-// TestWhatACrashLeftIsRemoved when the next machine is made, and not what somebody still makes.
-func TestWhatACrashLeftIsRemoved(t *testing.T) {
+// TestCreateRemovesCrashLeftovers checks that Create removes crash leftovers, but not a VM that is still
+// being created.
+func TestCreateRemovesCrashLeftovers(t *testing.T) {
 	root := t.TempDir()
 	left, end, err := beginCreate(root, "left")
 	if err != nil {
@@ -220,14 +221,14 @@ func TestWhatACrashLeftIsRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff([]string{filepath.Base(made), "a"}, entries(t, root)); d != "" {
-		t.Error(d)
+		t.Errorf("entries of the volume (-want +got):\n%s", d)
 	}
 	if err := endOther(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestFullVolumeKeepsNothing of a machine that did not fit.
+// TestFullVolumeKeepsNothing checks that a VM that does not fit leaves no files.
 func TestFullVolumeKeepsNothing(t *testing.T) {
 	root := t.TempDir()
 	if err := unix.Mount("tmpfs", root, "tmpfs", 0, "size=4m"); err != nil {
@@ -244,7 +245,7 @@ func TestFullVolumeKeepsNothing(t *testing.T) {
 		sp := spec("a")
 		sp.Image, sp.DiskSize = path, 0
 		if _, err := Create(t.Context(), root, sp); err == nil || !strings.Contains(strings.ToLower(err.Error()), "no space left") {
-			t.Errorf("%s: %v", path, err)
+			t.Errorf("Create from %s on a full volume = %v, want ENOSPC", path, err)
 		}
 		if left := entries(t, root); len(left) != 0 {
 			t.Errorf("%s left %q", path, left)

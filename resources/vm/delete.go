@@ -58,7 +58,7 @@ func (p Place) DisksElsewhere() []string {
 	return out
 }
 
-// Bases returns the images on which the machine's disks are based, as far as they can be read.
+// Bases returns the images on which the VM's disks are based, as far as they can be read.
 func (p Place) Bases() []string {
 	var out []string
 	for _, d := range p.Disks {
@@ -93,7 +93,7 @@ func Delete(folder string) error {
 	return nil
 }
 
-// sweepDeleted removes the folders of deleted machines that a crash has left.
+// sweepDeleted removes the directories of deleted VMs that a crash has left.
 func sweepDeleted(volumeRoot string) (fault error) {
 	entries, _ := os.ReadDir(volumeRoot)
 	for _, e := range entries {
@@ -104,7 +104,7 @@ func sweepDeleted(volumeRoot string) (fault error) {
 	return fault
 }
 
-// deletedName returns a new name for a folder that matches deletedFolder.
+// deletedName returns a new name for a directory that matches deletedFolder.
 func deletedName(folder string) string {
 	return filepath.Join(filepath.Dir(folder), "."+filepath.Base(folder)+".deleted-"+strings.ToLower(rand.Text()[:8]))
 }

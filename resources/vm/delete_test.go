@@ -33,22 +33,22 @@ func TestDelete(t *testing.T) {
 	p := Place{Settings: s, Folder: folder}
 	foreign, err := p.Foreign()
 	if d := cmp.Diff([]string{"notes.txt", "snapshots/"}, foreign); d != "" || err != nil {
-		t.Error(d, err)
+		t.Errorf("Foreign: %v (-want +got):\n%s", err, d)
 	}
 	if d := cmp.Diff([]string{filepath.Join(root, "web/disk0.raw")}, p.DisksElsewhere()); d != "" {
-		t.Error(d)
+		t.Errorf("DisksElsewhere (-want +got):\n%s", d)
 	}
 	if err := Delete(folder); err != nil {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff([]string{"web"}, entries(t, root)); d != "" {
-		t.Error(d)
+		t.Errorf("entries after Delete (-want +got):\n%s", d)
 	}
 }
 
-// TestDeletionThatACrashCutOff is completed by the next machine that is created or deleted. Folders that
-// only look similar stay.
-func TestDeletionThatACrashCutOff(t *testing.T) {
+// TestInterruptedDeleteIsCompleted checks that the next Create or Delete completes an interrupted deletion,
+// and keeps directories with similar names.
+func TestInterruptedDeleteIsCompleted(t *testing.T) {
 	root := t.TempDir()
 	left := filepath.Join(root, ".sql.deleted-abcdef27")
 	for _, next := range []func() error{
@@ -68,7 +68,7 @@ func TestDeletionThatACrashCutOff(t *testing.T) {
 		}
 	}
 	if d := cmp.Diff([]string{".sql.deleted-by-me", "sql.deleted-abcdef27"}, entries(t, root)); d != "" {
-		t.Error(d)
+		t.Errorf("entries of the volume (-want +got):\n%s", d)
 	}
 	link := filepath.Join(root, "link")
 	if err := os.Symlink("sql.deleted-abcdef27", link); err != nil {

@@ -57,7 +57,7 @@ func (s Settings) busArgs() (a []string) {
 	return append(a, "-device", fmt.Sprintf("virtio-scsi-pci,id=scsi0,num_queues=%d,addr=%s", s.CPUs, scsiPlace))
 }
 
-// diskDevice is the option for a disk's device. The memory of the firmware is part of the machine.
+// diskDevice is the option for a disk's device. The memory of the firmware is part of the VM.
 func (s Settings) diskDevice(i int) []string {
 	d, id := s.Disks[i], fmt.Sprintf("disk%d", s.number(i))
 	rest := fmt.Sprintf(",drive=%s,bootindex=%d,werror=stop,rerror=stop", s.topNode(i), i+1)
@@ -119,7 +119,7 @@ func (v invocation) cardArgs(files *passedFiles) (a []string) {
 		tap := files.add(func() (*os.File, error) { return v.taps[i], nil })
 		backend := fmt.Sprintf("tap,id=net%d,fd=%d", number, tap)
 		if n.Model != E1000E {
-			backend += v.kernelCarries(files)
+			backend += v.vhostOptions(files)
 		}
 		a = append(a, "-netdev", backend, "-device", v.settings.cardDevice(i))
 	}
@@ -139,7 +139,7 @@ func (s Settings) cardDevice(i int) string {
 	if n.Model == E1000E {
 		return "e1000e," + options
 	}
-	return "virtio-net-pci," + options + s.offered()
+	return "virtio-net-pci," + options + s.featureOptions()
 }
 
 // processors returns the -smp option for the VM's vCPUs.

@@ -47,7 +47,7 @@ func discards(t *testing.T, m *vm.Machine, node, image string) {
 		var said string
 		err := q.Execute(t.Context(), "human-monitor-command", map[string]any{"command-line": fmt.Sprintf("qemu-io -d %s \"%s %d %d\"", device, what, at, size)}, &said)
 		if err != nil || said != "" {
-			t.Fatalf("%s: %q, %v", what, said, err)
+			t.Fatalf("qemu-io %s = %q, %v; want no output", what, said, err)
 		}
 		return allocated(t, image)
 	}

@@ -11,7 +11,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// medium makes a file that can be one.
+// medium creates a file that can serve as an ISO image.
 func medium(t *testing.T, name string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -21,7 +21,7 @@ func medium(t *testing.T, name string) string {
 	return path
 }
 
-// opened tells whether a machine's QEMU has a file open.
+// opened reports whether a VM's QEMU has a file open.
 func opened(t *testing.T, m *vm.Machine, path string) bool {
 	t.Helper()
 	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", m.PID()))
@@ -36,7 +36,7 @@ func opened(t *testing.T, m *vm.Machine, path string) bool {
 	return false
 }
 
-// drive is the drive of a running machine, and two media for it. The machine starts with the first.
+// drive is the drive of a running VM, and two media for it. The VM starts with the first.
 type drive struct {
 	t             *testing.T
 	m             *vm.Machine
@@ -52,7 +52,7 @@ func newDrive(t *testing.T) *drive {
 	return d
 }
 
-// has fails unless this medium is in the drive, and no other is open.
+// has fails unless this ISO image is in the drive, and no other is open.
 func (d *drive) has(what, want string) {
 	d.t.Helper()
 	s, err := d.m.Now(d.t.Context())
@@ -73,12 +73,12 @@ func (d *drive) change(to string) {
 	}
 }
 
-// goesOn fails unless the machine still runs.
+// goesOn fails unless the VM still runs.
 func (d *drive) goesOn() {
 	d.t.Helper()
 	ticks(d.t, d.m, 5)
 	if s, err := d.m.Status(d.t.Context()); err != nil || s.Status != qmp.RunStateRunning {
-		d.t.Errorf("%+v, %v", s, err)
+		d.t.Errorf("Status = %+v, %v; want running", s, err)
 	}
 }
 
@@ -100,8 +100,8 @@ func TestMediumIsChangedWhileTheMachineRuns(t *testing.T) {
 	d.goesOn()
 }
 
-// TestChangeOfAMediumThatWasCutOff: the next change succeeds, after whichever step it was cut off.
-func TestChangeOfAMediumThatWasCutOff(t *testing.T) {
+// TestInterruptedMediumChange checks that the next change succeeds after an interruption at any step.
+func TestInterruptedMediumChange(t *testing.T) {
 	d := newDrive(t)
 	q, err := d.m.Monitor(t.Context())
 	if err != nil {
@@ -109,7 +109,7 @@ func TestChangeOfAMediumThatWasCutOff(t *testing.T) {
 	}
 	drives, err := q.QueryDrives(t.Context())
 	if err != nil || len(drives) != 1 {
-		t.Fatalf("%+v, %v", drives, err)
+		t.Fatalf("QueryDrives = %+v, %v; want one drive", drives, err)
 	}
 	id := drives[0].ID
 	steps := []func() error{
@@ -146,7 +146,8 @@ func TestChangeOfAMediumThatWasCutOff(t *testing.T) {
 	d.goesOn()
 }
 
-// TestDriveWithoutAMedium takes one; a machine that has no drive says so.
+// TestDriveWithoutAMedium checks that an empty drive accepts an ISO image, and that a VM without a drive
+// returns an error.
 func TestDriveWithoutAMedium(t *testing.T) {
 	l, h, iso := newLab(t), newHost(t, runDir(t)), medium(t, "drivers.iso")
 	m := start(t, h, l)

@@ -20,8 +20,8 @@ func init() {
 	if os.Getenv(ending) == "" {
 		return
 	}
-	// The first thread ends, as that of a killed QEMU does, and another goes on, as one
-	// does that the kernel has wait for a disk.
+	// The main thread exits, like that of a killed QEMU, while another thread remains, like one that is
+	// blocked on a disk.
 	runtime.LockOSThread()
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -30,8 +30,8 @@ func init() {
 	syscall.RawSyscall(syscall.SYS_EXIT, 0, 0, 0)
 }
 
-// TestProcessThatEndsIsNotGone: as long as the kernel waits for one of its threads, what
-// that has sent to a disk may still land: the machine is neither here nor gone.
+// TestProcessThatEndsIsNotGone checks that a killed VM is reported as busy while one of its threads is
+// blocked, since that thread's writes may still take effect.
 func TestProcessThatEndsIsNotGone(t *testing.T) {
 	dir := t.TempDir()
 	h := newHost(t, dir)
@@ -54,7 +54,7 @@ func TestProcessThatEndsIsNotGone(t *testing.T) {
 	busy := func() bool {
 		found, busy, err := h.Find(nil)
 		if err != nil || len(found) != 0 {
-			t.Fatalf("%v, %v", found, err)
+			t.Fatalf("Find = %v, %v; want no VM", found, err)
 		}
 		return slices.Equal(busy, []string{"m"})
 	}

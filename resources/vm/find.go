@@ -70,7 +70,7 @@ func (h *Host) lookup(name string, known *Machine, hold func(paths) (func(), err
 		return nil, nil
 	}
 	h.o.Log.Info("VM has exited; cleaning up", zap.String("vm", name))
-	return nil, h.tidy(p)
+	return nil, h.cleanUp(p)
 }
 
 // open makes a Machine for an existing process, or returns nil. The caller holds the lock.

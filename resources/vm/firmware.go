@@ -66,7 +66,7 @@ func (s Settings) withVariables() (Settings, string, error) {
 	return s, f.Mapping.Template.Filename, nil
 }
 
-// copyVariables writes the disk with the firmware's variables to a machine's new folder, durably.
+// copyVariables writes the disk with the firmware's variables to a VM's new directory, durably.
 func copyVariables(template, folder string) error {
 	if template == "" {
 		return nil

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestHardwareFollowsFromTheSystem: Windows gets what its medium has drivers for, and whoever asks for
-// something else gets that.
+// TestHardwareFollowsFromTheSystem checks that Windows defaults to devices that its installer supports, and
+// that explicit choices override the defaults.
 func TestHardwareFollowsFromTheSystem(t *testing.T) {
 	spec := Spec{Name: "dc1", MemoryMiB: 4096, CPUs: 4, DiskSize: 1 << 30, Networks: []string{"lan"}}
 	spec.Hardware.OS = "windows"
@@ -18,7 +18,7 @@ func TestHardwareFollowsFromTheSystem(t *testing.T) {
 		t.Skip(err)
 	}
 	if err != nil || s.Validate() != nil {
-		t.Fatal(err, s.Validate())
+		t.Fatalf("settings for Windows: %v, Validate() = %v; want no errors", err, s.Validate())
 	}
 	if s.Firmware != UEFI || !s.SecureBoot || !s.TPM || !s.HyperV || s.Clock != LocalClock || s.Disks[0].Bus != SATA || s.Networks[0].Model != E1000E || s.Disks[1].Bus != Flash {
 		t.Errorf("Windows gets %+v", s)
@@ -47,7 +47,7 @@ func TestBadHardwareIsNamed(t *testing.T) {
 	}
 }
 
-// TestBootOrder: a machine boots from what its settings name, and from its disk if they name nothing.
+// TestBootOrder: a VM boots from what its settings name, and from its disk if they name nothing.
 func TestBootOrder(t *testing.T) {
 	for boot, want := range map[string]string{"": "disk", "disk": "disk", BootCD: "ide-cd", BootNetwork: "virtio-net"} {
 		s := sound()

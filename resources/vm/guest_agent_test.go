@@ -11,7 +11,7 @@ import (
 
 // TestGuestAgentIsReached: the agent of a real guest answers and runs commands; one that
 // hangs keeps its port open and answers nothing; a reset closes the port until the guest is
-// up again. A machine that was started without a port has no agent.
+// up again. A VM that was started without a port has no agent.
 func TestGuestAgentIsReached(t *testing.T) {
 	l := newLab(t)
 	l.settings.GuestAgent = true

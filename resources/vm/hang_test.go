@@ -32,7 +32,7 @@ func init() {
 	}
 }
 
-// TestStoppedQEMUHangs, and one that goes on does not.
+// TestStoppedQEMUHangs checks that a stopped QEMU is reported as hung, and a running QEMU is not.
 func TestStoppedQEMUHangs(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
@@ -63,7 +63,7 @@ func TestStoppedQEMUHangs(t *testing.T) {
 	}
 }
 
-// reader is a process that reads a file, and passes for the machine m.
+// reader is a process that reads a file, and passes for the VM m.
 func reader(t *testing.T, dir, file string) *exec.Cmd {
 	t.Helper()
 	machine := filepath.Join(dir, "m")
@@ -85,17 +85,18 @@ func reader(t *testing.T, dir, file string) *exec.Cmd {
 	return cmd
 }
 
-// only is the one machine that is found.
+// only is the one VM that is found.
 func only(t *testing.T, h *vm.Host) *vm.Machine {
 	t.Helper()
 	found, _, err := h.Find(nil)
 	if err != nil || len(found) != 1 {
-		t.Fatalf("%v, %v", found, err)
+		t.Fatalf("Find = %v, %v; want one VM", found, err)
 	}
 	return found[0]
 }
 
-// TestProcessStoppedAsItReadHangs: the kernel goes on telling of the call that it had made.
+// TestProcessStoppedAsItReadHangs covers a process stopped during a read, for which the kernel still reports
+// the system call.
 func TestProcessStoppedAsItReadHangs(t *testing.T) {
 	dir := t.TempDir()
 	cmd := reader(t, dir, "/dev/zero")
@@ -140,8 +141,8 @@ func (f *silent) Read(_ context.Context, _ fs.FileHandle, dest []byte, _ int64) 
 	return fuse.ReadResultData(dest), 0
 }
 
-// TestProcessThatWaitsForItsDisk does not hang; and killed it is there until its disk has
-// answered, which is told.
+// TestProcessThatWaitsForItsDisk checks that a process blocked on its disk is not hung, and is reported as
+// ending after a kill until the disk responds.
 func TestProcessThatWaitsForItsDisk(t *testing.T) {
 	f := &silent{asked: make(chan struct{}), answer: make(chan struct{})}
 	root := &fs.Inode{}
@@ -192,8 +193,8 @@ func (f tellsEnd) Release(context.Context) syscall.Errno {
 	return 0
 }
 
-// TestDiskThatDoesNotOpen holds a start up for its time and no longer, and is asked for once. What
-// opens too late is closed, for nobody could have the disk otherwise.
+// TestDiskThatDoesNotOpen checks that a start times out on a hung disk, which is opened only once. A late
+// open must be closed, or the disk would stay locked.
 func TestDiskThatDoesNotOpen(t *testing.T) {
 	open, labs := plain(t, "web")
 	f := &opensLate{open: make(chan struct{}), closed: make(chan struct{}, 8)}

@@ -13,7 +13,7 @@ import (
 	"quorate/resources/vm/swtpm"
 )
 
-// Values of the settings that describe a machine's hardware. The first one of each list is the
+// Values of the settings that describe a VM's hardware. The first one of each list is the
 // default of an empty setting.
 var (
 	Systems      = []string{"linux", "windows", "other"}
@@ -36,7 +36,7 @@ const (
 	Flash      = "flash" // the memory of the firmware, for its variables
 	E1000E     = "e1000e"
 	StayOff    = "stay-off"
-	// BootCD and BootNetwork are what a machine can boot from before its disk.
+	// BootCD and BootNetwork are what a VM can boot from before its disk.
 	BootCD      = "cd"
 	BootNetwork = "network"
 )

@@ -81,7 +81,7 @@ func TestHardwareOfAMachine(t *testing.T) {
 }
 
 // TestWindowsHardware: a system starts under Secure Boot that has only the drivers that the installation
-// of Windows has (AHCI, e1000e, TPM), and finds its disk, its card and its TPM.
+// of Windows has (AHCI, e1000e, TPM), and finds its disk, its NIC and its TPM.
 func TestWindowsHardware(t *testing.T) {
 	_, cache := minivm.ForTest(t.Context(), t)
 	k, err := minivm.FetchUsual(t.Context(), cache)

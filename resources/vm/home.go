@@ -82,7 +82,7 @@ func (s Settings) FilesBeside() []string {
 	return out
 }
 
-// Files are the absolute paths of all files in the machine's settings.
+// Files are the absolute paths of all files in the VM's settings.
 func (p Place) Files() []string {
 	var out []string
 	for _, path := range p.files() {
@@ -97,7 +97,7 @@ func within(folder, path string) bool {
 	return err == nil && filepath.IsLocal(rel)
 }
 
-// diskAt returns the disk whose writes go to a file, by its path relative to the machine's folder.
+// diskAt returns the disk whose writes go to a file, by its path relative to the VM's directory.
 func (s Settings) diskAt(rel string) (Disk, bool) {
 	for _, d := range s.Disks {
 		if filepath.Clean(s.top(d).path) == rel {
@@ -140,7 +140,7 @@ func (h *Home) Make(ctx context.Context, blank bool) error {
 	})
 }
 
-// DataSize returns how much space the files in the old folder take, in bytes.
+// DataSize returns how much space the files in the old directory take, in bytes.
 func (h *Home) DataSize() (need int64, err error) {
 	err = filepath.WalkDir(h.from, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -272,7 +272,7 @@ func (h *Home) Settle() error {
 	return errors.Join(syncTree(h.to), err)
 }
 
-// syncTree makes a folder with all that it contains durable.
+// syncTree makes a directory with all that it contains durable.
 func syncTree(folder string) error {
 	return wrapped(filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.Type() == fs.ModeSymlink {
@@ -282,7 +282,7 @@ func syncTree(folder string) error {
 	}))
 }
 
-// mark writes a move's number to a folder, durably. It uses no temporary file, which a crash would leave
+// mark writes a move's number to a directory, durably. It uses no temporary file, which a crash would leave
 // behind: nothing depends on the previous mark, nor on this one before it is complete.
 func mark(folder string, move uint64) error {
 	path := filepath.Join(folder, moveMark)

@@ -8,7 +8,7 @@ import (
 	"quorate/internal/durable"
 )
 
-// CopySettings copies the VM's settings file to the new folder again. The settings may be changed while the disks are being copied.
+// CopySettings copies the VM's settings file to the new directory again. The settings may be changed while the disks are being copied.
 func (h *Home) CopySettings() error {
 	from := SettingsPath(h.from)
 	info, err := os.Stat(from)

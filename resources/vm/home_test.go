@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// housed is a machine that is off, with all sorts of files in its folder.
+// housed returns a stopped VM with many kinds of file in its directory.
 func housed(t *testing.T) (s Settings, from, to string) {
 	t.Helper()
 	root := t.TempDir()
@@ -84,8 +84,8 @@ func TestHomeHasAllOfTheFormerOne(t *testing.T) {
 	}
 }
 
-// TestOnlyTheFolderOfTheMoveIsRemoved: none that bears another move's number, or none,
-// and not what has got the name since.
+// TestOnlyTheFolderOfTheMoveIsRemoved checks that RemoveHome keeps unmarked directories, those of other
+// moves, and a directory that has since taken the name.
 func TestOnlyTheFolderOfTheMoveIsRemoved(t *testing.T) {
 	s, from, to := housed(t)
 	stays := func(folder string, move uint64) {
@@ -114,7 +114,7 @@ func TestOnlyTheFolderOfTheMoveIsRemoved(t *testing.T) {
 	if err := RemoveHome(filepath.Join(t.TempDir(), "gone"), 3); err != nil {
 		t.Errorf("what is gone already: %v", err)
 	}
-	// Who removes has opened the folder, and another gets its name.
+	// The remover has opened the directory, and then another directory takes its name.
 	root, err := os.OpenRoot(from)
 	if err != nil {
 		t.Fatal(err)
@@ -189,11 +189,11 @@ func TestHomeRefused(t *testing.T) {
 	}
 }
 
-// TestFilesBesideAMachineAreNamed: what lies in its folder is where the volume is.
+// TestFilesBesideAMachineAreNamed: what lies in its directory is where the volume is.
 func TestFilesBesideAMachineAreNamed(t *testing.T) {
 	s := Settings{Disks: []Disk{{Path: "disk0.raw"}}, ISO: "/root/install.iso", Kernel: "/boot/vmlinuz", Initrd: "initrd"}
 	if got := s.FilesBeside(); !slices.Equal(got, []string{"/boot/vmlinuz", "/root/install.iso"}) {
-		t.Errorf("%v", got)
+		t.Errorf("FilesBeside() = %v, want the kernel and the ISO image", got)
 	}
 }
 

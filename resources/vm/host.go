@@ -23,7 +23,7 @@ const (
 	AccelTCG  Accel = "tcg" // by translation: slow, but works everywhere
 )
 
-// DefaultRunDir is the directory with the sockets and pid files of a node's machines.
+// DefaultRunDir is the directory with the sockets and pid files of a node's VMs.
 const DefaultRunDir = "/run/quorate/machines"
 
 // Options are the options of a Host. Zero fields get defaults.
@@ -38,7 +38,7 @@ type Options struct {
 	Binary string
 	// Accel is auto by default.
 	Accel Accel
-	// Bridges returns this node's bridge for a network of the cluster. Without it, machines with
+	// Bridges returns this node's bridge for a network of the cluster. Without it, VMs with
 	// networks do not start.
 	Bridges func(network string) (bridge string, err error)
 	// VLANs returns the untagged VLAN of a network (0: none) and its tagged ones, ascending. nil: no network has VLANs.
@@ -103,7 +103,7 @@ func (o Options) Validate() error {
 // processes.
 type Host struct {
 	o Options
-	// opening has the machines whose files are being opened, by their paths.
+	// opening has the VMs whose files are being opened, by their paths.
 	opening sync.Map
 	// systemd creates the scopes of VMs. scoping has the PIDs of those for which that is in progress.
 	systemd scope.Manager

@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// starter is what the test that kills a parent runs: it starts a machine, says
+// starter is what the test that kills a parent runs: it starts a VM, says
 // so, and stays.
 func starter(runDir, folder string) {
 	s, err := vm.Load(folder)
@@ -49,7 +49,7 @@ func starter(runDir, folder string) {
 	select {}
 }
 
-// lab is a machine on a volume and the hosts that may run it.
+// lab is a VM on a volume and the hosts that may run it.
 type lab struct {
 	settings vm.Settings
 	folder   string
@@ -74,7 +74,7 @@ func newLab(t *testing.T) lab {
 
 func (l lab) disk() string { return filepath.Join(l.folder, "disk0.raw") }
 
-// runDir is a short one: sockets lie in it. What runs there is ended at last.
+// runDir returns a run directory that is short enough for sockets. Its VMs are killed at cleanup.
 func runDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "qm-")
@@ -109,8 +109,8 @@ func start(t *testing.T, h *vm.Host, l lab) *vm.Machine {
 	return m
 }
 
-// TestProcessIsKnownByItsDisks: one that runs under a machine's name with the disks of
-// another folder is not taken for that machine.
+// TestProcessIsKnownByItsDisks checks that a process with a VM's name but another directory's disks is not
+// mistaken for that VM.
 func TestProcessIsKnownByItsDisks(t *testing.T) {
 	l, h := newLab(t), newHost(t, runDir(t))
 	m := start(t, h, l)
@@ -194,7 +194,7 @@ func TestLifeOfAMachine(t *testing.T) {
 	m = found[0]
 	defer m.Close()
 	if s, err := m.Status(t.Context()); err != nil || s.Status != qmp.RunStateRunning {
-		t.Fatalf("%+v, %v", s, err)
+		t.Fatalf("Status = %+v, %v; want running", s, err)
 	}
 	if err := m.Announce(t.Context()); err != nil {
 		t.Error(err)
@@ -313,9 +313,8 @@ func TestStartThatFailsLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestFindWaitsForNobody: a machine whose start hangs, for its disk does, keeps
-// nobody from looking at the others.
-func TestFindWaitsForNobody(t *testing.T) {
+// TestFindDoesNotBlock checks that a VM whose start hangs on its disk does not block Find.
+func TestFindDoesNotBlock(t *testing.T) {
 	dir := t.TempDir()
 	h := newHost(t, dir)
 	if err := os.Mkdir(filepath.Join(dir, "hanging"), 0o700); err != nil {
@@ -330,7 +329,7 @@ func TestFindWaitsForNobody(t *testing.T) {
 	}
 	found, busy, err := h.Find(nil)
 	if err != nil || len(found) != 0 || !slices.Equal(busy, []string{"hanging"}) {
-		t.Fatalf("%v, %v, %v", found, busy, err)
+		t.Fatalf("Find = %v, %v, %v; want only \"hanging\", as busy", found, busy, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -341,6 +340,6 @@ func TestFindWaitsForNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, busy, err := h.Find(nil); err != nil || len(busy) != 0 {
-		t.Errorf("%v, %v", busy, err)
+		t.Errorf("Find after the unlock: busy = %v, %v; want none", busy, err)
 	}
 }

@@ -87,7 +87,7 @@ func (m *Machine) RemoveCard(ctx context.Context, mac string) (why string, err e
 	}
 	number := present.cardNumber(i)
 	if err := m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.NetdevDel(ctx, fmt.Sprintf("net%d", number)) }); err != nil {
-		return whySilent, nil //nolint:nilerr // the card is gone, and the rest at the next start
+		return whySilent, nil //nolint:nilerr // the NIC is gone, and the rest at the next start
 	}
 	return "", m.withoutCard(present, mac, tapName(m.paths, number))
 }

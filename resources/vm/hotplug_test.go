@@ -22,17 +22,17 @@ import (
 
 func anything(_, _ vm.Settings) error { return nil }
 
-// changed changes a machine, which succeeds.
+// changed changes a VM, which succeeds.
 func changed(t *testing.T, h *vm.Host, l lab, m *vm.Machine, c changes.Change) changes.Result {
 	t.Helper()
 	out, err := changes.Run(t.Context(), h, l.folder, m, c, anything)
 	if err != nil {
-		t.Fatalf("%+v: %v", c, err)
+		t.Fatalf("Run(%+v) = %v, want nil", c, err)
 	}
 	return out
 }
 
-// now fails unless a running machine gets the change immediately.
+// now fails unless a running VM gets the change immediately.
 func now(t *testing.T, out changes.Result) changes.Result {
 	t.Helper()
 	if !out.Running || len(out.Waits) != 0 || out.Why != "" {
@@ -47,7 +47,7 @@ func sees(t *testing.T, c *qga.Client, what, command string) {
 	until(t, what, func() bool { return runIn(t, c, "/bin/busybox", "sh", "-c", command) == 0 })
 }
 
-// disksOf are the paths of a machine's disks, as it would take them elsewhere.
+// disksOf are the paths of a VM's disks, as it would take them elsewhere.
 func disksOf(t *testing.T, m *vm.Machine) string {
 	t.Helper()
 	s, err := m.Now(t.Context())
@@ -61,7 +61,7 @@ func disksOf(t *testing.T, m *vm.Machine) string {
 	return strings.Join(paths, " ")
 }
 
-// TestDisksComeAndGoWhileTheMachineRuns: the guest sees it, and the machine keeps them when it is saved
+// TestDisksComeAndGoWhileTheMachineRuns: the guest sees it, and the VM keeps them when it is saved
 // and continues elsewhere.
 func TestDisksComeAndGoWhileTheMachineRuns(t *testing.T) {
 	l, h := newLab(t), newHost(t, runDir(t))
@@ -111,7 +111,7 @@ func TestDisksComeAndGoWhileTheMachineRuns(t *testing.T) {
 	ticks(t, m, 5)
 }
 
-// TestAddedDiskGoesToAnotherFolder with the machine, and can be changed there.
+// TestAddedDiskGoesToAnotherFolder with the VM, and can be changed there.
 func TestAddedDiskGoesToAnotherFolder(t *testing.T) {
 	l, h := newLab(t), newHost(t, runDir(t))
 	m := start(t, h, l)
@@ -180,11 +180,11 @@ func settingsText(t *testing.T, l lab) string {
 	return string(text)
 }
 
-// TestChangeWaitsForTheNextStart where the guest, or QEMU, does not do its part. The machine is the same
-// wherever it goes until then.
+// TestChangeWaitsForTheNextStart covers a guest or QEMU that does not cooperate. Until the next start, the VM
+// keeps its devices across migrations.
 func TestChangeWaitsForTheNextStart(t *testing.T) {
 	l := newLab(t)
-	// Each request has the time of the change, so that a busy computer is not taken for a QEMU that hangs.
+	// Use a long QMP timeout, so that a busy host is not mistaken for a hung QEMU.
 	h, err := vm.NewHost(vm.Options{RunDir: runDir(t), Accel: vm.AccelTCG, QMPTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -264,9 +264,9 @@ func TestMachineOfAnEarlierVersionIsChanged(t *testing.T) {
 	}
 }
 
-// TestChangeThatWasCutOffIsRepeated, after whichever step clusterd died. Until then the machine would
-// take with it only what it has.
-func TestChangeThatWasCutOffIsRepeated(t *testing.T) {
+// TestInterruptedChangeIsRetried simulates a clusterd crash after each step. Until the retry, the VM must
+// report only the devices that it has.
+func TestInterruptedChangeIsRetried(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}
@@ -291,7 +291,7 @@ func TestChangeThatWasCutOffIsRepeated(t *testing.T) {
 	more := "        - path: data.raw\n          format: raw\n          size: 1048576\n          slot: 2\n"
 	cut := strings.Replace(string(text), "    disks:\n", "    disks:\n"+more, 1)
 	if err := os.WriteFile(record, []byte(cut), 0o600); err != nil || cut == string(text) {
-		t.Fatalf("%v\n%s", err, text)
+		t.Fatalf("failed to add a disk to the record: %v\n%s", err, text)
 	}
 	q, err := m.Monitor(t.Context())
 	if err != nil {
@@ -344,7 +344,7 @@ func TestMachineWithUEFIIsChanged(t *testing.T) {
 	}
 	for _, c := range []changes.Change{changes.RemoveDisk{Disk: "firmware.fd"}, changes.GrowDisk{Disk: "firmware", Size: 1 << 30}} {
 		if _, err := changes.Run(t.Context(), h, l.folder, m, c, anything); err == nil || !strings.Contains(err.Error(), "its disks are disk0.raw, disk1.raw") {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("Run(%+v) = %v, want an error that lists only the real disks", c, err)
 		}
 	}
 }

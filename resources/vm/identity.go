@@ -42,7 +42,7 @@ func (p Place) SharedDisk(other Place) string {
 	return ""
 }
 
-// cards returns the MAC addresses of a VM's NICs, in canonical notation.
+// NICs returns the MAC addresses of a VM's NICs, in canonical notation.
 func (s Settings) cards() map[string]bool {
 	out := map[string]bool{}
 	for _, n := range s.Networks {
@@ -87,7 +87,7 @@ func renewCards(networks *yaml.Node) {
 	}
 }
 
-// errOther means that a machine's process uses disks of another folder.
+// errOther means that a VM's process uses disks of another directory.
 func errOther(m *Machine, folder string) error {
 	return fmt.Errorf("vm: process %d runs a machine named %s with the disks in %s instead of those in %s: stop it there, or end the process, then start the machine again", m.PID(), m.Name(), m.Folder(), folder)
 }

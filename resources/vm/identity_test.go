@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// copied is a machine's folder, copied as an administrator does it: the settings file has
-// the new folder's name, and says in it what it said before.
+// copied is a VM's directory, copied as an administrator does it: the settings file has
+// the new directory's name, and says in it what it said before.
 func copied(t *testing.T, from, to string) {
 	t.Helper()
 	text, err := os.ReadFile(SettingsPath(from))
@@ -25,8 +25,8 @@ func copied(t *testing.T, from, to string) {
 	}
 }
 
-// TestCopyIsAnotherMachine: its folder's name counts, and what only one machine may have is
-// found, until the copy has an identity of its own.
+// TestCopyIsAnotherMachine checks that a copy is named after its directory, and that duplicate identities are
+// detected until the copy gets its own.
 func TestCopyIsAnotherMachine(t *testing.T) {
 	root := t.TempDir()
 	s, err := Create(t.Context(), root, Spec{Name: "web1", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Networks: []string{"clients"}})
@@ -47,16 +47,16 @@ func TestCopyIsAnotherMachine(t *testing.T) {
 	}
 	copy := load()
 	if got := copy.Shares(original); got != "the UUID "+s.UUID {
-		t.Errorf("%q", got)
+		t.Errorf("Shares = %q, want the UUID", got)
 	}
 	copy.UUID = uuid.NewString()
 	copy.Networks[0].MAC = strings.ToUpper(copy.Networks[0].MAC)
 	if got := copy.Shares(original); got != "the MAC address "+s.Networks[0].MAC {
-		t.Errorf("%q", got)
+		t.Errorf("Shares = %q, want the MAC address", got)
 	}
 	copy.Networks, copy.Disks[0].Path = nil, filepath.Join(original.Folder, "disk0.raw")
 	if got := copy.Shares(original); got != "the disk "+copy.Disks[0].Path {
-		t.Errorf("%q", got)
+		t.Errorf("Shares = %q, want the disk", got)
 	}
 
 	if err := RenewIdentity(folder); err != nil {
@@ -67,6 +67,6 @@ func TestCopyIsAnotherMachine(t *testing.T) {
 	}
 	text, err := os.ReadFile(SettingsPath(folder))
 	if err != nil || !strings.Contains(string(text), "# a copy") || !strings.Contains(string(text), "name: web1-copy") {
-		t.Errorf("%v\n%s", err, text)
+		t.Errorf("settings after RenewIdentity (%v), want the comment and the new name:\n%s", err, text)
 	}
 }

@@ -38,7 +38,7 @@ func (s Spec) openSource(ctx context.Context) (*qemuimg.Source, error) {
 	return src, nil
 }
 
-// makeDisk writes a machine's disk to path, durably: blank, or with the source's data.
+// makeDisk writes a VM's disk to path, durably: blank, or with the source's data.
 func makeDisk(ctx context.Context, path string, size int64, src *qemuimg.Source, copied func(int64)) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"quorate/internal/image"
 )
 
-// imported are the settings of a machine with so many disks.
+// imported are the settings of a VM with so many disks.
 func imported(name string, disks int) Settings {
 	s := Spec{Name: name, MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20}.settings()
 	s.Disks = nil
@@ -46,7 +46,7 @@ func opened(t *testing.T, path string) *os.File {
 	return f
 }
 
-// beside opens files in a folder, and none elsewhere.
+// beside opens files in a directory, and none elsewhere.
 func beside(t *testing.T, dir string) func(string) (*os.File, error) {
 	t.Helper()
 	root, err := os.OpenRoot(dir)
@@ -115,7 +115,7 @@ func TestSeveralImagesBecomeOneMachine(t *testing.T) {
 		t.Errorf("at the end %d of %d bytes are said to be copied", done, total)
 	}
 	if back, err := Load(filepath.Join(root, "a")); err != nil || cmp.Diff(s, back) != "" {
-		t.Errorf("%+v, %v", back, err)
+		t.Errorf("Load = %+v, %v; want the imported settings", back, err)
 	}
 }
 
@@ -170,7 +170,7 @@ func TestDiskSaysThatItNeedsUEFI(t *testing.T) {
 		path := filepath.Join(dir, "disk."+format)
 		qemuImg(t, "convert", "-f", "raw", "-O", format, raw, path)
 		if uefi, err := (Image{Name: path, File: opened(t, path)}).NeedsUEFI(t.Context()); !uefi || err != nil {
-			t.Errorf("%s: %v, %v", format, uefi, err)
+			t.Errorf("NeedsUEFI for %s = %v, %v; want true", format, uefi, err)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func baseOf(files allowedFiles, path string) (layer, error) {
 	return base, nil
 }
 
-// allowedBase returns the format of a base image, if the machine may access it.
+// allowedBase returns the format of a base image, if the VM may access it.
 func allowedBase(files allowedFiles, folder string, base layer) (format string, err error) {
 	f, err := hostfile.Open(files.at(base.path), unix.O_RDONLY)
 	if err != nil {

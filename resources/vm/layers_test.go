@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestDiskThatIsBasedOnOthers: QEMU is given them too, and a copy of the disk stands by itself. A
-// disk cannot name what is neither its machine's nor everybody's.
+// TestDiskThatIsBasedOnOthers checks that QEMU gets a disk's base images, that a copy of the disk is
+// standalone, and that a base must be in the VM's directory or world-readable.
 func TestDiskThatIsBasedOnOthers(t *testing.T) {
 	if _, err := exec.LookPath("qemu-img"); err != nil {
 		t.Skip("qemu-img is not here; install Debian's qemu-utils")
@@ -22,7 +22,7 @@ func TestDiskThatIsBasedOnOthers(t *testing.T) {
 		cmd := exec.Command("qemu-img", args...)
 		cmd.Dir = l.folder
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("qemu-img failed: %v: %s", err, out)
 		}
 	}
 	template := filepath.Join(open, "volume", "template.raw")
@@ -62,10 +62,10 @@ func TestDiskThatIsBasedOnOthers(t *testing.T) {
 			image("rebase", "-q", "-u", "-F", map[bool]string{true: "qcow2", false: "raw"}[c.base == "disk0.raw"], "-b", c.base, "disk0.raw")
 		}
 		if _, err := h.Start(t.Context(), l.settings, l.folder); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Start = %v, want an error with %q", name, err, c.want)
 		}
 	}
 	if found, _, err := h.Find(nil); err != nil || len(found) > 0 {
-		t.Errorf("%v, %v", found, err)
+		t.Errorf("Find = %v, %v; want no VM", found, err)
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"quorate/resources/vm/logfile"
 )
 
-// MountLogs creates a folder for Options.LogDir with its own memory, unless it exists. It stays
+// MountLogs creates a directory for Options.LogDir with its own memory, unless it exists. It stays
 // when this process ends, until the next reboot.
 func MountLogs(dir string) error { return logfile.Mount(dir) }
 
-// logDir is the directory with the logs of the machine that has a UUID. packaging/apparmor/swtpm depends on its depth.
+// logDir is the directory with the logs of the VM that has a UUID. packaging/apparmor/swtpm depends on its depth.
 func (h *Host) logDir(uuid string) string {
 	return filepath.Join(cmp.Or(h.o.LogDir, h.o.RunDir), logfile.DirPrefix+strings.ToLower(uuid))
 }
@@ -31,7 +31,7 @@ func (h *Host) placeLogs(p paths, s Settings, folder string) error {
 	return logfile.Prune(filepath.Dir(h.logDir(key)), filepath.Join(h.o.RunDir, "*", filepath.Base(p.log())))
 }
 
-// ConsoleLogOf returns the file with the serial console of the machine in folder on this node. It may not exist.
+// ConsoleLogOf returns the file with the serial console of the VM in folder on this node. It may not exist.
 func (h *Host) ConsoleLogOf(folder string) string {
 	p := h.paths(filepath.Base(folder))
 	s, err := Load(folder)

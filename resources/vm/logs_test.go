@@ -12,8 +12,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestLogsHaveMemoryOfTheirOwn: what a guest writes without end fills that, and nothing that
-// others need. The end of a log that an earlier version kept in the run directory is put aside there.
+// TestLogsHaveMemoryOfTheirOwn checks that logs are on their own tmpfs, so that a guest cannot fill shared
+// memory, and that the end of an earlier version's log is moved there.
 func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 	dir, labs := plain(t, "web")
 	logs := filepath.Join(t.TempDir(), "logs")
@@ -47,7 +47,7 @@ func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	own := filepath.Join(logs, ".uuid-"+labs[0].settings.UUID)
-	for range 2 { // it goes on when the machine starts again
+	for range 2 { // it goes on when the VM starts again
 		m := start(t, h, labs[0])
 		for _, name := range []string{"console.log", "qemu.log"} {
 			if !opened(t, m, filepath.Join(own, name)) || opened(t, m, filepath.Join(dir, "web", name)) {
@@ -82,7 +82,7 @@ func TestLogsBelongToTheUUID(t *testing.T) {
 		_, err := vm.Create(t.Context(), root, vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20})
 		check(err)
 	}
-	// run starts a machine, adds a word to its log, and ends it.
+	// run starts a VM, adds a word to its log, and ends it.
 	run := func(folder, word string) {
 		s, err := vm.Load(folder)
 		check(err)

@@ -21,7 +21,7 @@ func TestAddressesOfCardsInAllNotations(t *testing.T) {
 	for _, typed := range []string{want, "52:54:00:0C:34:5F", "52-54-00-0c-34-5f", "5254.000c.345f", "5254-000C-345F", "5254000c345f", "525400-0c345f", "52:54:0:c:34:5f", " 52 54 00 0c 34 5f "} {
 		s, err := Parse([]byte(strings.Replace(string(text), mac, `"`+typed+`"`, 1)))
 		if err != nil || s.Networks[0].MAC != want {
-			t.Errorf("%q: %+v, %v", typed, s.Networks, err)
+			t.Errorf("Parse with the MAC %q = %+v, %v; want %s", typed, s.Networks, err, want)
 		}
 	}
 	for _, typed := range []string{"", "52:54:00:0c:34", "5254000c345", "525400000c345f", "52:54:00:0c:34:5g", "52:54:00:0c:34:055", "53:54:00:0c:34:5f"} {
@@ -31,7 +31,7 @@ func TestAddressesOfCardsInAllNotations(t *testing.T) {
 	}
 	// Numbers without quotes are text all the same.
 	if s, err := Parse([]byte(strings.Replace(string(text), mac, "525400123456", 1))); err != nil || s.Networks[0].MAC != "52:54:00:12:34:56" {
-		t.Errorf("%+v, %v", s.Networks, err)
+		t.Errorf("Parse with an unquoted MAC = %+v, %v; want 52:54:00:12:34:56", s.Networks, err)
 	}
 }
 
@@ -49,11 +49,11 @@ func TestSettingsAsPeopleSaveThem(t *testing.T) {
 	}
 	for _, file := range [][]byte{[]byte(typed), wide} {
 		if got, err := Parse(file); err != nil || got.MemoryMiB != want.MemoryMiB || got.CPUs != want.CPUs || got.UUID != want.UUID {
-			t.Errorf("%+v, %v", got, err)
+			t.Errorf("Parse = %+v, %v; want %+v", got, err, want)
 		}
 	}
 	if _, err := Parse([]byte(strings.Replace(string(text), "memory_mib", "memry_mib", 1))); err == nil || !strings.Contains(err.Error(), "did you mean memory_mib?") {
-		t.Errorf("%v", err)
+		t.Errorf("Parse with a misspelt key = %v, want a suggestion", err)
 	}
 }
 

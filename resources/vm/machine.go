@@ -180,13 +180,13 @@ func (m *Machine) withMonitor(ctx context.Context, do func(*qmp.Monitor) error) 
 	return nil
 }
 
-// Status returns the state of the machine.
+// Status returns the state of the VM.
 func (m *Machine) Status(ctx context.Context) (s qmp.Status, err error) {
 	err = m.withMonitor(ctx, func(q *qmp.Monitor) error { s, err = q.QueryStatus(ctx); return err })
 	return s, err
 }
 
-// Cont resumes the machine, unless ctx has ended.
+// Cont resumes the VM, unless ctx has ended.
 func (m *Machine) Cont(ctx context.Context) error {
 	if err := errors.Join(m.TakeTPM(ctx), context.Cause(ctx)); err != nil {
 		return err
@@ -237,7 +237,7 @@ func (m *Machine) EndedByGuest() bool {
 func (m *Machine) Wait(ctx context.Context) error { return m.proc.Wait(ctx) }
 
 // Stop presses the power button, waits up to grace for the guest to shut down, and then cuts the
-// power. forced tells whether that was necessary.
+// power. forced reports whether that was necessary.
 func (m *Machine) Stop(ctx context.Context, grace time.Duration) (forced bool, err error) {
 	err = m.PowerDown(ctx)
 	if err == nil {
@@ -286,10 +286,10 @@ func (m *Machine) Kill(ctx context.Context) error {
 	if again != nil {
 		return errors.Join(err, again.Close())
 	}
-	return errors.Join(err, findErr, m.host.tidy(m.paths))
+	return errors.Join(err, findErr, m.host.cleanUp(m.paths))
 }
 
-// Close disconnects from the monitor; the machine keeps running. The Machine can be used again afterwards.
+// Close disconnects from the monitor; the VM keeps running. The Machine can be used again afterwards.
 func (m *Machine) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

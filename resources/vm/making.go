@@ -31,7 +31,7 @@ func beginCreate(volumeRoot, name string) (tmp string, end func() error, err err
 		if lockWhole(lock) == nil {
 			err = os.Rename(lock.Name(), filepath.Join(tmp, makingLock))
 		} else {
-			err = os.Remove(lock.Name()) // folders without it are not cleaned up
+			err = os.Remove(lock.Name()) // directories without it are not cleaned up
 		}
 	}
 	if err != nil {

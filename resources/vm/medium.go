@@ -22,7 +22,7 @@ const (
 )
 
 var (
-	// ErrNoDrive means that a machine was started without a CD drive.
+	// ErrNoDrive means that a VM was started without a CD drive.
 	ErrNoDrive = errors.New("it has no CD drive yet: stop and start it to add one")
 	// ErrMediumInUse means that the guest does not release the ISO image.
 	ErrMediumInUse = errors.New("the guest has locked its medium: eject it in the guest, or use --force")
@@ -37,7 +37,7 @@ func SetMedium(folder, path string) error {
 	return edit(folder, func(fields *yaml.Node) { setField(fields, "iso", inFolder(folder, path)) })
 }
 
-// inFolder converts a path to the form in the settings: relative if it is in the machine's folder.
+// inFolder converts a path to the form in the settings: relative if it is in the VM's directory.
 func inFolder(folder, path string) string {
 	if path != "" && within(folder, path) {
 		if rel, err := filepath.Rel(folder, path); err == nil {
@@ -100,7 +100,7 @@ type trays interface {
 	OpenTray(ctx context.Context, drive string, force bool) error
 }
 
-// drive is the machine's CD drive.
+// drive is the VM's CD drive.
 func drive(ctx context.Context, q trays) (qmp.Drive, error) {
 	drives, err := q.QueryDrives(ctx)
 	if err == nil && len(drives) == 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// lockedDrive is one that a guest opens when it was looked at so often; never, by 0.
+// lockedDrive is a drive that the guest unlocks after the given number of polls, or never if that is 0.
 type lockedDrive struct{ after, looked int }
 
 // QueryDrives implements trays.
@@ -31,8 +31,8 @@ func (l *lockedDrive) OpenTray(_ context.Context, _ string, force bool) error {
 	return nil
 }
 
-// TestGuestIsAskedForItsMedium: one that lets go of it is waited for, one that does not is
-// named, and with force it is not asked.
+// TestGuestIsAskedForItsMedium checks that openTray waits for a guest that releases its ISO image, fails if
+// the guest does not, and does not wait with force.
 func TestGuestIsAskedForItsMedium(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if err := openTray(t.Context(), &lockedDrive{after: 20}, "cd", false); err != nil {
@@ -69,7 +69,7 @@ func TestMediumIsSetInTheSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s, err := Load(folder); err != nil || s.ISO != c.want {
-			t.Errorf("%q: %q, %v", c.set, s.ISO, err)
+			t.Errorf("after SetMedium(%q), ISO = %q, %v; want %q", c.set, s.ISO, err, c.want)
 		}
 	}
 	after, err := os.ReadFile(SettingsPath(folder))
@@ -77,7 +77,7 @@ func TestMediumIsSetInTheSettings(t *testing.T) {
 		t.Errorf("%v: before\n%s\nafter\n%s", err, before, after)
 	}
 	if info, err := os.Stat(SettingsPath(folder)); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info.Mode(), err)
+		t.Errorf("mode of the settings = %v, %v; want 0600", info.Mode(), err)
 	}
 	if left := entries(t, folder); len(left) != 2 {
 		t.Errorf("left: %q", left)
@@ -92,6 +92,6 @@ func TestMediumThatAMachineNeedsStays(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := SetMedium(folder, ""); err == nil || !strings.Contains(err.Error(), "nothing to boot from") {
-		t.Errorf("%v", err)
+		t.Errorf("removing the only boot image = %v, want \"nothing to boot from\"", err)
 	}
 }

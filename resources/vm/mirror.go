@@ -16,7 +16,7 @@ import (
 	"quorate/resources/vm/hostfile"
 )
 
-// mirrorJob is the prefix of the names of the jobs that mirror a machine's disks, and MergeJob of those
+// mirrorJob is the prefix of the names of the jobs that mirror a VM's disks, and MergeJob of those
 // that merge overlays. Both are ended together.
 const (
 	mirrorJob = "storage-"
@@ -34,14 +34,14 @@ const (
 // killed before it writes, and restarted in its current directory.
 var ErrSplit = errors.New("vm: the machine uses disks that are no longer its own")
 
-// diskNode is the name of a disk's block node, from the machine's start or from a later storage
+// diskNode is the name of a disk's block node, from the VM's start or from a later storage
 // move; or of one of its base images or overlays.
 var diskNode = regexp.MustCompile(`^disk(\d+)(-[mbc]\d+)*$`)
 
 // movedNode is the name of the node of the disk with that number after a move.
 func movedNode(number int, move uint64) string { return fmt.Sprintf("disk%d-m%d", number, move) }
 
-// movable returns the numbers of the disks in the machine's folder.
+// movable returns the numbers of the disks in the VM's directory.
 func (m *Machine) movable() []int {
 	var out []int
 	for i, d := range m.Settings().Disks {
@@ -152,7 +152,7 @@ func mirrors(ctx context.Context, q *qmp.Monitor) ([]qmp.Job, error) {
 	return slices.DeleteFunc(jobs, func(j qmp.Job) bool { return !strings.HasPrefix(j.ID, mirrorJob) }), err
 }
 
-// HoldMirror pauses the machine and makes the copies complete and durable. The machine stays paused
+// HoldMirror pauses the VM and makes the copies complete and durable. The VM stays paused
 // until EndMirror, even after an error: if only one of two disks was switched, it would write to a
 // disk that it no longer uses. It is paused first, because QEMU 7.2 fails an assertion if a pause
 // comes while a mirror is pending.

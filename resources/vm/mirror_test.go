@@ -12,7 +12,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// home makes a folder for the running machine elsewhere, with blank disks.
+// home makes a directory for the running VM elsewhere, with blank disks.
 func home(t *testing.T, m *vm.Machine, l lab, to string, move uint64) *vm.Home {
 	t.Helper()
 	s, err := m.Mirrorable(t.Context())
@@ -29,7 +29,7 @@ func home(t *testing.T, m *vm.Machine, l lab, to string, move uint64) *vm.Home {
 	return h
 }
 
-// mirrored mirrors the machine's disks until they are equal.
+// mirrored mirrors the VM's disks until they are equal.
 func mirrored(t *testing.T, m *vm.Machine, to string, move uint64) {
 	t.Helper()
 	if err := m.Mirror(t.Context(), to, move, 0); err != nil {
@@ -44,7 +44,7 @@ func mirrored(t *testing.T, m *vm.Machine, to string, move uint64) {
 	})
 }
 
-// goOver moves a running machine, as who moves it does.
+// goOver does a storage move of a running VM, as the agent does.
 func goOver(t *testing.T, m *vm.Machine, l lab, to string, move uint64) lab {
 	t.Helper()
 	h := home(t, m, l, to, move)
@@ -97,9 +97,9 @@ func TestMachineGoesToAnotherFolderAndBack(t *testing.T) {
 	until(t, "the guest boots again", func() bool { return len(console(t, m).Boots) == 2 && console(t, m).Boots[1].Verified != "" })
 }
 
-// TestMirrorIsGivenUp at each point: the machine goes on with what it had, and the other
-// folder can be removed.
-func TestMirrorIsGivenUp(t *testing.T) {
+// TestMirrorIsCancelled cancels a mirror at each stage. The VM must continue with its old disks, and the new
+// directory must be removable.
+func TestMirrorIsCancelled(t *testing.T) {
 	l := newLab(t)
 	h := newHost(t, runDir(t))
 	m := start(t, h, l)
@@ -137,9 +137,9 @@ func TestMirrorIsGivenUp(t *testing.T) {
 	nothingLost(t, console(t, m), l.disk())
 }
 
-// TestWhoMirroredIsGone: another process finds the machine with its disks held, and has
-// it go on with the one or with the other.
-func TestWhoMirroredIsGone(t *testing.T) {
+// TestMirrorSurvivesItsCaller checks that another process can find a VM with held mirrors, and continue it
+// with either set of disks.
+func TestMirrorSurvivesItsCaller(t *testing.T) {
 	l, dir := newLab(t), runDir(t)
 	m := start(t, newHost(t, dir), l)
 	to := filepath.Join(t.TempDir(), "sql01")
@@ -179,7 +179,7 @@ func TestWhoMirroredIsGone(t *testing.T) {
 	nothingLost(t, console(t, m), filepath.Join(to, "disk0.raw"))
 }
 
-// TestMirrorThatFailsHarmsNobody: the other volume is full; the machine is shown nothing
+// TestMirrorThatFailsHarmsNobody: the other volume is full; the VM is shown nothing
 // of it.
 func TestMirrorThatFailsHarmsNobody(t *testing.T) {
 	l := newLab(t)
@@ -239,7 +239,7 @@ func TestDiskOfAnotherSizeIsMirrored(t *testing.T) {
 	l = goOver(t, m, l, filepath.Join(t.TempDir(), "sql01"), 7)
 	ticks(t, m, 5)
 	if now, err := os.Stat(l.disk()); err != nil || now.Size() != info.Size()+32<<20 {
-		t.Fatalf("%v, %v", now, err)
+		t.Fatalf("Stat of the moved disk = %v, %v; want the enlarged size", now, err)
 	}
 }
 
@@ -252,7 +252,7 @@ func TestSnapshotsAreNotLost(t *testing.T) {
 		{"convert", "-f", "raw", "-O", "qcow2", l.disk(), packed}, {"snapshot", "-c", "before-update", packed},
 	} {
 		if out, err := exec.Command("qemu-img", args...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("qemu-img failed: %v: %s", err, out)
 		}
 	}
 	l.settings.Disks[0].Path, l.settings.Disks[0].Format = "disk0.qcow2", "qcow2"

@@ -13,10 +13,10 @@ import (
 	"quorate/resources/vm"
 )
 
-// namedFiles opens the files of a machine, as it is told.
+// namedFiles opens the files of a VM, as it is told.
 type namedFiles struct {
 	t       *testing.T
-	folder  string   // the machine's
+	folder  string   // the VM's
 	asked   []string // what was opened
 	refused string   // is not opened
 	swapped string   // is another file by the time it is open
@@ -37,7 +37,7 @@ func (n *namedFiles) open(in, path string) (*os.File, error) {
 	return f, err
 }
 
-// withBackingFile makes a machine whose second disk has its base in another file.
+// withBackingFile makes a VM whose second disk has its base in another file.
 func withBackingFile(t *testing.T, iso string) (s vm.Settings, folder string) {
 	t.Helper()
 	root := t.TempDir()
@@ -50,14 +50,14 @@ func withBackingFile(t *testing.T, iso string) (s vm.Settings, folder string) {
 		cmd := exec.Command("qemu-img", append(append([]string{"create", "-q"}, args...), "1M")...)
 		cmd.Dir = folder
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("qemu-img create failed: %v: %s", err, out)
 		}
 	}
 	s.Disks = append(s.Disks, vm.Disk{Path: "over", Format: "qcow2", Size: 1 << 20})
 	return s, folder
 }
 
-// running counts the machines of a host.
+// running counts the VMs of a host.
 func running(t *testing.T, host *vm.Host) int {
 	t.Helper()
 	all, _, err := host.Find(nil)
@@ -70,8 +70,8 @@ func running(t *testing.T, host *vm.Host) int {
 	return len(all)
 }
 
-// TestMachineHasOnlyTheFilesThatItMayHave: each that its settings name, and each that a disk needs
-// besides, is asked for; another one that gets its name while QEMU starts is not opened.
+// TestMachineHasOnlyTheFilesThatItMayHave checks that access is checked for every file in the settings and
+// every base image, and that a file swapped in during the start is not opened.
 func TestMachineHasOnlyTheFilesThatItMayHave(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")

@@ -21,7 +21,7 @@ import (
 // A VM with checkpoints writes to qcow2 overlays on top of its disks' files. The index in its directory lists
 // the overlays. Every start follows the index and ignores the overlays' headers, which QEMU can write.
 const (
-	// CheckpointFolder is the folder within a machine's folder with all files of its checkpoints.
+	// CheckpointFolder is the directory within a VM's directory with all files of its checkpoints.
 	CheckpointFolder = "checkpoints"
 	// CheckpointIndex is a JSON object there, whose member "overlays" is Settings.Overlays.
 	CheckpointIndex = CheckpointFolder + "/index.json"
@@ -32,18 +32,18 @@ var (
 	overlayNode  = regexp.MustCompile(`-c(\d+)$`)
 )
 
-// OverlayPath is the overlay of a layer for the disk with that number, relative to the machine's folder.
+// OverlayPath is the overlay of a layer for the disk with that number, relative to the VM's directory.
 func OverlayPath(layer uint64, disk int) string {
 	return fmt.Sprintf("%s/%d-%d.qcow2", CheckpointFolder, layer, disk)
 }
 
-// BackingName is how an overlay names the file below it, which is relative to the machine's folder.
+// BackingName is how an overlay names the file below it, which is relative to the VM's directory.
 func BackingName(below string) string {
 	name, _ := filepath.Rel(CheckpointFolder, below) // both are relative
 	return name
 }
 
-// ReadCheckpointIndex returns the text of the index in a machine's folder, or nil if it has none.
+// ReadCheckpointIndex returns the text of the index in a VM's directory, or nil if it has none.
 func ReadCheckpointIndex(folder string) ([]byte, error) {
 	f, err := hostfile.Open(filepath.Join(folder, CheckpointIndex), unix.O_RDONLY|unix.O_NOFOLLOW)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
@@ -55,7 +55,7 @@ func ReadCheckpointIndex(folder string) ([]byte, error) {
 	return bounded.Read(f, bounded.Settings)
 }
 
-// OverlaysIn returns the overlays with which the machine in folder starts, as in Settings.Overlays.
+// OverlaysIn returns the overlays with which the VM in folder starts, as in Settings.Overlays.
 func OverlaysIn(folder string) (map[string][]string, error) {
 	text, err := ReadCheckpointIndex(folder)
 	if text == nil || err != nil {
@@ -80,7 +80,7 @@ func checkOverlays(overlays map[string][]string) error {
 	return nil
 }
 
-// withOverlays returns the settings with the overlays that the machine in folder has now.
+// withOverlays returns the settings with the overlays that the VM in folder has now.
 func (s Settings) withOverlays(ctx context.Context, folder string) (_ Settings, err error) {
 	s.Overlays, err = hostfile.Patiently(ctx, func() (map[string][]string, error) { return OverlaysIn(folder) }, func(map[string][]string) {})
 	for path := range s.Overlays {
@@ -91,7 +91,7 @@ func (s Settings) withOverlays(ctx context.Context, folder string) (_ Settings, 
 	return s, err
 }
 
-// chain returns the file of a disk and its overlays, the lowest first. The machine writes to the last one.
+// chain returns the file of a disk and its overlays, the lowest first. The VM writes to the last one.
 func (s Settings) chain(d Disk) []layer {
 	out := []layer{{d.Path, d.Format}}
 	for _, path := range s.Overlays[d.Path] {
@@ -184,7 +184,7 @@ func (m *Machine) OpenOverlays(ctx context.Context, overlays map[string][]string
 	}, nil
 }
 
-// openChain has QEMU open the files of a disk in a folder, and returns the node of the last one. node
+// openChain has QEMU open the files of a disk in a directory, and returns the node of the last one. node
 // is the name for the first one.
 func (m *Machine) openChain(ctx context.Context, q *qmp.Monitor, node, folder string, chain []layer) (top string, err error) {
 	for i, l := range chain {

@@ -25,7 +25,7 @@ const (
 	modeSealed = 0o710 // QEMU may find the relay's socket
 )
 
-// user is the user of the machine's process; 0 if there is no process, or if it runs as root,
+// user is the user of the VM's process; 0 if there is no process, or if it runs as root,
 // because an earlier version started it.
 func (p paths) user() uint32 {
 	var st unix.Stat_t
@@ -106,7 +106,7 @@ func (h *Host) reserve(ctx context.Context, p paths) (uint32, error) {
 	return user, nil
 }
 
-// takenUsers are the users of the machines below a run directory, of all processes, and of the
+// takenUsers are the users of the VMs below a run directory, of all processes, and of the
 // host's accounts and groups.
 func takenUsers(runDir *os.File) (map[uint32]bool, error) {
 	taken := map[uint32]bool{}
@@ -133,7 +133,7 @@ func takenUsers(runDir *os.File) (map[uint32]bool, error) {
 	return taken, err
 }
 
-// release undoes reserve. The machine has no process.
+// release undoes reserve. The VM has no process.
 func (p paths) release() error {
 	if p.user() == 0 {
 		return nil

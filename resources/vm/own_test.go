@@ -16,8 +16,8 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// plain makes machines that boot nothing, below a folder that anybody may enter: what keeps
-// others out must be theirs.
+// plain creates VMs without an OS in a world-accessible directory, so that only their own permissions protect
+// them.
 func plain(t *testing.T, names ...string) (open string, labs []lab) {
 	t.Helper()
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
@@ -69,7 +69,7 @@ func identity(t *testing.T, pid int) (user, group uint32, further []string) {
 	return user, group, further
 }
 
-// within lists a folder with all that lies in it.
+// within lists a directory with all that lies in it.
 func within(t *testing.T, dir string) (all []string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -82,9 +82,9 @@ func within(t *testing.T, dir string) (all []string) {
 	return all
 }
 
-// TestGuestReachesNothingButItsOwn: each machine runs as a user of its own. Who has broken out
-// of one finds neither another's disks, settings, monitor, console and logs nor the node's keys,
-// and can leave nothing in its own folder that root would come upon.
+// TestGuestReachesNothingButItsOwn checks that each VM runs as its own user. That user can reach neither
+// another VM's disks, settings, monitor, console and logs nor the node's keys, and cannot write to its own
+// run directory.
 func TestGuestReachesNothingButItsOwn(t *testing.T) {
 	open, labs := plain(t, "web", "sql")
 	run := filepath.Join(open, "run")
@@ -112,7 +112,7 @@ func TestGuestReachesNothingButItsOwn(t *testing.T) {
 	if cards, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", web.PID())); err != nil || strings.Count(string(cards), ":") != 1 {
 		t.Errorf("it reaches networks, and so the SAN, by more than lo: %s %v", cards, err)
 	}
-	// clusterd of an earlier version, to which one may go back, knows it by this.
+	// An earlier version of clusterd, after a downgrade, recognises the VM by this option.
 	if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", web.PID())); err != nil || !strings.Contains(string(line), "\x00-pidfile\x00"+filepath.Join(run, "web", "qemu.pid")+"\x00") {
 		t.Errorf("its command line is %q, %v", line, err)
 	}
@@ -127,16 +127,15 @@ true`
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "OWN=" + filepath.Join(run, "web"), "COPIED=" + copied}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: group}}
 	if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("the script as the VM's user = %v: %s; want no access", err, out)
 	}
 	if s, err := web.Status(t.Context()); err != nil || s.Status != qmp.RunStateRunning {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("Status = %+v, %v; want running", s, err)
 	}
 }
 
-// TestProcessThatNobodyNotedIsFound: who started it may have been killed before it wrote down
-// the process's number.
-func TestProcessThatNobodyNotedIsFound(t *testing.T) {
+// TestProcessWithoutPIDFileIsFound covers a starter that was killed before it recorded the PID.
+func TestProcessWithoutPIDFileIsFound(t *testing.T) {
 	open, labs := plain(t, "web")
 	m := start(t, newHost(t, open), labs[0])
 	note := filepath.Join(open, "web", "qemu.pid")
@@ -144,14 +143,14 @@ func TestProcessThatNobodyNotedIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	if found, _, err := newHost(t, open).Find(nil); err != nil || len(found) != 1 || found[0].PID() != m.PID() {
-		t.Fatalf("%v, %v", found, err)
+		t.Fatalf("Find = %v, %v; want process %d", found, err, m.PID())
 	}
 	if text, err := os.ReadFile(note); err != nil || strings.TrimSpace(string(text)) != fmt.Sprint(m.PID()) {
 		t.Errorf("it is noted as %q, %v", text, err)
 	}
 }
 
-// startByFirstRelease runs a machine as root, with the record and the arguments of the first release.
+// startByFirstRelease runs a VM as root, with the record and the arguments of the first release.
 func startByFirstRelease(t *testing.T, l lab, dir string) {
 	t.Helper()
 	text, err := l.settings.Encode()
@@ -182,7 +181,7 @@ func startByFirstRelease(t *testing.T, l lab, dir string) {
 }
 
 // TestMachineOfAnEarlierVersionGoesOn: one that runs as root, as the first release started it,
-// is found, gets a medium, goes to another folder, is saved, and goes on as a user of its own.
+// is found, gets an ISO image, goes to another directory, is saved, and goes on as a user of its own.
 func TestMachineOfAnEarlierVersionGoesOn(t *testing.T) {
 	open, labs := plain(t, "web")
 	l, dir := labs[0], filepath.Join(open, "web")

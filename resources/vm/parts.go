@@ -2,7 +2,7 @@ package vm
 
 import "fmt"
 
-// Parts returns the labels for the VM's metrics: disks maps QEMU's disk names to image paths, and cards maps
+// Parts returns the labels for the VM's metrics: disks maps QEMU's disk names to image paths, and NICs maps
 // tap names to MAC addresses.
 func (m *Machine) Parts() (disks, cards map[string]string) {
 	s := m.Settings()

@@ -18,7 +18,7 @@ func TestDisksAreMeasuredByTheirNames(t *testing.T) {
 		all, err = q.QueryBlockStats(t.Context())
 	}
 	if err != nil || len(disks) == 0 {
-		t.Fatalf("%v, %v", disks, err)
+		t.Fatalf("disks = %v, QueryBlockStats error = %v; want disks and no error", disks, err)
 	}
 	found := 0
 	for _, b := range all {

@@ -32,14 +32,14 @@ func (p paths) qmp() string      { return p.file("qmp.sock") }
 func (p paths) qmpSpare() string { return p.file("qmp-spare.sock") }
 func (p paths) relay() string    { return p.file("relay.sock") }
 
-// medium records the file of a medium's block node.
+// medium records the file of an ISO image's block node.
 func (p paths) medium(node string) string { return p.file("medium-" + node) }
 
 // ErrBusy means that another process is starting or cleaning up the VM, or that the VM's process is about to
 // exit.
 var ErrBusy = errors.New("the machine is being started or cleaned up")
 
-// tryHold takes the machine's lock, which is held while any process starts it or cleans up; ErrBusy
+// tryHold takes the VM's lock, which is held while any process starts it or cleans up; ErrBusy
 // if another process has it.
 func (p paths) tryHold() (release func(), err error) {
 	if err := os.MkdirAll(string(p), 0o700); err != nil {
@@ -76,7 +76,7 @@ func (p paths) hold(ctx context.Context) (release func(), err error) {
 	}
 }
 
-// clear removes the files of a machine that has ended, except its logs.
+// clear removes the files of a VM that has ended, except its logs.
 func (p paths) clear() error {
 	var errs []error
 	for _, f := range []string{

@@ -100,7 +100,7 @@ func (h *Host) bootFile(folder, path string) (content []byte, named string) {
 	return nil, whole
 }
 
-// OpenLayers is OpenDisk with the overlays of the machine's checkpoints on top: the disk as a start would find it.
+// OpenLayers is OpenDisk with the overlays of the VM's checkpoints on top: the disk as a start would find it.
 func (h *Host) OpenLayers(folder string, d Disk) (files []*os.File, formats []string, err error) {
 	overlays, err := OverlaysIn(folder)
 	if err != nil {
@@ -125,7 +125,7 @@ func (h *Host) OpenLayers(folder string, d Disk) (files []*os.File, formats []st
 	return files, formats, nil
 }
 
-// WithTPMState adds the state of the TPM of the machine in folder to its PointFiles, if it has one.
+// WithTPMState adds the state of the TPM of the VM in folder to its PointFiles, if it has one.
 func WithTPMState(folder string, files map[string][]byte) (map[string][]byte, error) {
 	state, err := swtpm.State(folder)
 	if state != nil {
@@ -148,9 +148,9 @@ type FromPoint struct {
 	Sizes map[string]int64
 	// Write writes disks to new raw files: paths has a file for each path in the settings.
 	Write func(paths map[string]string) error
-	// Check may refuse the machine before anything is written.
+	// Check may refuse the VM before anything is written.
 	Check func(Settings) error
-	// Discard may move the directory of the machine that is replaced elsewhere on its volume, and returns
+	// Discard may move the directory of the VM that is replaced elsewhere on its volume, and returns
 	// where to. If it is nil or returns no path, the directory is deleted.
 	Discard func(folder string) (movedTo string, err error)
 }
@@ -210,7 +210,7 @@ func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string,
 	return s, text, names, err
 }
 
-// Make creates the machine. It appears complete or not at all, as with Create.
+// Make creates the VM. It appears complete or not at all, as with Create.
 func (p FromPoint) Make() (Settings, error) {
 	s, text, names, err := p.Settings()
 	if err == nil && p.Check != nil {
@@ -293,7 +293,7 @@ func (p FromPoint) claim() (unlock func(), err error) {
 	return preventStart(p.Folder, old)
 }
 
-// fill writes everything to the new folder, durably.
+// fill writes everything to the new directory, durably.
 func (p FromPoint) fill(tmp string, s Settings, text []byte, names map[string]string) error {
 	paths := map[string]string{}
 	for disk, file := range names {
@@ -315,7 +315,7 @@ func (p FromPoint) fill(tmp string, s Settings, text []byte, names map[string]st
 	return syncTree(tmp)
 }
 
-// publish gives the new folder its name. If a crash comes after the old machine was put aside, the restore
+// publish gives the new directory its name. If a crash comes after the old VM was put aside, the restore
 // can be repeated.
 func (p FromPoint) publish(tmp string, unlock func()) error {
 	if _, err := os.Lstat(p.Folder); err != nil || !p.Replace {
@@ -341,7 +341,7 @@ func (p FromPoint) publish(tmp string, unlock func()) error {
 	if err := publish(tmp, p.Folder); err != nil {
 		return errors.Join(err, publish(aside, p.Folder))
 	}
-	unlock() // NFS keeps a folder with open files
+	unlock() // NFS keeps a directory with open files
 	if syncPath(filepath.Dir(p.Folder)) == nil {
 		_ = os.RemoveAll(aside) // the next sweep removes what is left
 	}

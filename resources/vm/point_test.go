@@ -11,7 +11,7 @@ import (
 	"quorate/resources/vm/swtpm"
 )
 
-// pointOf makes the machine web with a qcow2 disk, a kernel in its folder and a medium that it may not
+// pointOf makes the VM web with a qcow2 disk, a kernel in its directory and an ISO image that it may not
 // have, and returns what a backup has of it.
 func pointOf(t *testing.T, root string) (was vm.Settings, p vm.FromPoint) {
 	t.Helper()
@@ -62,7 +62,7 @@ func TestRestoredMachineHasOnlyTheFilesThatItHad(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d := s.Disks[0]; s.ISO != "" || s.UUID == was.UUID || s.Networks[0].MAC == was.Networks[0].MAC || d.Format != "raw" || d.Size != 2<<20 {
-		t.Errorf("%+v", s)
+		t.Errorf("restored settings = %+v, want no ISO image, a new identity and a raw disk of 2 MiB", s)
 	}
 	for file, want := range map[string]string{s.Disks[0].Path: "data", s.Kernel: "kernel", swtpm.StateFile: "keys"} {
 		if got, err := os.ReadFile(filepath.Join(p.Folder, file)); string(got) != want {
@@ -76,7 +76,7 @@ func TestMachineIsReplacedOnlyByAWholeRestore(t *testing.T) {
 	was, p := pointOf(t, root)
 	p.Folder = filepath.Join(root, "web")
 	if _, err := p.Make(); !errors.Is(err, vm.ErrExists) {
-		t.Fatal(err)
+		t.Fatalf("Make over an existing VM = %v, want ErrExists", err)
 	}
 	p.Replace = true
 	notes := filepath.Join(p.Folder, "notes.txt")
@@ -84,12 +84,12 @@ func TestMachineIsReplacedOnlyByAWholeRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := p.Make(); err == nil || !strings.Contains(err.Error(), "notes.txt") {
-		t.Fatal(err)
+		t.Fatalf("Make over a foreign file = %v, want an error that names notes.txt", err)
 	}
 	failing := p
 	failing.Write = func(map[string]string) error { return errors.New("the target is gone") }
 	if _, err := failing.Make(); os.Remove(notes) != nil || err == nil {
-		t.Fatal(err)
+		t.Fatalf("Make with a failing Write = %v, want an error and notes.txt intact", err)
 	}
 	for _, c := range []struct {
 		restore vm.FromPoint

@@ -24,7 +24,7 @@ const probeTimeout = 10 * time.Second
 
 // Acceleration describes the accelerator of this node.
 type Acceleration struct {
-	// KVM tells whether KVM works.
+	// KVM reports whether KVM works.
 	KVM bool
 	// Reason is why KVM does not work, for the operator; empty with KVM.
 	Reason string
@@ -77,7 +77,7 @@ func HasKVMDevice() bool {
 	return err == nil
 }
 
-// OnKVM reports whether the machine runs on KVM. Its node may have gained KVM since the machine was started.
+// OnKVM reports whether the VM runs on KVM. Its node may have gained KVM since the VM was started.
 func (m *Machine) OnKVM(ctx context.Context) (on bool, err error) {
 	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		kvm, err := q.QueryKVM(ctx)
@@ -132,7 +132,7 @@ func (h *Host) tryUser(ctx context.Context) error {
 // runProbe boots a guest with QEMU's own firmware from a disk. Its boot sector waits for
 // interrupts, enters long mode, and exits.
 func (h *Host) runProbe(ctx context.Context, accel Accel) error {
-	as, err := asUser(account.Probe, accel) // with the privileges of machines, not of root
+	as, err := asUser(account.Probe, accel) // with the privileges of VMs, not of root
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func TestProbe(t *testing.T) {
 	}
 	a, err := h.Probe(t.Context())
 	if err != nil || a.KVM == (a.Reason != "") {
-		t.Errorf("%+v, %v", a, err)
+		t.Errorf("Probe = %+v, %v; want either KVM or a reason", a, err)
 	}
 	t.Logf("%+v", a)
 	if a.KVM {
@@ -44,7 +44,7 @@ func TestOptionsValidate(t *testing.T) {
 	}
 }
 
-// TestHostThatHasNoUsersForMachines says so before a machine is to start.
+// TestHostThatHasNoUsersForMachines says so before a VM is to start.
 func TestHostThatHasNoUsersForMachines(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to hide a program from others")
@@ -58,6 +58,6 @@ func TestHostThatHasNoUsersForMachines(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := h.Probe(t.Context()); err == nil || !strings.Contains(err.Error(), "permission denied") || !strings.Contains(err.Error(), "needs root") {
-		t.Errorf("%v", err)
+		t.Errorf("Probe = %v, want a permission error that mentions root", err)
 	}
 }

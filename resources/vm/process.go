@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// find returns the process of the machine with these paths, or nil. The error is ErrBusy while the
+// find returns the process of the VM with these paths, or nil. The error is ErrBusy while the
 // process is ending: data that it has sent to its disks may still be written.
 func (p paths) find() (*process.Process, error) {
 	user := p.user()
@@ -46,7 +46,7 @@ func (p paths) find() (*process.Process, error) {
 	return proc, nil
 }
 
-// pid is the number in the machine's pid file; 0 if there is none.
+// pid is the number in the VM's pid file; 0 if there is none.
 func (p paths) pid() (int, error) {
 	text, err := os.ReadFile(p.pidFile())
 	if errors.Is(err, os.ErrNotExist) {

@@ -35,7 +35,7 @@ func TestRealProcessor(t *testing.T) {
 	}
 }
 
-// TestLargeMachineHasTheAddressesThatItNeeds: QEMU gives a processor 40 bits of them, which is 1 TiB
+// TestLargeMachineHasTheAddressesThatItNeeds: QEMU gives a CPU 40 bits of them, which is 1 TiB
 // with all devices.
 func TestLargeMachineHasTheAddressesThatItNeeds(t *testing.T) {
 	const gib = 1 << 10
@@ -43,7 +43,7 @@ func TestLargeMachineHasTheAddressesThatItNeeds(t *testing.T) {
 		memoryMiB int64
 		model     string
 		accel     Accel
-		marked    bool // it was started by a version that gives machines such addresses
+		marked    bool // it was started by a version that gives VMs such addresses
 		want      string
 	}{
 		{512 * gib, "EPYC", AccelKVM, true, "EPYC"},
@@ -85,7 +85,7 @@ func TestRedHatsMachineTypesDoNotTakeTheHostsAddressBits(t *testing.T) {
 	}
 }
 
-// TestKernelCarriesCardsWhereItCan, and what a card offers is the same where it does not.
+// TestKernelCarriesCardsWhereItCan, and what a NIC offers is the same where it does not.
 func TestKernelCarriesCardsWhereItCan(t *testing.T) {
 	there := filepath.Join(t.TempDir(), "vhost-net")
 	if err := os.WriteFile(there, nil, 0o600); err != nil {

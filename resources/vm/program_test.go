@@ -9,7 +9,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestQEMUMayHaveAnyName, as Red Hat's has: its machines are found again, and ended.
+// TestQEMUMayHaveAnyName, as Red Hat's has: its VMs are found again, and ended.
 func TestQEMUMayHaveAnyName(t *testing.T) {
 	l, run := blankMachine(t, t.TempDir(), 1<<20), runDir(t)
 	qemu, err := exec.LookPath("qemu-system-x86_64")

@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestRecordOfALaterVersionIsRead: where clusterd is put back to the version before, it finds
-// the machines that the later one has started. What is new in their settings it does without.
+// TestRecordOfALaterVersionIsRead checks that a downgraded clusterd finds the VMs that a later version
+// started, and ignores unknown settings.
 func TestRecordOfALaterVersionIsRead(t *testing.T) {
 	want := record{Settings: spec("sql01").settings(), Folder: "/v/sql01", Taps: []string{"q1"}}
 	p := paths(t.TempDir())
@@ -32,6 +32,6 @@ func TestRecordOfALaterVersionIsRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff(want, got); d != "" {
-		t.Error(d)
+		t.Errorf("loaded record (-want +got):\n%s", d)
 	}
 }

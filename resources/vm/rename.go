@@ -57,7 +57,7 @@ func IsRenamed(folder, old string) bool {
 	return err == nil && old != filepath.Base(folder)
 }
 
-// EndRename completes the settings of the machine in folder, which was named old.
+// EndRename completes the settings of the VM in folder, which was named old.
 func EndRename(folder, old string) error {
 	err := edit(folder, func(fields *yaml.Node) {
 		for i := 0; i+1 < len(fields.Content); i += 2 {

@@ -16,8 +16,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Restore starts a process for the machine in folder and loads a saved state. The machine is paused
-// and has written nothing: the caller marks the state as used and resumes the machine, or ends it.
+// Restore starts a process for the VM in folder and loads a saved state. The VM is paused
+// and has written nothing: the caller marks the state as used and resumes the VM, or ends it.
 // The file is not changed. ErrState means that the file is not the expected state, or cannot be
 // loaded on this node; ErrRunning means that there already is a process.
 func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo) (*Machine, error) {
@@ -44,7 +44,7 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 	if head.Settings, err = head.Settings.withOverlays(ctx, folder); err != nil { // they may have been merged since
 		return nil, err
 	}
-	head.Settings.Name = filepath.Base(folder) // a checkpoint may be older than the machine's name
+	head.Settings.Name = filepath.Base(folder) // a checkpoint may be older than the VM's name
 	m, started, err := h.launch(ctx, head.Settings, folder, true)
 	if err != nil {
 		return nil, err

@@ -22,19 +22,19 @@ import (
 
 // Revival restores the directory of a VM from the trash of its volume.
 type Revival struct {
-	// From is where the directory is now, and Name the name that the machine had.
+	// From is where the directory is now, and Name the name that the VM had.
 	From, Name string
 	// Folder is the destination directory. If the name changes, Renew gives the VM a new UUID and new MAC
 	// addresses.
 	Folder string
 	Renew  bool
-	// Discard moves the directory of a machine that is in the way, and returns where to. nil: ErrExists.
+	// Discard moves the directory of a VM that is in the way, and returns where to. nil: ErrExists.
 	Discard func(folder string) (movedTo string, err error)
 }
 
 func (r Revival) oldSettings() string { return filepath.Join(r.From, r.Name+".yaml") }
 
-// Settings returns the settings that the machine will have, and their text.
+// Settings returns the settings that the VM will have, and their text.
 func (r Revival) Settings() (Settings, []byte, error) {
 	f, err := hostfile.Open(r.oldSettings(), unix.O_RDONLY)
 	if err != nil {
@@ -66,7 +66,7 @@ func (r Revival) Settings() (Settings, []byte, error) {
 
 func (r Revival) oldFolder() string { return filepath.Join(filepath.Dir(r.Folder), r.Name) }
 
-// checkBases refuses an image that names its base by an absolute path into the old directory. Another machine may
+// checkBases refuses an image that names its base by an absolute path into the old directory. Another VM may
 // have a file there now.
 func (r Revival) checkBases(s Settings) error {
 	for _, d := range s.Disks {
@@ -182,7 +182,7 @@ func CopyDisk(ctx context.Context, from, to string) error {
 	return nil
 }
 
-// CopyDiskInto is CopyDisk to a new file in the directory of a machine, which appears when it is complete.
+// CopyDiskInto is CopyDisk to a new file in the directory of a VM, which appears when it is complete.
 // SweepIncomplete removes what a crash leaves.
 func CopyDiskInto(ctx context.Context, from, folder, name string) error {
 	tmp, end, err := beginCreate(filepath.Dir(folder), filepath.Base(folder))
@@ -203,7 +203,7 @@ func CopyDiskInto(ctx context.Context, from, folder, name string) error {
 	return syncPath(folder)
 }
 
-// StateSettings returns the settings with which a machine continues from a saved state.
+// StateSettings returns the settings with which a VM continues from a saved state.
 func StateSettings(path string) (Settings, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// setAside returns the revival of a machine web whose only disk is based on the image at a path, as the image names it.
+// setAside returns the revival of a VM web whose only disk is based on the image at a path, as the image names it.
 func setAside(t *testing.T, root, base string) Revival {
 	t.Helper()
 	folder, aside := filepath.Join(root, "web"), filepath.Join(t.TempDir(), "content")
@@ -27,7 +27,7 @@ func setAside(t *testing.T, root, base string) Revival {
 	err = errors.Join(err, readErr, os.WriteFile(SettingsPath(folder), text, 0o600),
 		os.WriteFile(resolve(folder, base), nil, 0o600), os.Chmod(resolve(folder, base), 0o644), os.Rename(folder, aside))
 	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("failed to set up the VM: %v\n%s", err, out)
 	}
 	return Revival{From: aside, Name: "web", Folder: folder}
 }

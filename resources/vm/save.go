@@ -33,7 +33,7 @@ const (
 	stateBandwidth = int64(1) << 40
 )
 
-// Save pauses the machine and writes its memory and devices to path, durably. The machine stays
+// Save pauses the VM and writes its memory and devices to path, durably. The VM stays
 // paused: the caller resumes or ends it. If Save fails, there is no file.
 func (m *Machine) Save(ctx context.Context, path string) (StateInfo, error) {
 	return m.saveTo(path, func(f io.Writer) (StateInfo, error) { return m.save(ctx, f) })

@@ -14,7 +14,7 @@ const (
 	savePause = 30 * time.Millisecond
 	// saveRounds is after how many rounds a guest that changes its memory too fast is paused for the rest.
 	saveRounds = 10
-	// savePoll is how often QEMU is asked whether it has paused the machine, which adds to the pause.
+	// savePoll is how often QEMU is asked whether it has paused the VM, which adds to the pause.
 	savePoll = 2 * time.Millisecond
 )
 
@@ -50,7 +50,7 @@ func (m *Machine) SaveRunning(ctx context.Context, path string, paused func(cont
 	})
 }
 
-// untilSwitchover waits until QEMU has paused the machine for the last part of its memory.
+// untilSwitchover waits until QEMU has paused the VM for the last part of its memory.
 func untilSwitchover(ctx context.Context, mon *qmp.Monitor) error {
 	tick := time.NewTicker(savePoll)
 	defer tick.Stop()
@@ -62,7 +62,7 @@ func untilSwitchover(ctx context.Context, mon *qmp.Monitor) error {
 		case i.Status == qmp.MigrationFailed, i.Status == qmp.MigrationCancelled:
 			return errors.New("QEMU aborted it: " + i.ErrorDesc)
 		case i.RAM.DirtySyncCount > saveRounds:
-			_ = mon.Stop(ctx) // it fails if QEMU has just paused the machine itself
+			_ = mon.Stop(ctx) // it fails if QEMU has just paused the VM itself
 		}
 		select {
 		case <-ctx.Done():

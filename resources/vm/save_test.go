@@ -22,7 +22,7 @@ func (d *fullDisk) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// refusesDamage tries to restore a machine from states that are not what was saved.
+// refusesDamage tries to restore a VM from states that are not what was saved.
 func refusesDamage(t *testing.T, h *vm.Host, folder, path string, info vm.StateInfo) {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -40,15 +40,14 @@ func refusesDamage(t *testing.T, h *vm.Host, folder, path string, info vm.StateI
 			t.Fatal(err)
 		}
 		if _, err := h.Restore(t.Context(), folder, damaged, info); !errors.Is(err, vm.ErrState) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: Restore = %v, want ErrState", what, err)
 		}
 	}
 }
 
-// TestSavedMachineGoesOn: a machine goes on elsewhere from its saved state as if nothing
-// had been. A state that is damaged, or another's, is refused and stays as it is; a disk
-// that is full harms nothing.
-func TestSavedMachineGoesOn(t *testing.T) {
+// TestSavedVMResumes checks that a VM resumes elsewhere from its saved state. A damaged or foreign state is
+// rejected and left unchanged, and a full disk does no harm.
+func TestSavedVMResumes(t *testing.T) {
 	l, dir := newLab(t), runDir(t)
 	h := newHost(t, dir)
 	m := start(t, h, l)
@@ -125,7 +124,7 @@ func TestUselessStatesAreCleared(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := strings.Join(entriesOf(t, dir), " "); got != "disk0.raw saved-3.state saved-5.state saved-x.state" {
-		t.Error(got)
+		t.Errorf("files after ClearStates = %s, want the disk and the states 3, 5 and x", got)
 	}
 }
 

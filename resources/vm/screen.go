@@ -16,7 +16,7 @@ import (
 // maxScreenshot is the most that a picture of a screen may have, in bytes.
 const maxScreenshot = 32 << 20
 
-// Screenshot returns a picture of the machine's screen, as PNG. QEMU has no permission to create files,
+// Screenshot returns a picture of the VM's screen, as PNG. QEMU has no permission to create files,
 // and writes to memory that it gets as an open file.
 func (m *Machine) Screenshot(ctx context.Context) (png []byte, err error) {
 	fd, err := unix.MemfdCreate("screenshot", unix.MFD_CLOEXEC)

@@ -22,11 +22,11 @@ func TestScreenAndKeyboard(t *testing.T) {
 	}
 	size, err := png.DecodeConfig(bytes.NewReader(picture))
 	if err != nil || size.Width < 320 {
-		t.Errorf("%+v, %v", size, err)
+		t.Errorf("screenshot = %+v, %v; want a PNG at least 320 pixels wide", size, err)
 	}
 	sent := time.Time{}
 	until(t, "it has heard the key", func() bool {
-		// A guest that still boots hears none. Keys that follow at once would fill QEMU's queue.
+		// A booting guest ignores keys, and sending them without a pause would fill QEMU's queue.
 		if time.Since(sent) > time.Second && !m.Gone() {
 			sent = time.Now()
 			_ = m.SendKeys(t.Context(), []string{"ret"}) // it may just have ended

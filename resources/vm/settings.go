@@ -18,9 +18,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Defaults of a new machine.
+// Defaults of a new VM.
 const (
-	// DefaultMachineType is stored in the settings, so that a machine keeps its hardware when QEMU
+	// DefaultMachineType is stored in the settings, so that a VM keeps its hardware when QEMU
 	// is upgraded.
 	DefaultMachineType = "pc-q35-7.2"
 	// DefaultCPUModel runs on all CPUs since 2009, with or without KVM, and can migrate between them.
@@ -41,14 +41,14 @@ type Settings struct {
 	CPUs int `yaml:"cpus"`
 	// CPUModel is cluster, host, x86-64-v2, x86-64-v3, or one of QEMU's models.
 	CPUModel string `yaml:"cpu_model"`
-	// CPUFrom is cluster in the settings of a running machine that was started with the cluster's
+	// CPUFrom is cluster in the settings of a running VM that was started with the cluster's
 	// model. It is never in a settings file.
 	CPUFrom string `yaml:"cpu_from,omitempty"`
-	// GuestAgent is set in the settings of a running machine that has a port for QEMU's guest
+	// GuestAgent is set in the settings of a running VM that has a port for QEMU's guest
 	// agent. It is never in a settings file.
 	GuestAgent bool `yaml:"guest_agent,omitempty"`
-	// CDDrive is set in the settings of a running machine that has a CD drive, even without a
-	// medium. It is never in a settings file.
+	// CDDrive is set in the settings of a running VM that has a CD drive, even without a
+	// ISO image. It is never in a settings file.
 	CDDrive bool `yaml:"cd_drive,omitempty"`
 	// VHost is set in the settings of a running VM whose NICs offer only the features that the kernel
 	// supports (vhost), and whose vCPUs have the address bits that its memory needs, on every node. It is
@@ -60,7 +60,7 @@ type Settings struct {
 	// FixedAddressBits is set in the settings of a running VM whose vCPUs ignore that its machine type asks for the host's
 	// physical address width. It is never in a settings file.
 	FixedAddressBits bool `yaml:"fixed_address_bits,omitempty" since:"16"`
-	// Overlays are set in the settings of a running machine with checkpoints: for the path of each
+	// Overlays are set in the settings of a running VM with checkpoints: for the path of each
 	// disk the files above it, the lowest first. They are never in a settings file.
 	Overlays map[string][]string `yaml:"overlays,omitempty" since:"13"`
 	// Kernel, Initrd and Append boot a kernel without a boot loader.
@@ -76,13 +76,13 @@ type Settings struct {
 	// StopTimeout is how long the guest may take to shut down until its power is cut, as in 20m; 0:
 	// DefaultStopTime.
 	StopTimeout time.Duration `yaml:"stop_timeout,omitempty" measure:"time" since:"11"`
-	// OS is the guest's system: linux, windows or other. The defaults of a new machine follow from it.
+	// OS is the guest's system: linux, windows or other. The defaults of a new VM follow from it.
 	OS string `yaml:"os,omitempty" since:"12"`
 	// Firmware is bios, which is the default, or uefi.
 	Firmware string `yaml:"firmware,omitempty" since:"12"`
 	// SecureBoot lets the firmware start only signed systems. It needs uefi.
 	SecureBoot bool `yaml:"secure_boot,omitempty" since:"12"`
-	// TPM gives the machine a TPM 2.0.
+	// TPM gives the VM a TPM 2.0.
 	TPM bool `yaml:"tpm,omitempty" since:"12"`
 	// Clock is what the hardware clock shows: utc, which is the default, or local, which Windows expects.
 	Clock string `yaml:"clock,omitempty" since:"12"`
@@ -134,19 +134,19 @@ type Network struct {
 	MAC string `yaml:"mac"`
 	// Model is virtio, which is the default, or e1000e, for which Windows has a driver.
 	Model string `yaml:"model,omitempty" since:"12"`
-	// VLAN is the tag of the card's frames on the bridge, 0: none.
+	// VLAN is the tag of the NIC's frames on the bridge; 0 means untagged.
 	VLAN int `yaml:"vlan,omitempty" since:"12"`
-	// Slot is the card's place, as that of a disk with the bus virtio, which has the same places.
+	// Slot is the NIC's PCI slot. NICs and virtio disks share these slots.
 	Slot int `yaml:"slot,omitempty" since:"12"`
 }
 
-// SettingsPath is the path of the settings of the machine in folder.
+// SettingsPath is the path of the settings of the VM in folder.
 func SettingsPath(folder string) string {
 	return filepath.Join(folder, filepath.Base(folder)+".yaml")
 }
 
-// Load reads and validates the settings of the machine in folder. The machine has the folder's
-// name, whatever the file says: a copied folder is another machine.
+// Load reads and validates the settings of the VM in folder. The VM is named after the directory, whatever
+// the file says: a copied directory is a different VM.
 func Load(folder string) (Settings, error) {
 	text, err := ReadSettings(folder)
 	if err != nil {
@@ -159,7 +159,7 @@ func Load(folder string) (Settings, error) {
 	return s, nil
 }
 
-// ReadSettings reads the settings file of the machine in folder. It refuses a link, which could
+// ReadSettings reads the settings file of the VM in folder. It refuses a link, which could
 // lead to any file of the host and so disclose it.
 func ReadSettings(folder string) ([]byte, error) {
 	// Without O_NONBLOCK, opening a pipe without a writer never returns (fifo(7)).

@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestSettingsOfEarlierVersionsMeanTheSame: whatever the reader of before took, by the letter of YAML, is
-// read as the same.
+// TestSettingsOfEarlierVersionsMeanTheSame checks that any YAML that the previous parser accepted still has
+// the same meaning.
 func TestSettingsOfEarlierVersionsMeanTheSame(t *testing.T) {
 	values := []string{
 		"2048", "0x800", "0o4000", "04000", "2_048", "+2048", "-1", "2048.0", "2e3", "1e9", ".5", "0", "~", "null", "", "true", "yes", "off", "a b", "'2048'", `"a\tb"`, "!!int 5",

@@ -28,7 +28,7 @@ func TestSettingsThereAndBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff(s, back); d != "" {
-		t.Error(d)
+		t.Errorf("settings after Encode and Parse (-want +got):\n%s", d)
 	}
 }
 
@@ -138,20 +138,20 @@ networks:
 		"virtio-serial-pci", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0",
 	}
 	if d := cmp.Diff(want, got); d != "" {
-		t.Error(d)
+		t.Errorf("devices (-want +got):\n%s", d)
 	}
 }
 
-// TestGuestsTimeToShutDown is in the settings as somebody writes it, and a minute where they say nothing.
-func TestGuestsTimeToShutDown(t *testing.T) {
+// TestStopTimeout checks the notations of stop_timeout, and its default of one minute.
+func TestStopTimeout(t *testing.T) {
 	text, err := Spec{Name: "a", MemoryMiB: 256, CPUs: 1, DiskSize: 1 << 20}.settings().Encode()
 	if err != nil || strings.Contains(string(text), "stop_timeout") { // an earlier version does not know it
-		t.Fatalf("%s, %v", text, err)
+		t.Fatalf("Encode = %s, %v; want no stop_timeout", text, err)
 	}
 	for more, want := range map[string]time.Duration{"": time.Minute, "stop_timeout:\n": time.Minute, "stop_timeout: 1h20m\n": 80 * time.Minute} {
 		s, err := Parse([]byte(string(text) + more))
 		if err != nil || s.StopTime() != want {
-			t.Errorf("%q: %v, %v", more, s.StopTime(), err)
+			t.Errorf("StopTime with %q = %v, %v; want %v", more, s.StopTime(), err, want)
 		}
 		if again, err := s.Encode(); err != nil || want != time.Minute && !strings.Contains(string(again), "stop_timeout: 1h20m0s") {
 			t.Errorf("written as\n%s, %v", again, err)

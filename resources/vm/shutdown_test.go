@@ -29,7 +29,7 @@ func TestGuestShutsDown(t *testing.T) {
 				t.Error("it has just started")
 			}
 			if p, err := os.FindProcess(m.PID()); err != nil || p.Kill() != nil {
-				t.Fatal(err)
+				t.Fatalf("failed to kill QEMU: %v", err)
 			}
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -47,7 +47,7 @@ func TestGuestShutsDown(t *testing.T) {
 	}
 }
 
-// booting is a machine whose disk has this code in its boot sector.
+// booting is a VM whose disk has this code in its boot sector.
 func booting(t *testing.T, name string, code []byte) lab {
 	t.Helper()
 	sector := make([]byte, 512)

@@ -70,7 +70,7 @@ func TestStartOutlastsTheTimeoutOfOneCommand(t *testing.T) {
 		t.Run(command, func(t *testing.T) {
 			m, l := slowMachine(t)
 			go ignoreTwice(l, command)
-			if err := errors.Join(m.answers(t.Context()), m.firstCont(t.Context())); err != nil {
+			if err := errors.Join(m.awaitMonitor(t.Context()), m.firstCont(t.Context())); err != nil {
 				t.Error(err)
 			}
 		})
@@ -82,7 +82,7 @@ func TestStartWaitsForAQEMUThatAcceptsNoConnection(t *testing.T) {
 	limit := errors.New("the limit of the start")
 	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, limit)
 	defer cancel()
-	if err := m.answers(ctx); !errors.Is(err, limit) {
+	if err := m.awaitMonitor(ctx); !errors.Is(err, limit) {
 		t.Errorf("the start was abandoned before its limit: %v", err)
 	}
 }

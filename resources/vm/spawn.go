@@ -21,7 +21,7 @@ import (
 
 // Limits of a start.
 const (
-	// spawnCheck is how often a new QEMU is checked until it answers.
+	// spawnCheck is the interval at which a new QEMU is polled until it responds.
 	spawnCheck = 5 * time.Millisecond
 	// logTail is how much of QEMU's output is added to an error, in bytes.
 	logTail = 2 << 10
@@ -44,7 +44,7 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 	p, err := h.prepare(ctx, v, user)
 	if err != nil {
 		err = fmt.Errorf("vm: start QEMU for %s: %w", v.settings.Name, err)
-		if v.settings.TPM { // it may run already, and would keep its folder from the next start
+		if v.settings.TPM { // the TPM may already be running, and would block the next start
 			err = errors.Join(err, endTPM(user))
 		}
 		return nil, err
@@ -55,7 +55,7 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 			return nil, err
 		}
 	}
-	// No CommandContext: that would end the machine with the context.
+	// No CommandContext: that would end the VM with the context.
 	cmd := exec.Command(h.o.Binary, append(p.args, v.paths.forEarlierVersion()...)...)
 	cmd.Dir, cmd.Env = "/", child.MinimalEnv()
 	cmd.Stdout, cmd.Stderr = log, log
@@ -68,7 +68,7 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 	if err != nil {
 		return nil, fmt.Errorf("vm: start QEMU for %s as user %d: %w", v.settings.Name, user, err)
 	}
-	// It was not waited for yet, so the number cannot have been reused.
+	// The child has not been reaped yet, so its PID cannot have been reused.
 	proc, err := process.Open(cmd.Process.Pid)
 	if err != nil {
 		return nil, fmt.Errorf("vm: process %d of %s: %w", cmd.Process.Pid, v.settings.Name, errors.Join(err, cmd.Process.Kill(), cmd.Wait()))
@@ -88,7 +88,7 @@ func (m *Machine) finishStart(ctx context.Context) error {
 		m.host.o.Log.Info("cannot raise QEMU's limit of open files", zap.String("vm", m.Name()), zap.Error(err))
 	}
 	inScope, limit := m.enterScope(), time.After(scopeWait)
-	if err := m.answers(ctx); err != nil {
+	if err := m.awaitMonitor(ctx); err != nil {
 		return err
 	}
 	select {
@@ -103,11 +103,11 @@ type prepared struct {
 	args   []string
 	files  *passedFiles
 	opened []*os.File
-	tpm    int // the number of the TPM's folder, 0: the machine has none
+	tpm    int // the number of the TPM's folder, 0: the VM has none
 }
 
-// prepare makes a command line and opens the files for it. On a disk that hangs this may never end.
-// So it waits until ctx ends, and is not started a second time meanwhile.
+// prepare builds a command line and opens its files. On a hung disk that may never finish, so prepare returns
+// when ctx is done, and rejects further attempts until the first has finished.
 func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared, error) {
 	if _, hangs := h.opening.LoadOrStore(v.paths, true); hangs {
 		return prepared{}, errors.New("its files could not be opened since the last start: check whether its volume answers")
@@ -150,8 +150,8 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 	}, func(p prepared) { hostfile.CloseAll(p.opened) })
 }
 
-// answers waits until QEMU answers.
-func (m *Machine) answers(ctx context.Context) error {
+// awaitMonitor waits until QEMU's monitor responds.
+func (m *Machine) awaitMonitor(ctx context.Context) error {
 	for {
 		gone, err := m.proc.Gone(spawnCheck)
 		if err != nil {

@@ -18,25 +18,25 @@ import (
 )
 
 var (
-	// ErrRunning means that the machine already has a process on this node.
+	// ErrRunning means that the VM already has a process on this node.
 	ErrRunning = errors.New("vm: the machine is already running on this node")
-	// ErrLocked means that another process, on any node, has a disk of the machine open for writing.
+	// ErrLocked means that another process, on any node, has a disk of the VM open for writing.
 	ErrLocked = errors.New("vm: a disk of the machine is in use on another node")
 )
 
-// record is what a host stores about a machine before it starts it, for finding it again and for cleaning up.
+// record is the data that a host stores before it starts a VM, to find the VM again and to clean up.
 type record struct {
 	Settings Settings `yaml:"settings"`
 	Folder   string   `yaml:"folder"`
 	Taps     []string `yaml:"taps,omitempty"`
 	Incoming bool     `yaml:"incoming"`
-	// TPM is the number of the folder with the state of the machine's TPM; 0: it has none.
+	// TPM is the number of the directory with the state of the VM's TPM; 0: it has none.
 	TPM int `yaml:"tpm,omitempty"`
 }
 
-// Start runs the machine whose settings and disks are in folder. If it already has a process on
-// this node, that one is returned, and resumed if its start was interrupted; nothing else is
-// changed. ErrLocked means that it runs on another node.
+// Start runs the VM whose settings and disks are in folder. If the VM already has a process on this node,
+// Start returns that process, and only resumes it if its start was interrupted. ErrLocked means that the VM
+// is running on another node.
 func (h *Host) Start(ctx context.Context, s Settings, folder string) (*Machine, error) {
 	s, err := s.withOverlays(ctx, folder)
 	if err != nil {
@@ -53,7 +53,7 @@ func (h *Host) Start(ctx context.Context, s Settings, folder string) (*Machine, 
 	if !started {
 		status, err := m.Status(ctx)
 		if err != nil || status.Status != qmp.RunStatePrelaunch {
-			return m, nil // it exists; whether it hangs is shown by its status
+			return m, nil // the process exists; Status shows whether it hangs
 		}
 	}
 	if err := m.firstCont(ctx); err != nil {
@@ -63,8 +63,8 @@ func (h *Host) Start(ctx context.Context, s Settings, folder string) (*Machine, 
 	return m, nil
 }
 
-// lacksMedium tells whether a machine can start without its missing medium: it was installed from
-// it, on another node. If its disk is still empty, it has nothing else to boot from.
+// lacksMedium reports whether a VM's ISO image is missing and the VM can start without it, as after an
+// installation on another node. A VM whose disk is still empty has nothing else to boot from.
 func lacksMedium(s Settings, folder string) bool {
 	if s.ISO == "" {
 		return false
@@ -75,7 +75,7 @@ func lacksMedium(s Settings, folder string) bool {
 	return s.Boots(folder)
 }
 
-// Boots tells whether the first disk of the machine in folder is bootable.
+// Boots reports whether the first disk of the VM in folder is bootable.
 func (s Settings) Boots(folder string) bool {
 	if len(s.Disks) == 0 {
 		return false
@@ -96,7 +96,7 @@ func (s Settings) Boots(folder string) bool {
 // bootSector is how many bytes at a disk's beginning show whether it is bootable.
 const bootSector = 512
 
-// StartIncoming starts a process that waits for an incoming migration of the machine. It is paused
+// StartIncoming starts a process that waits for an incoming migration of the VM. It is paused
 // until Cont. It returns ErrRunning if there already is a process.
 func (h *Host) StartIncoming(ctx context.Context, s Settings, folder string) (*Machine, error) {
 	m, started, err := h.launch(ctx, s, folder, true)
@@ -134,7 +134,7 @@ func (h *Host) launch(ctx context.Context, s Settings, folder string, incoming b
 		}
 		return m, false, err
 	}
-	if err := h.tidy(p); err != nil {
+	if err := h.cleanUp(p); err != nil {
 		return nil, false, err
 	}
 	if err := h.placeLogs(p, s, folder); err != nil { // this does not prevent the start
@@ -152,13 +152,13 @@ func (h *Host) launch(ctx context.Context, s Settings, folder string, incoming b
 		m, err = h.spawn(ctx, v, r)
 	}
 	if err != nil {
-		return nil, false, errors.Join(err, h.tidy(p))
+		return nil, false, errors.Join(err, h.cleanUp(p))
 	}
 	return m, true, nil
 }
 
-// tidy cleans up after a machine without a process. The caller holds the lock.
-func (h *Host) tidy(p paths) error {
+// cleanUp cleans up after a VM without a process. The caller holds the lock.
+func (h *Host) cleanUp(p paths) error {
 	r, err := loadRecord(p)
 	if err == nil {
 		err = tap.Remove(r.Taps)
@@ -177,7 +177,7 @@ func (h *Host) tidy(p paths) error {
 
 func (h *Host) paths(name string) paths { return paths(h.o.RunDir + "/" + name) }
 
-// save writes the record so that it is complete or missing.
+// save writes the record atomically.
 func (r record) save(p paths) error {
 	text, err := yaml.Marshal(r)
 	if err != nil {

@@ -28,7 +28,7 @@ type StateInfo struct {
 
 // stateHeader is what a state contains besides QEMU's data.
 type stateHeader struct {
-	// Settings are those with which the machine was running: it continues with them, and later
+	// Settings are those with which the VM was running: it continues with them, and later
 	// changes apply from its next start.
 	Settings Settings `yaml:"settings"`
 	Accel    Accel    `yaml:"accel"`
@@ -37,13 +37,13 @@ type stateHeader struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// StatePath is the file of save number id of the machine in folder.
+// StatePath is the file of save number id of the VM in folder.
 func StatePath(folder string, id uint64) string {
 	return filepath.Join(folder, "saved-"+strconv.FormatUint(id, 10)+stateSuffix)
 }
 
-// ClearStates removes useless states of a machine that crashes have left: those of saves up to
-// last, except keep.
+// ClearStates removes the obsolete saved states that crashes have left: those numbered up to last, except
+// keep.
 func ClearStates(folder string, keep, last uint64) error {
 	files, err := filepath.Glob(filepath.Join(folder, "saved-*"+stateSuffix))
 	if err != nil {

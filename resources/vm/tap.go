@@ -17,14 +17,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tapName is the name of the tap of a machine's card, by its number, on this node: short enough for the kernel (15
-// characters), and always the same.
+// tapName returns the name of the tap for a VM's NIC on this node. The name is stable, and fits the kernel's
+// limit of 15 characters.
 func tapName(p paths, card int) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", p, card))
 	return "q" + hex.EncodeToString(sum[:])[:12]
 }
 
-// plug creates a tap for each network of the machine, connects it to the network's bridge and opens
+// plug creates a tap for each network of the VM, connects it to the network's bridge and opens
 // it for QEMU. After an error, it removes what it has created.
 func (h *Host) plug(s Settings, p paths) (names []string, taps []*os.File, err error) {
 	defer func() {
@@ -76,13 +76,13 @@ func (h *Host) portOn(bridge string, n Network) netbridge.Port {
 	return port
 }
 
-// vhostNet is the device with which the kernel can process the data of machines' cards.
+// vhostNet is the device through which the kernel handles the traffic of VMs' NICs.
 const vhostNet = "/dev/vhost-net"
 
-// kernelCarries lets the kernel process a card's data instead of QEMU, if the kernel supports that.
-// The guest does not notice, so the machine can migrate to a node without it. It has no advantage
-// with emulated processors.
-func (v invocation) kernelCarries(files *passedFiles) string {
+// vhostOptions returns the options that make the kernel handle a NIC's traffic instead of QEMU, if the kernel
+// supports that. The guest does not notice, so the VM can migrate to a node without vhost. Without KVM, vhost
+// has no advantage.
+func (v invocation) vhostOptions(files *passedFiles) string {
 	path := cmp.Or(v.vhost, vhostNet)
 	if !v.settings.VHost || v.accel != AccelKVM {
 		return ""
@@ -96,10 +96,10 @@ func (v invocation) kernelCarries(files *passedFiles) string {
 	return fmt.Sprintf(",vhost=on,vhostfd=%d", files.add(open))
 }
 
-// offered limits the features of a card to those that both QEMU and every kernel's vhost support: a
-// guest keeps the negotiated features, and QEMU refuses a guest that uses others. By default, only
-// the reset of single queues differs: vhost has it since Linux 6.2.
-func (s Settings) offered() string {
+// featureOptions limits a NIC's features to those that both QEMU and every kernel's vhost support: a guest
+// keeps the negotiated features, and QEMU rejects a guest that uses others. By default, only per-queue reset
+// differs: vhost has it since Linux 6.2.
+func (s Settings) featureOptions() string {
 	if !s.VHost {
 		return ""
 	}
@@ -130,15 +130,15 @@ func (h *Host) Replug(ctx context.Context, bridges map[string]string) (done []st
 			}
 		}
 		if len(done) > before && !m.Incoming() {
-			errs = append(errs, m.announceAside(ctx))
+			errs = append(errs, m.announceViaSpare(ctx))
 		}
 		errs = append(errs, m.Close())
 	}
 	return done, errors.Join(errs...)
 }
 
-// announceAside is Announce with the spare monitor: clusterd uses the other one, which serves one client.
-func (m *Machine) announceAside(ctx context.Context) error {
+// announceViaSpare is like Announce, but uses the spare monitor, because clusterd occupies the main monitor.
+func (m *Machine) announceViaSpare(ctx context.Context) error {
 	mon, err := qmp.Dial(ctx, m.paths.qmpSpare(), qmp.Options{Timeout: m.host.o.QMPTimeout})
 	if err != nil {
 		return fmt.Errorf("vm: %s was connected to another bridge, but cannot announce itself to the switches: %w", m.Name(), err)

@@ -123,7 +123,7 @@ func TestCards(t *testing.T) {
 	}
 }
 
-// offersNoReset looks at what a card offers its guest: not to reset single queues, which the kernel's
+// offersNoReset looks at what a NIC offers its guest: not to reset single queues, which the kernel's
 // vhost has from Linux 6.2 on alone.
 func offersNoReset(t *testing.T, m *vm.Machine) {
 	t.Helper()
@@ -160,7 +160,7 @@ func offersNoReset(t *testing.T, m *vm.Machine) {
 	}
 }
 
-// replugs has a machine's two cards go to another bridge while it runs.
+// replugs moves a running VM's two NICs to another bridge.
 func replugs(t *testing.T, h *vm.Host) {
 	t.Helper()
 	other := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "other"}}

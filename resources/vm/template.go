@@ -8,10 +8,10 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// ErrTemplate means that a machine is a template, and does not start.
+// ErrTemplate means that a VM is a template, and does not start.
 var ErrTemplate = errors.New("is a template")
 
-// SetTemplate durably writes to the settings in folder whether the machine is a template.
+// SetTemplate durably writes to the settings in folder whether the VM is a template.
 func SetTemplate(folder string, is bool) error {
 	value := ""
 	if is {
@@ -20,7 +20,7 @@ func SetTemplate(folder string, is bool) error {
 	return edit(folder, func(fields *yaml.Node) { setField(fields, "template", value) })
 }
 
-// Startable returns an ErrTemplate for a machine that is a template.
+// Startable returns an ErrTemplate for a VM that is a template.
 func (s Settings) Startable() error {
 	if s.Template {
 		return fmt.Errorf("%s %w, and does not start: make a machine of it with `clusterctl vm clone`", s.Name, ErrTemplate)

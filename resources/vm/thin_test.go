@@ -26,7 +26,7 @@ func blankMachine(t *testing.T, root string, size int64) lab {
 	return lab{settings: s, folder: filepath.Join(root, "sql01")}
 }
 
-// takes is how much a file takes up on its disk, in bytes.
+// takes returns the disk space that a file occupies, in bytes.
 func takes(t *testing.T, path string) int64 {
 	t.Helper()
 	info, err := os.Stat(path)
@@ -36,8 +36,7 @@ func takes(t *testing.T, path string) int64 {
 	return info.Sys().(*syscall.Stat_t).Blocks * 512
 }
 
-// TestThinDiskStaysThin when its machine goes to another folder while it runs: what was never written
-// takes up nothing there either.
+// TestThinDiskStaysThin checks that a storage move of a running VM does not allocate unwritten space.
 func TestThinDiskStaysThin(t *testing.T) {
 	l := blankMachine(t, t.TempDir(), 1<<30)
 	f, err := os.OpenFile(l.disk(), os.O_WRONLY, 0)

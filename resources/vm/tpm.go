@@ -19,14 +19,14 @@ import (
 // ErrNoTPM means that this node cannot emulate a TPM.
 var ErrNoTPM = swtpm.ErrMissing
 
-// TPMFolder is the folder with the state of the TPM of the machine in folder. It may not exist.
+// TPMFolder is the directory with the state of the TPM of the VM in folder. It may not exist.
 func TPMFolder(folder string) (string, error) {
 	n, err := swtpm.Current(folder)
 	return filepath.Join(folder, swtpm.Folder, strconv.Itoa(n)), err
 }
 
-// runTPM starts the TPM of a machine that is about to start as a user. It returns the socket for QEMU
-// and the number of the folder with the TPM's state.
+// runTPM starts the TPM of a VM that is about to start as a user. It returns the socket for QEMU
+// and the number of the directory with the TPM's state.
 func (h *Host) runTPM(v invocation, user uint32) (*os.File, int, error) {
 	dir, n, err := swtpm.Open(v.folder, account.TPM(user), v.incoming)
 	if err != nil {
@@ -42,7 +42,7 @@ func (h *Host) runTPM(v invocation, user uint32) (*os.File, int, error) {
 	return socket, n, err
 }
 
-// endTPM ends the TPM of a machine without a process. Not every version of swtpm ends by itself.
+// endTPM ends the TPM of a VM without a process. Not every version of swtpm ends by itself.
 func endTPM(machine uint32) error {
 	if machine == 0 {
 		return nil
@@ -68,8 +68,8 @@ func endTPM(machine uint32) error {
 	return errors.Join(err, p.Close())
 }
 
-// TakeTPM makes the state of this machine's TPM the one with which the machine starts next. It must
-// be called before a machine that has arrived runs.
+// TakeTPM makes this process's TPM state the state for the VM's next start. It must be called before a
+// migrated VM runs.
 func (m *Machine) TakeTPM(ctx context.Context) error {
 	if m.record.TPM == 0 {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"quorate/resources"
 )
 
-// Limits of a machine.
+// Limits of a VM.
 const (
 	minMemoryMiB = 16
 	maxMemoryMiB = 4 << 20 // 4 TiB
@@ -28,10 +28,10 @@ var (
 	typeShape  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 )
 
-// ErrBadName means that a name is not allowed for a machine.
+// ErrBadName means that a name is not allowed for a VM.
 var ErrBadName = errors.New("cannot be the name of a machine")
 
-// CheckName returns an ErrBadName if a name is not allowed for a machine.
+// CheckName returns an ErrBadName if a name is not allowed for a VM.
 func CheckName(name string) error {
 	if err := resources.CheckLabel(name); err != nil {
 		return fmt.Errorf("%q %w: %w", name, ErrBadName, err)

@@ -1,4 +1,4 @@
-// Package account chooses the users and groups as which machines run.
+// Package account chooses the users and groups that VMs run as.
 package account
 
 import (
@@ -9,24 +9,23 @@ import (
 	"strconv"
 )
 
-// Each machine runs as a user of its own, so that an attacker who breaks out of a guest can access
-// neither the host's keys nor other machines. The user numbers need no Listed. They are above
-// those that others assign: systemd's containers end at 1879048191 (UIDS-GIDS.md of systemd),
-// subordinate numbers at 600100000 (SUB_UID_MAX of login.defs(5)), and those that SSSD assigns to a
-// domain's Listed at 2000200000 (ldap_idmap_range_max of sssd-ldap(5)). And they are below 2^31,
-// because some programs treat higher ones as negative.
+// Each VM runs as its own user, so that an attacker who escapes from a guest can access neither the host's
+// keys nor other VMs. The user IDs need no accounts. They are above the ranges that other software assigns:
+// systemd's containers end at 1879048191 (UIDS-GIDS.md of systemd), subordinate IDs at 600100000 (SUB_UID_MAX
+// of login.defs(5)), and the IDs that SSSD assigns to a domain's accounts at 2000200000 (ldap_idmap_range_max
+// of sssd-ldap(5)). They are below 2^31, because some programs treat higher IDs as negative.
 const (
-	// Probe is the user of the probe, and the group with which machines may open /dev/kvm if no
+	// Probe is the user of the probe, and the group with which VMs may open /dev/kvm if no
 	// other group may.
 	Probe = 2_100_000_000
-	// firstUser is the first machine's user, the next one their number.
+	// firstUser is the first user ID for VMs, and userCount the number of such IDs.
 	firstUser = Probe + 1
 	userCount = 65_535
 )
 
 var errNoUser = errors.New("vm: all user numbers for machines are in use")
 
-// Pick chooses the user of a machine: always the same one, unless that is in use.
+// Pick chooses the user of a VM: always the same one, unless that is in use.
 func Pick(machine string, taken map[uint32]bool) (uint32, error) {
 	sum := fnv.New32a()
 	_, _ = sum.Write([]byte(machine)) // never fails
@@ -39,7 +38,7 @@ func Pick(machine string, taken map[uint32]bool) (uint32, error) {
 	return 0, fmt.Errorf("%w: %d to %d; find their users with `ps -eo uid,args` and in /etc/passwd", errNoUser, firstUser, firstUser+userCount-1)
 }
 
-// IsMachine tells whether a number is in the range for machines.
+// IsMachine reports whether an ID is in the range for VMs.
 func IsMachine(id uint32) bool { return id >= firstUser && id < firstUser+userCount }
 
 // Listed returns the numbers in a file like passwd(5) or group(5): the third field of each line.
@@ -56,7 +55,7 @@ func Listed(text []byte) (ids []uint32) {
 	return ids
 }
 
-// KVMGroup returns with which group a machine may open /dev/kvm, from its mode and group. ours: the
+// KVMGroup returns with which group a VM may open /dev/kvm, from its mode and group. ours: the
 // device must first be assigned to Probe's group, because only root may open it.
 func KVMGroup(mode, group uint32) (gid uint32, ours bool) {
 	if mode&0o060 == 0o060 && group != 0 {
@@ -65,9 +64,9 @@ func KVMGroup(mode, group uint32) (gid uint32, ours bool) {
 	return Probe, mode&0o006 != 0o006
 }
 
-// TPM is the user of a machine's TPM. It is not the user of the machine, so that a guest that has
+// TPM is the user of a VM's TPM. It is not the user of the VM, so that a guest that has
 // taken over its QEMU cannot read the TPM's keys from memory.
 func TPM(machine uint32) uint32 { return machine + userCount }
 
-// IsTPM tells whether a number is in the range for TPMs.
+// IsTPM reports whether an ID is in the range for TPMs.
 func IsTPM(id uint32) bool { return IsMachine(id - userCount) }

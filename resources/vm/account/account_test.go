@@ -33,7 +33,7 @@ func TestEachMachineGetsAUserOfItsOwn(t *testing.T) {
 func TestAccountsOfTheHost(t *testing.T) {
 	text := "root:x:0:0:root:/root:/bin/sh\n\n+::::::\nann:x:2100000007:100::/:/bin/sh\nbad:x:-1:0::/:\nshort:x:5\nkvm:x:104:\n"
 	if got := Listed([]byte(text)); !slices.Equal(got, []uint32{0, 2100000007, 104}) {
-		t.Errorf("%v", got)
+		t.Errorf("Listed = %v, want [0 2100000007 104]", got)
 	}
 }
 

@@ -1,9 +1,9 @@
-// Package appliance reads the descriptions that other programs write of their virtual machines: OVF
-// (VMware, VirtualBox and others), VMX (VMware) and the domain XML of libvirt. All become a Machine.
+// Package appliance parses other programs' descriptions of virtual machines into a Machine: OVF (VMware,
+// VirtualBox and others), VMX (VMware) and libvirt's domain XML.
 //
-// It has no I/O: the caller gives it the text, and decides which of the files that a description
-// names may be opened. Descriptions may come from strangers. So their size is limited, and nothing
-// in them is a path until the caller has made it one.
+// It does no I/O: the caller passes the text, and decides which of the files that a description names may be
+// opened. Descriptions are untrusted, so their size is limited, and no name in them is used as a path until
+// the caller has validated it.
 package appliance
 
 import (
@@ -18,7 +18,7 @@ import (
 // complete settings, which is about 20 kB.
 const MaxText = 4 << 20
 
-// Limits of what a description is believed to have. Machines of this cluster have fewer.
+// Limits on the values accepted from a description. This cluster's own limits are lower.
 const (
 	maxItems = 1000      // devices, files or keys
 	maxMiB   = 1 << 30   // of memory
@@ -26,26 +26,26 @@ const (
 	maxSize  = 1<<62 - 1 // of a disk, in bytes
 )
 
-// ErrUnknown says that a text is no description of a machine that this package reads.
+// ErrUnknown means that a text is not a VM description in a supported format.
 var ErrUnknown = errors.New("it is no OVF, VMX or libvirt description of a virtual machine")
 
-// Guest systems, as the settings of a machine call them.
+// Guest systems, as the settings of a VM call them.
 const (
 	Linux   = "linux"
 	Windows = "windows"
 	Other   = "other"
 )
 
-// Machine is what a description says about a machine. A value that it does not give is empty.
+// Machine is what a description says about a VM. A value that it does not give is empty.
 type Machine struct {
-	// Source is the program or format that described the machine, as people call it.
+	// Source is the program or format that described the VM, as people call it.
 	Source string
 	Name   string
 	// UUID is the serial number that the guest sees, as xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx.
 	UUID        string
 	Description string
 	MemoryMiB   int64
-	// CPUs is the number of virtual processors, Sockets in how many packages they are.
+	// CPUs is the number of vCPUs, and Sockets the number of CPU sockets.
 	CPUs, Sockets int
 	// System is Linux, Windows or Other.
 	System string
@@ -56,14 +56,14 @@ type Machine struct {
 	// Disks are in the order in which the firmware looks for a system.
 	Disks []Disk
 	Cards []Card
-	// Left is what cannot be taken over, with the consequence if it is not obvious.
+	// Left lists what cannot be imported, with the consequence if it is not obvious.
 	Left []string
 }
 
-// Disk is a hard disk of a machine.
+// Disk is a hard disk of a VM.
 type Disk struct {
 	// File is its image as the description names it: a name beside the description, or a path on
-	// the computer where the machine was. Empty: the disk has no image yet.
+	// the computer where the VM was. Empty: the disk has no image yet.
 	File string
 	// Size is what the description says that the guest sees, in bytes.
 	Size int64
@@ -73,7 +73,7 @@ type Disk struct {
 	Packed string
 }
 
-// Card is a network card.
+// Card is a NIC.
 type Card struct {
 	// Network is the name of its network, MAC its address; each may be empty.
 	Network, MAC string
@@ -102,7 +102,7 @@ func Parse(text []byte) (Machine, error) {
 	return m.checked()
 }
 
-// checked refuses what no machine has, so that callers can calculate with it.
+// checked rejects impossible values, so that callers can safely calculate with the rest.
 func (m Machine) checked() (Machine, error) {
 	words := []string{m.Name, m.UUID}
 	for _, d := range m.Disks {
@@ -128,7 +128,7 @@ func (m Machine) checked() (Machine, error) {
 	return m, nil
 }
 
-// leave notes what is not taken over, once.
+// leave records, once, an item that is not imported.
 func (m *Machine) leave(format string, a ...any) {
 	if text := fmt.Sprintf(format, a...); len(m.Left) < maxItems && !slices.Contains(m.Left, text) {
 		m.Left = append(m.Left, text)

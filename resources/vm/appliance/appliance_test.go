@@ -167,15 +167,15 @@ func TestDescriptionsOfOtherPrograms(t *testing.T) {
 	} {
 		got, err := Parse([]byte(text))
 		if err != nil {
-			t.Errorf("%.60q: %v", text, err)
+			t.Errorf("Parse(%.60q) = %v, want nil", text, err)
 		} else if d := cmp.Diff(want, got); d != "" {
-			t.Errorf("%s: %s", want.Name, d)
+			t.Errorf("Parse of %s (-want +got):\n%s", want.Name, d)
 		}
 	}
 }
 
-// TestVariantsOfAnAppliance: the machine has what its default variant has, and no limits. A vApp with one
-// machine is that machine.
+// TestVariantsOfAnAppliance: the VM has what its default variant has, and no limits. A vApp with one
+// VM is that VM.
 func TestVariantsOfAnAppliance(t *testing.T) {
 	const text = `<Envelope><DeploymentOptionSection><Configuration id="small"/><Configuration id="large" default="true"/></DeploymentOptionSection>
 <VirtualSystemCollection id="vApp"><VirtualSystem id="web"><VirtualHardwareSection>
@@ -186,7 +186,7 @@ func TestVariantsOfAnAppliance(t *testing.T) {
 </VirtualHardwareSection></VirtualSystem></VirtualSystemCollection></Envelope>`
 	m, err := Parse([]byte(text))
 	if d := cmp.Diff(Machine{Source: "OVF", Name: "web", CPUs: 8, MemoryMiB: 512}, m); err != nil || d != "" {
-		t.Errorf("%v %s", err, d)
+		t.Errorf("Parse: %v (-want +got):\n%s", err, d)
 	}
 	if m, err = Parse([]byte(strings.Replace(text, ` default="true"`, "", 1))); err != nil || m.CPUs != 1 {
 		t.Errorf("the first variant: %+v, %v", m, err)
@@ -209,7 +209,7 @@ func TestDescriptionsInOtherEncodings(t *testing.T) {
 		"a byte-order mark": "\ufeff" + plain, "CRLF": strings.ReplaceAll(plain, "\n", "\r\n"), "UTF-16": wide.String(), "windows-1251": old,
 	} {
 		if m, err := Parse([]byte(text)); err != nil || m.Name != "Сервер" || len(m.Disks) != 3 {
-			t.Errorf("%s: %+v, %v", what, m, err)
+			t.Errorf("Parse with %s = %+v, %v; want the name and 3 disks", what, m, err)
 		}
 	}
 	crlf := "\ufeff" + strings.ReplaceAll("config.version = \"8\"\ndisplayName = \"Сервер\"\nscsi0:0.fileName = \"a.vmdk\"\n", "\n", "\r\n")
@@ -251,7 +251,7 @@ func TestWhatIsNoMachineIsRefused(t *testing.T) {
 	}
 }
 
-// asDomain writes a machine as libvirt does, asVMX as VMware, asOVF as both do.
+// asDomain writes a VM as libvirt does, asVMX as VMware, asOVF as both do.
 func asDomain(m Machine) string {
 	var b strings.Builder
 	word := func(text string) string {
@@ -302,7 +302,7 @@ func asOVF(m Machine) string {
 		"</VirtualHardwareSection></VirtualSystem></Envelope>", files.String(), disks.String(), word(m.Name), m.CPUs, m.MemoryMiB, items.String())
 }
 
-// TestWhatIsWrittenIsRead: any machine is the same in all three kinds of description.
+// TestWhatIsWrittenIsRead: any VM is the same in all three kinds of description.
 func TestWhatIsWrittenIsRead(t *testing.T) {
 	const seed = 22
 	r := rand.New(rand.NewPCG(seed, seed))
@@ -326,7 +326,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 			got, err := Parse([]byte(text))
 			got.Source, got.Sockets = "", 0
 			if d := cmp.Diff(m, got); err != nil || d != "" {
-				t.Fatalf("%v: %s\n%s", err, d, text)
+				t.Fatalf("Parse: %v (-want +got):\n%s\n%s", err, d, text)
 			}
 		}
 	}
@@ -343,11 +343,11 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		if m.MemoryMiB < 0 || m.CPUs < 0 || m.Sockets > m.CPUs || len(m.Disks)+len(m.Cards) > maxItems || len(m.Left) > maxItems {
-			t.Errorf("%+v", m)
+			t.Errorf("Parse = %+v, want values within the limits", m)
 		}
 		for _, d := range m.Disks {
 			if d.Size < 0 || d.File == "" && d.Size == 0 || strings.ContainsRune(d.File, 0) {
-				t.Errorf("%+v", d)
+				t.Errorf("Parse gave the disk %+v, want a valid file or size", d)
 			}
 		}
 	})

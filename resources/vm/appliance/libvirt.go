@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// domain is libvirt's description of a machine ("Domain XML format" of its documentation).
+// domain is libvirt's description of a VM ("Domain XML format" of its documentation).
 type domain struct {
 	Name        string `xml:"name"`
 	UUID        string `xml:"uuid"`
@@ -101,7 +101,7 @@ type domainDisk struct {
 	} `xml:"boot"`
 }
 
-// parseDomain reads a machine of libvirt's.
+// parseDomain reads a VM of libvirt's.
 func parseDomain(text []byte) (Machine, error) {
 	var d domain
 	if err := unmarshal(text, &d); err != nil {

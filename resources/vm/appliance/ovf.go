@@ -23,12 +23,12 @@ type envelope struct {
 		Capacity string `xml:"capacity,attr"`
 		Units    string `xml:"capacityAllocationUnits,attr"`
 	} `xml:"DiskSection>Disk"`
-	// Options are variants of the hardware, of which one is chosen when the machine is created.
+	// Options are variants of the hardware, of which one is chosen when the VM is created.
 	Options []struct {
 		ID      string `xml:"id,attr"`
 		Default string `xml:"default,attr"`
 	} `xml:"DeploymentOptionSection>Configuration"`
-	// The machine is in a collection if VMware exported it as a vApp.
+	// The VM is in a collection if VMware exported it as a vApp.
 	Systems   []virtualSystem `xml:"VirtualSystem"`
 	Collected []virtualSystem `xml:"VirtualSystemCollection>VirtualSystem"`
 	Nested    []struct{}      `xml:"VirtualSystemCollection>VirtualSystemCollection"`
@@ -143,7 +143,7 @@ func parseOVF(text []byte) (Machine, error) {
 			m.Cards = append(m.Cards, Card{Network: strings.TrimSpace(strings.Join(i.Networks, "")), MAC: i.Address, VirtIO: isVirtIO(i.SubType)})
 		case ofDisk:
 			disks = append(disks, i)
-		case 0, ofIDE, ofSCSI, ofFloppy, ofCD, ofDVD, ofStorage, ofUSB, ofGraphics: // every machine has its own
+		case 0, ofIDE, ofSCSI, ofFloppy, ofCD, ofDVD, ofStorage, ofUSB, ofGraphics: // every VM has its own
 		default:
 			if i.Type != 1 && i.Type != 35 { // VMCI, which is of VMware's tools, and sound
 				m.leave("the device %q", cmp.Or(i.Name, i.SubType))
@@ -157,8 +157,8 @@ func parseOVF(text []byte) (Machine, error) {
 	return m, nil
 }
 
-// counts tells whether the machine has a device if nobody chooses anything (DSP0243, 8.4 and 9.8):
-// the first variant is the default if none says that it is.
+// counts reports whether a device belongs to the default configuration (DSP0243, 8.4 and 9.8). If no variant
+// is marked as the default, the first is used.
 func (e *envelope) counts(i item) bool {
 	if i.Bound != "" && i.Bound != "normal" {
 		return false
@@ -241,7 +241,7 @@ func (s *virtualSystem) addConfig(m *Machine) {
 	if t := strings.ToLower(v.TPM.Type); t != "" && t != "none" {
 		m.leaveTPM()
 	}
-	at := 0 // the standard's part has only the cards that are enabled, in the same order
+	at := 0 // the standard's part has only the NICs that are enabled, in the same order
 	for _, c := range v.Cards {
 		if strings.EqualFold(c.Enabled, "true") && at < len(m.Cards) {
 			m.Cards[at].MAC = cmp.Or(m.Cards[at].MAC, c.MAC)
@@ -253,7 +253,7 @@ func (s *virtualSystem) addConfig(m *Machine) {
 
 func isVirtIO(model string) bool { return strings.Contains(strings.ToLower(model), "virtio") }
 
-// number reads a whole number; what is none is -1, which no machine has.
+// number parses an integer, and returns -1, which is never valid, if text is not one.
 func number(text string) int64 {
 	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	if err != nil {

@@ -80,7 +80,7 @@ func (v vmx) count(key string, otherwise int64) int64 {
 	return number(v[key])
 }
 
-// parseVMX reads the settings of a machine of VMware's.
+// parseVMX reads the settings of a VM of VMware's.
 func parseVMX(text []byte) (Machine, error) {
 	v, err := readVMX(text)
 	if err != nil {
@@ -155,7 +155,7 @@ func (v vmx) addDisks(m *Machine) error {
 	return nil
 }
 
-// addCards adds the network cards in their order.
+// addCards adds the NICs in their order.
 func (v vmx) addCards(m *Machine) {
 	const most = 10 // vSphere's "Configuration Maximums"
 	for i := range most {

@@ -10,13 +10,13 @@ import (
 	"quorate/resources/vm"
 )
 
-// AddCard adds a network card.
+// AddCard adds a NIC.
 type AddCard struct {
-	// Network is the cluster's name of the card's network.
+	// Network is the cluster's name of the NIC's network.
 	Network string
-	// MAC is the card's address; empty: a new one.
+	// MAC is the NIC's address; empty: a new one.
 	MAC string
-	// Model is virtio or e1000e; empty: that of the first card.
+	// Model is virtio or e1000e; empty: that of the first NIC.
 	Model string
 	// VLAN is the tag of its frames; 0: none.
 	VLAN int
@@ -36,7 +36,7 @@ func (c AddCard) apply(s, running *vm.Settings) error {
 	return err
 }
 
-// SetCard changes a card. nil: the setting stays.
+// SetCard changes a NIC. Nil fields are left unchanged.
 type SetCard struct {
 	Card           string
 	Network, Model *string
@@ -58,7 +58,7 @@ func (c SetCard) apply(s, _ *vm.Settings) error {
 	return nil
 }
 
-// RemoveCard removes a card.
+// RemoveCard removes a NIC.
 type RemoveCard struct{ Card string }
 
 func (c RemoveCard) apply(s, _ *vm.Settings) error {
@@ -71,8 +71,8 @@ func (c RemoveCard) apply(s, _ *vm.Settings) error {
 	return nil
 }
 
-// cardNamed is the card that somebody means: by its address in any notation, or by its network if
-// no other card is connected to that.
+// cardNamed finds a NIC by its MAC address in any notation, or by its network if it is the only NIC on that
+// network.
 func cardNamed(s *vm.Settings, text string) (*vm.Network, error) {
 	text = strings.TrimSpace(text)
 	var at []*vm.Network

@@ -1,10 +1,10 @@
-// Package changes changes a machine: its settings file, its disks, and its process if it runs.
+// Package changes modifies a VM: its settings file, its disks, and its process if it is running.
 //
-// Run does all of a change or nothing. With decides, from the settings alone, what they become;
-// Differences tells what a running machine gets at its next start.
+// Run applies a change completely or not at all. With computes the new settings from the old ones.
+// Differences lists the changes that a running VM gets at its next start.
 //
-// The node's API calls it. Whoever does must see to it that nothing else is done with the machine
-// meanwhile, and that the machine is not running on another node.
+// The node's API calls it. The caller must ensure that no other operation runs on the VM meanwhile, and that
+// the VM is not running on another node.
 package changes
 
 import (
@@ -18,17 +18,17 @@ import (
 	"quorate/resources/vm"
 )
 
-// ErrRefused means that a machine cannot be changed as requested. Nothing was changed.
+// ErrRefused means that a VM cannot be changed as requested. Nothing was changed.
 var ErrRefused = errors.New("the machine cannot be changed like this")
 
-// A Change is what is to be different about a machine.
+// A Change is a modification of a VM.
 type Change interface {
-	// apply changes settings, whose lists are copies. running are the settings of the machine's
+	// apply changes settings, whose lists are copies. running are the settings of the VM's
 	// process; nil: it is off.
 	apply(s, running *vm.Settings) error
 }
 
-// With returns the settings of a machine after a change. running are the settings of its process;
+// With returns the settings of a VM after a change. running are the settings of its process;
 // nil: it is off.
 func With(s vm.Settings, c Change, running *vm.Settings) (vm.Settings, error) {
 	s.Disks, s.Networks, s.Tags = slices.Clone(s.Disks), slices.Clone(s.Networks), slices.Clone(s.Tags)

@@ -14,7 +14,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// written makes a machine's folder with this settings file.
+// written makes a VM's directory with this settings file.
 func written(t *testing.T, text string) string {
 	t.Helper()
 	folder := filepath.Join(t.TempDir(), "web1")

@@ -9,7 +9,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// A Difference is something that a running machine gets, or loses, when it starts the next time.
+// A Difference is something that a running VM gets, or loses, when it starts the next time.
 type Difference struct {
 	// Setting is the name in the settings file, or "disk" or "card" with its path or address.
 	Setting string
@@ -17,9 +17,9 @@ type Difference struct {
 	Now, Next string
 }
 
-// apart are the settings that Differences does not compare as they are: those that apply without a
-// start, those that only a running machine has, and the lists of devices.
-var apart = map[string]bool{
+// notCompared lists the settings that Differences does not compare directly: those that apply without a
+// restart, those that only a running VM has, and the device lists.
+var notCompared = map[string]bool{
 	"name": true, "os": true, "stop_timeout": true, "on_shutdown": true, "description": true, "tags": true,
 	"cpu_from": true, "guest_agent": true, "cd_drive": true, "vhost": true, "overlays": true, "disks": true, "networks": true,
 	"scsi_drive": true, "fixed_address_bits": true,
@@ -28,7 +28,7 @@ var apart = map[string]bool{
 // defaults are the values that empty settings stand for.
 var defaults = map[string]string{"firmware": vm.BIOS, "clock": vm.Clocks[0]}
 
-// Differences returns what a machine that runs with these settings gets when it starts with the
+// Differences returns what a VM that runs with these settings gets when it starts with the
 // next ones.
 func Differences(s, next vm.Settings) []Difference {
 	var out []Difference
@@ -43,7 +43,7 @@ func Differences(s, next vm.Settings) []Difference {
 	was, is := reflect.ValueOf(s), reflect.ValueOf(next)
 	for i := range was.NumField() {
 		key, _, _ := strings.Cut(was.Type().Field(i).Tag.Get("yaml"), ",")
-		if !apart[key] {
+		if !notCompared[key] {
 			add(key, valueText(key, was.Field(i)), valueText(key, is.Field(i)))
 		}
 	}
@@ -84,7 +84,7 @@ func diskTexts(all ...vm.Settings) (texts []map[string]string, order []string) {
 	return texts, order
 }
 
-// cardTexts describes the cards of several settings by their addresses.
+// cardTexts describes the NICs of several settings by their addresses.
 func cardTexts(all ...vm.Settings) (texts []map[string]string, order []string) {
 	for _, s := range all {
 		by := map[string]string{}

@@ -15,7 +15,7 @@ import (
 func busOf(d vm.Disk) string { return cmp.Or(d.Bus, vm.VirtIO) }
 
 // AddDisk adds a disk: a new, empty file of Size if Path is empty, and otherwise an existing file in
-// the machine's folder.
+// the VM's directory.
 type AddDisk struct {
 	Path string
 	// Format is raw or qcow2; empty: as the file's name says.
@@ -44,7 +44,7 @@ func (c AddDisk) apply(s, running *vm.Settings) error {
 	return err
 }
 
-// freeSlot is FreeSlot for a machine that may run with other settings.
+// freeSlot is FreeSlot for a VM that may run with other settings.
 func freeSlot(s vm.Settings, running *vm.Settings, bus string) (int, error) {
 	both := s
 	if running != nil {
@@ -59,7 +59,7 @@ func freeSlot(s vm.Settings, running *vm.Settings, bus string) (int, error) {
 	return 0, fmt.Errorf("all its places for %s are taken: remove a device", bus)
 }
 
-// SetDisk gives a disk another bus, from the next start of the machine.
+// SetDisk gives a disk another bus, from the next start of the VM.
 type SetDisk struct {
 	Disk, Bus string
 }
@@ -111,7 +111,7 @@ type RemoveDisk struct {
 	Trash Discarder
 }
 
-// A Discarder may keep the file of a disk that a machine with these settings does not have any more.
+// A Discarder may keep the file of a disk that a VM with these settings does not have any more.
 type Discarder interface {
 	// Discard moves the file at path elsewhere, and reports whether it did.
 	Discard(s vm.Settings, d vm.Disk, path string) (kept bool, err error)
@@ -132,8 +132,8 @@ func (c RemoveDisk) apply(s, running *vm.Settings) error {
 	return nil
 }
 
-// diskNamed is the disk that somebody means: by its path in the settings, or by its file's name,
-// with or without the ending, in any case.
+// diskNamed finds a disk by its path in the settings, or case-insensitively by its file name, with or without
+// the extension.
 func diskNamed(s *vm.Settings, text string) (*vm.Disk, error) {
 	if text = strings.TrimSpace(text); text == "" {
 		return nil, fmt.Errorf("name one of its disks: %s", diskPaths(s))

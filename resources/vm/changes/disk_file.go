@@ -16,8 +16,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// completed is the change with what follows from the machine's folder: the name of a new file, or
-// the format and size of an existing one.
+// completed returns the change with the values that derive from the VM's directory: the name of a new file,
+// or the format and size of an existing file.
 func (c AddDisk) completed(folder string, s vm.Settings) (AddDisk, error) {
 	if c.Path == "" {
 		c.Format, c.blank = "raw", true
@@ -103,7 +103,7 @@ func createDisk(path string, size int64) (undo func() error, err error) {
 	return func() error { return os.Remove(path) }, err
 }
 
-// deleteDisk removes the file of a disk that no machine uses any more.
+// deleteDisk removes the file of a disk that no VM uses any more.
 func deleteDisk(folder string, s vm.Settings, d vm.Disk, trash Discarder) error {
 	root, err := os.OpenRoot(folder)
 	if err != nil {
@@ -123,7 +123,7 @@ func deleteDisk(folder string, s vm.Settings, d vm.Disk, trash Discarder) error 
 	return nil // it need not be durable: after a crash, there is a file that nothing uses
 }
 
-// refuseWithCheckpoints refuses a change after which the checkpoints of the machine in folder would not
+// refuseWithCheckpoints refuses a change after which the checkpoints of the VM in folder would not
 // fit its disks.
 func refuseWithCheckpoints(folder string, c Change) error {
 	switch c.(type) {

@@ -78,7 +78,7 @@ func rewritten(folder string, text []byte, was, next vm.Settings) ([]byte, error
 	return after, nil
 }
 
-// merge makes in a node the changes that lead from one node to another.
+// merge applies the difference between from and to to node.
 func merge(node, from, to *yaml.Node) {
 	switch to.Kind {
 	case yaml.MappingNode:

@@ -9,15 +9,15 @@ import (
 	"quorate/resources/vm"
 )
 
-// Result is what came of a change.
+// Result is the outcome of a change.
 type Result struct {
-	// Running tells whether the machine runs.
+	// Running reports whether the VM runs.
 	Running bool
-	// Waits is the part of the change that the running machine gets at its next start, and Why the
-	// reason for that, if it is not the kind of the setting.
+	// Waits is the part of the change that takes effect at the VM's next start. Why gives the reason, unless
+	// the setting always needs a restart.
 	Waits []Difference
 	Why   string
-	// Device is the path of the disk, or the address of the card, that was added.
+	// Device is the path of the disk, or the address of the NIC, that was added.
 	Device string
 }
 
@@ -30,11 +30,11 @@ type run struct {
 	undo      []func() error // in the order of the steps
 }
 
-// Run changes the machine in folder: its settings file, and its process m if it has one (nil: it is
+// Run changes the VM in folder: its settings file, and its process m if it has one (nil: it is
 // off). allowed may refuse the new settings before anything is changed. After an error everything is
 // as it was.
 //
-// The file is written first. So after a crash at any point the machine has the change at its next
+// The file is written first. So after a crash at any point the VM has the change at its next
 // start at the latest.
 func Run(ctx context.Context, h *vm.Host, folder string, m *vm.Machine, c Change, allowed func(was, next vm.Settings) error) (out Result, err error) {
 	r := &run{host: h, folder: folder, m: m}
@@ -72,7 +72,7 @@ func Run(ctx context.Context, h *vm.Host, folder string, m *vm.Machine, c Change
 	if err := allowed(r.was, r.next); err != nil {
 		return out, err
 	}
-	out.Device, out.Why, err = r.all(ctx, c)
+	out.Device, out.Why, err = r.applyAll(ctx, c)
 	if err != nil {
 		for _, undo := range slices.Backward(r.undo) {
 			err = errors.Join(err, undo())
@@ -80,14 +80,14 @@ func Run(ctx context.Context, h *vm.Host, folder string, m *vm.Machine, c Change
 		return out, err
 	}
 	if m != nil {
-		out.Waits = r.waits(out.Why, *running)
+		out.Waits = r.pendingDifferences(out.Why, *running)
 	}
 	return out, nil
 }
 
-// waits is the part of the change that the process does not have, if why says that it lacks some.
-// before are its settings before the change.
-func (r *run) waits(why string, before vm.Settings) []Difference {
+// pendingDifferences returns the part of the change that the running process does not have. before holds the
+// process's settings before the change, which are used if why is set.
+func (r *run) pendingDifferences(why string, before vm.Settings) []Difference {
 	has, asked := r.m.Settings(), map[string]bool{}
 	if why != "" { // the record may already have a device that QEMU lacks
 		has = before
@@ -98,8 +98,8 @@ func (r *run) waits(why string, before vm.Settings) []Difference {
 	return slices.DeleteFunc(Differences(has, r.next), func(d Difference) bool { return !asked[d.Setting] })
 }
 
-// all writes the settings, and does what else belongs to the change.
-func (r *run) all(ctx context.Context, c Change) (device, why string, err error) {
+// applyAll writes the settings, and performs the other steps of the change.
+func (r *run) applyAll(ctx context.Context, c Change) (device, why string, err error) {
 	switch k := c.(type) {
 	case AddDisk:
 		device = k.Path
@@ -121,7 +121,7 @@ func (r *run) all(ctx context.Context, c Change) (device, why string, err error)
 	}
 	r.undo = append(r.undo, putBack)
 	if r.m != nil {
-		why, err = r.now(ctx, c)
+		why, err = r.applyLive(ctx, c)
 	} else if k, is := c.(GrowDisk); is {
 		d, _ := diskNamed(&r.next, k.Disk) // the settings were made with it
 		err = r.host.Grow(ctx, r.folder, *d)
@@ -132,7 +132,7 @@ func (r *run) all(ctx context.Context, c Change) (device, why string, err error)
 		}
 		d, _ := diskNamed(&r.was, k.Disk)
 		if err = deleteDisk(r.folder, r.was, *d, k.Trash); err != nil {
-			r.undo = nil // the machine does not have the disk any more
+			r.undo = nil // the VM does not have the disk any more
 		}
 	}
 	return device, why, err
@@ -145,8 +145,8 @@ func (r *run) writeSettings(c Change) (putBack func() error, err error) {
 	return rewrite(r.folder, r.was, r.next)
 }
 
-// now changes the running machine, if that is possible.
-func (r *run) now(ctx context.Context, c Change) (why string, err error) {
+// applyLive changes the running VM, if that is possible.
+func (r *run) applyLive(ctx context.Context, c Change) (why string, err error) {
 	switch k := c.(type) {
 	case AddDisk:
 		return r.m.AddDisk(ctx, r.next.Disks[len(r.next.Disks)-1])

@@ -19,7 +19,7 @@ import (
 // file of the same name, the first one counts (docs/interop/firmware.json of QEMU).
 var Dirs = []string{"/etc/qemu/firmware", "/usr/share/qemu/firmware"}
 
-// ErrMissing means that this node lacks a firmware that a machine needs.
+// ErrMissing means that this node lacks a firmware that a VM needs.
 var ErrMissing = errors.New("this node has no such firmware: install the package ovmf, or edk2-ovmf on Red Hat Enterprise Linux")
 
 // Description describes a firmware (docs/interop/firmware.json of QEMU, "Firmware").
@@ -43,8 +43,8 @@ type File struct {
 	Format   string `json:"format"`
 }
 
-// serves tells whether it is a UEFI for a type of machine, with or without Secure Boot. With it, the
-// variables must already contain the keys, because otherwise every system could start.
+// serves reports whether the firmware is a UEFI for a machine type, with or without Secure Boot. For Secure
+// Boot, the variables must already contain the keys, because otherwise any OS could boot.
 func (f Description) serves(machine string, secure bool) bool {
 	has := func(feature string) bool { return slices.Contains(f.Features, feature) }
 	if !slices.Contains(f.Interfaces, "uefi") || f.Mapping.Device != "flash" || f.Mapping.Executable.Format != "raw" || f.Mapping.Template.Format != "raw" {
@@ -64,7 +64,7 @@ func (f Description) serves(machine string, secure bool) bool {
 }
 
 // Find returns the first installed firmware, in the order of their files' names, that
-// serves a machine.
+// serves a VM.
 func Find(dirs []string, machine string, secure bool) (Description, error) {
 	files := map[string]string{}
 	for _, dir := range slices.Backward(dirs) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestFirmwareIsChosenByItsDescription: the first that serves the machine, by the names of the files,
-// where a file in the first folder stands for one of the same name in the second.
+// TestFirmwareIsChosenByItsDescription: the first that serves the VM, by the names of the files,
+// where a file in the first directory stands for one of the same name in the second.
 func TestFirmwareIsChosenByItsDescription(t *testing.T) {
 	own, usual := t.TempDir(), t.TempDir()
 	write := func(dir, name, code, features string) {
@@ -37,7 +37,7 @@ func TestFirmwareIsChosenByItsDescription(t *testing.T) {
 	}{{"pc-q35-7.2", true, "/signed"}, {"pc-q35-7.2", false, "/plain"}, {"pc-i440fx-7.2", false, ""}} {
 		f, err := Find(dirs, c.machine, c.secure)
 		if f.Mapping.Executable.Filename != c.want || (err == nil) != (c.want != "") {
-			t.Errorf("%+v: %q, %v", c, f.Mapping.Executable.Filename, err)
+			t.Errorf("Find(%+v) = %q, %v; want %q", c, f.Mapping.Executable.Filename, err, c.want)
 		}
 	}
 	write(own, "60-plain.json", "/own", "")

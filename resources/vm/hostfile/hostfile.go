@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Patiently runs a function that accesses files, which may hang, and waits until ctx ends. A later
-// result goes to late: if a disk stayed open, its lock would outlive QEMU.
+// Patiently runs a file operation that may hang, and waits until ctx is done. A result that arrives later is
+// passed to late for cleanup: a disk that stayed open would keep its lock after QEMU exits.
 func Patiently[T any](ctx context.Context, do func() (T, error), late func(T)) (T, error) {
 	type result struct {
 		what T
@@ -57,8 +57,8 @@ func Open(path string, flags int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// OpenPrivate is Open for files to which a machine writes. It removes the permissions of all
-// other users, because other machines run as such users. A share may refuse that.
+// OpenPrivate is Open for files to which a VM writes. It removes the permissions of all
+// other users, because other VMs run as such users. A share may refuse that.
 func OpenPrivate(path string, flags int) (*os.File, error) {
 	f, err := Open(path, flags)
 	if err != nil || flags&unix.O_ACCMODE == unix.O_RDONLY {

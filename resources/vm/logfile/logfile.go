@@ -1,4 +1,4 @@
-// Package logfile keeps the logs of machines in memory of their own.
+// Package logfile keeps the logs of VMs on a dedicated tmpfs.
 package logfile
 
 import (
@@ -14,30 +14,30 @@ import (
 )
 
 // The output of QEMU and of the guest's serial port goes to files in memory. On a disk they would
-// pause the machine whenever the disk hangs, because QEMU waits until its log is written. That
+// pause the VM whenever the disk hangs, because QEMU waits until its log is written. That
 // memory has a file system of its own, because a guest may write without end, and an attacker who
 // has broken out of a guest even faster than noded shortens the logs. If it is full, only log lines
 // are lost, and neither /run nor any daemon is affected.
 const (
 	// logOptions are options of tmpfs(5): a twentieth of the node's memory has room for the 8 MiB
-	// (cluster/keeper) of each machine that has 160 MiB.
+	// (cluster/keeper) of each VM that has 160 MiB.
 	logOptions = "size=5%,mode=0700"
 	// maxConsoleLog is the size in bytes from which a console log is renamed to console.log.1 when
-	// its machine starts.
+	// its VM starts.
 	maxConsoleLog = 16 << 20
 	// movedLog is how much of the end of a log in the run directory is kept, in bytes.
 	movedLog = 1 << 20
-	// keptUnlinked is how many machines keep their logs after another machine has started under their name.
+	// keptUnlinked is how many VMs keep their logs after another VM has started under their name.
 	keptUnlinked = 16
 )
 
-// DirPrefix begins the name of a directory with the logs of one UUID. No machine can have such a name.
+// DirPrefix begins the name of a directory with the logs of one UUID. No VM can have such a name.
 const DirPrefix = ".uuid-"
 
 // IsByUUID reports whether a log belongs to a UUID. Those that earlier versions made belong to a name.
 func IsByUUID(log string) bool { return strings.HasPrefix(filepath.Base(filepath.Dir(log)), DirPrefix) }
 
-// Mount creates a folder for logs with its own memory, unless it exists. It stays
+// Mount creates a directory for logs with its own memory, unless it exists. It stays
 // when this process ends, until the next reboot.
 func Mount(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -56,8 +56,8 @@ func Mount(dir string) error {
 	return nil
 }
 
-// Place puts the logs of a machine that is about to start into dir, with
-// a link to each in the machine's own folder. Logs that an earlier version created there are
+// Place puts the logs of a VM that is about to start into dir, with
+// a link to each in the VM's own directory. Logs that an earlier version created there are
 // renamed.
 func Place(dir string, links ...string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -69,7 +69,7 @@ func Place(dir string, links ...string) error {
 		switch {
 		case err == nil && to == file:
 			continue
-		case err == nil && IsByUUID(to): // of another machine that had the name
+		case err == nil && IsByUUID(to): // of another VM that had the name
 			err = os.Remove(link)
 		default:
 			if err = moveLog(link, file+".1"); err == nil && to != "" {
@@ -86,8 +86,8 @@ func Place(dir string, links ...string) error {
 	return nil
 }
 
-// Prune removes the oldest directories of logs in parent to which none of the links that match a pattern
-// leads, but for keptUnlinked. They are mostly those of deleted machines whose names were used again.
+// Prune removes the log directories in parent that no link matching pattern points to, except the newest
+// keptUnlinked. They mostly belong to deleted VMs whose names were reused.
 func Prune(parent, pattern string) error {
 	links, err := filepath.Glob(pattern)
 	if err != nil {

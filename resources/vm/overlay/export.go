@@ -23,7 +23,7 @@ func exportedOverlay(dir string, disk int) string {
 }
 
 // ExportLayer makes the directory dir on the same volume, with a layer that nothing writes to any more and
-// the present state of the machine's TPM. The directory appears whole or not at all. No data is copied.
+// the present state of the VM's TPM. The directory appears whole or not at all. No data is copied.
 func (d Disks) ExportLayer(layer uint64, dir string) error {
 	tpm, err := vm.TPMFolder(d.Folder)
 	if err != nil {
@@ -56,7 +56,7 @@ func (d Disks) ImportLayer(ctx context.Context, dir string, layer, below uint64)
 		if err != nil {
 			return err
 		}
-		// The machine will write to the file, which must not change what another name leads to.
+		// The VM will write to the file, so it must not have another hard link.
 		if info.Sys().(*syscall.Stat_t).Nlink != 1 || os.Link(from, to) != nil {
 			if err := vm.CopyDisk(ctx, from, to); err != nil {
 				return fmt.Errorf("copy the overlay of %s: %w", d.All[i].Path, err)
@@ -67,7 +67,7 @@ func (d Disks) ImportLayer(ctx context.Context, dir string, layer, below uint64)
 	if err := errors.Join(os.MkdirAll(tpm, 0o700), copyTPM(filepath.Join(dir, exportedTPM), tpm), d.Rebase(ctx, layer, below)); err != nil {
 		return err
 	}
-	// copyTPM takes a state that was deleted meanwhile for that of a machine without a TPM.
+	// copyTPM cannot tell a deleted state from a VM without a TPM, so check for the deletion.
 	if _, err := os.Lstat(dir); err != nil {
 		return fmt.Errorf("the discarded state was deleted while it was copied: %w", err)
 	}
@@ -85,7 +85,7 @@ func (d Disks) SharesLayer(layer uint64, dir string) bool {
 	return false
 }
 
-// HasTPM reports whether the machine in folder has the state of a TPM under a number, even an empty one.
+// HasTPM reports whether the VM in folder has the state of a TPM under a number, even an empty one.
 func HasTPM(folder string, number uint64) bool {
 	_, err := os.Lstat(tpmPath(folder, number))
 	return err == nil

@@ -19,7 +19,7 @@ type image struct {
 	files   []qemuimg.File
 }
 
-// image opens the layers of a disk, of which so many at the top are to be written.
+// image opens the layers of a disk. The top writable layers are opened for writing.
 func (d Disks) image(disk int, layers []uint64, writable int) (image, error) {
 	var img image
 	var options []string
@@ -59,7 +59,7 @@ func (d Disks) size() (total int64) {
 	return total
 }
 
-// Merge copies the last of these layers into the one before it, durably. No machine may use them. The
+// Merge copies the last of these layers into the one before it, durably. No VM may use them. The
 // last one is not changed, so a merge that was interrupted can be repeated.
 func (d Disks) Merge(ctx context.Context, layers []uint64, progress func(done, total int64)) error {
 	var done int64
@@ -80,7 +80,7 @@ func (d Disks) Merge(ctx context.Context, layers []uint64, progress func(done, t
 	return nil
 }
 
-// Rebase writes to the headers of a layer that no machine uses on which layer it is based now.
+// Rebase updates the backing file in the headers of a layer that no VM uses.
 func (d Disks) Rebase(ctx context.Context, layer, below uint64) error {
 	for i, disk := range d.All {
 		img, err := d.image(i, []uint64{layer}, 1)
@@ -98,8 +98,8 @@ func (d Disks) Rebase(ctx context.Context, layer, below uint64) error {
 	return nil
 }
 
-// Flatten writes each disk as these layers have it to a single file in another folder, under its path
-// and in its format. progress may be nil.
+// Flatten writes each disk, as of these layers, to a single file in another directory, with the disk's path
+// and format. progress may be nil.
 func (d Disks) Flatten(ctx context.Context, layers []uint64, folder string, progress func(done, total int64)) error {
 	var done int64
 	for i, disk := range d.All {

@@ -1,14 +1,14 @@
-// Package overlay makes, merges and removes the files of a machine's checkpoints.
+// Package overlay makes, merges and removes the files of a VM's checkpoints.
 //
 // It is called by cluster/checkpoint, which knows from the database what is to be done, and in which
-// order. All files are in the folder checkpoints of the machine, and begin with a number:
+// order. All files are in the directory checkpoints of the VM, and begin with a number:
 //
 //	index.json   the checkpoints, and the overlays with which the machine starts
 //	N-D.qcow2    what layer N has of disk D
 //	N.state      the memory of checkpoint N, or a link to it that revert N has made
 //	N.tpm/       the state of the TPM of checkpoint N
 //
-// Traps: the machine's QEMU can write all its layers, so qemu-img runs isolated, and is told what each
+// Caveats: the VM's QEMU can write all its layers, so qemu-img runs isolated, and is told what each
 // layer is based on. The headers say the same, for people who use qemu-img themselves.
 package overlay
 
@@ -28,13 +28,13 @@ import (
 	"quorate/resources/vm/qemuimg"
 )
 
-// Disks are those of a machine that have layers. Layer 0 is a disk's own file.
+// Disks are the layered disks of a VM. Layer 0 is a disk's own file.
 type Disks struct {
 	Folder string
 	All    []vm.Disk
 }
 
-// path is the file of a layer of a disk, relative to the machine's folder.
+// path is the file of a layer of a disk, relative to the VM's directory.
 func (d Disks) path(disk int, layer uint64) string {
 	if layer == 0 {
 		return d.All[disk].Path
@@ -63,7 +63,7 @@ func (d Disks) Overlays(layers []uint64) map[string][]string {
 	return out
 }
 
-// open opens a file that lies in the machine's folder, whatever links there are.
+// open opens a file within the VM's directory, and follows no link out of it.
 func (d Disks) open(path string, flags int) (*os.File, error) {
 	root, err := os.OpenRoot(d.Folder)
 	if err != nil {
@@ -73,7 +73,7 @@ func (d Disks) open(path string, flags int) (*os.File, error) {
 	return root.OpenFile(path, flags, 0o640)
 }
 
-// Of returns the disks of the machine in folder with their actual sizes. It refuses disks that cannot
+// Of returns the disks of the VM in folder with their actual sizes. It refuses disks that cannot
 // have checkpoints.
 func Of(folder string, s vm.Settings) (Disks, error) {
 	place := vm.Place{Settings: s, Folder: folder}
@@ -100,7 +100,7 @@ func Of(folder string, s vm.Settings) (Disks, error) {
 	return d, nil
 }
 
-// MakeFolder makes the folder for the files of checkpoints. It refuses one that somebody else has made.
+// MakeFolder makes the directory for the files of checkpoints. It refuses one that somebody else has made.
 func MakeFolder(folder string) error {
 	path := filepath.Join(folder, vm.CheckpointFolder)
 	entries, err := os.ReadDir(path)
@@ -147,7 +147,7 @@ func StatePath(folder string, id uint64) string {
 }
 
 // LinkState gives the memory of a checkpoint a second name for a revert, durably. That name is removed
-// when the machine continues from it, as that of a saved state is.
+// when the VM continues from it, as that of a saved state is.
 func LinkState(folder string, checkpoint, revert uint64) error {
 	to := StatePath(folder, revert)
 	if err := os.Link(StatePath(folder, checkpoint), to); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -165,11 +165,11 @@ var (
 
 // Usage is the space that the files of checkpoints take, in bytes.
 type Usage struct {
-	// Layers has that of all overlays of each layer, and States that of the other files, by their numbers.
+	// Layers holds the size of each layer's overlays, and States that of the other files, by number.
 	Layers, States map[uint64]int64
 }
 
-// each visits the files of the checkpoints of the machine in folder.
+// each visits the files of the checkpoints of the VM in folder.
 func each(folder string, visit func(path string, number uint64, overlay bool) error) error {
 	dir := filepath.Join(folder, vm.CheckpointFolder)
 	entries, err := os.ReadDir(dir)
@@ -186,7 +186,7 @@ func each(folder string, visit func(path string, number uint64, overlay bool) er
 	return err
 }
 
-// Measure returns the space that the checkpoints of the machine in folder take.
+// Measure returns the space that the checkpoints of the VM in folder take.
 func Measure(folder string) (Usage, error) {
 	u := Usage{map[uint64]int64{}, map[uint64]int64{}}
 	return u, each(folder, func(path string, number uint64, overlay bool) error {

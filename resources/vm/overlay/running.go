@@ -11,14 +11,14 @@ import (
 	"quorate/resources/vm"
 )
 
-// How often QEMU is asked about a merge: while the machine runs, and while it is paused for it.
+// How often QEMU is asked about a merge: while the VM runs, and while it is paused for it.
 const (
 	lookRunning = 50 * time.Millisecond
 	lookPaused  = time.Millisecond
 )
 
-// MergeRunning is Merge for layers that a machine uses. If it writes to the last one, it is paused at
-// the end and switched to the one before: both are equal until it continues. Whatever the result,
+// MergeRunning is like Merge, for layers that a VM is using. If the VM writes to the last layer, it is paused
+// at the end and switched to the layer below; both are equal until it resumes. Whatever the result,
 // Machine.OpenOverlays must follow.
 func (d Disks) MergeRunning(ctx context.Context, m *vm.Machine, layers []uint64, progress func(done, total int64)) error {
 	q, err := m.Monitor(ctx)
@@ -94,8 +94,8 @@ func await(ctx context.Context, q *qmp.Monitor, want qmp.JobStatus, every time.D
 	}
 }
 
-// EndSave ends what an interrupted Machine.SaveRunning has left. QEMU takes the locks of its disks again
-// only when the machine continues, so a machine whose memory was sent completely does that here.
+// EndSave cleans up after an interrupted Machine.SaveRunning. QEMU retakes its disk locks only when the VM
+// resumes, so EndSave resumes a VM whose memory was sent completely.
 func EndSave(ctx context.Context, m *vm.Machine) error {
 	q, err := m.Monitor(ctx)
 	if err != nil {

@@ -23,7 +23,7 @@ func tpmPath(folder string, checkpoint uint64) string {
 	return filepath.Join(folder, vm.CheckpointFolder, strconv.FormatUint(checkpoint, 10)+".tpm")
 }
 
-// KeepTPM copies the state of the TPM of the machine in folder to a checkpoint, durably, if it has one.
+// KeepTPM copies the state of the TPM of the VM in folder to a checkpoint, durably, if it has one.
 func KeepTPM(folder string, checkpoint uint64) error {
 	state, err := vm.TPMFolder(folder)
 	if err != nil {
@@ -32,7 +32,7 @@ func KeepTPM(folder string, checkpoint uint64) error {
 	return copyTPM(state, tpmPath(folder, checkpoint))
 }
 
-// RestoreTPM gives the machine in the folder to, which is off, the TPM of a checkpoint of the machine in
+// RestoreTPM gives the VM in the folder to, which is off, the TPM of a checkpoint of the VM in
 // the folder from. It can be repeated.
 func RestoreTPM(from string, checkpoint uint64, to string) error {
 	state, err := vm.TPMFolder(to)
@@ -46,7 +46,7 @@ func RestoreTPM(from string, checkpoint uint64, to string) error {
 }
 
 func copyTPM(from, to string) error {
-	// The folder belongs to the user of swtpm, which may have put a link or a pipe there.
+	// The directory belongs to the user of swtpm, which may have put a link or a pipe there.
 	f, err := os.OpenFile(filepath.Join(from, tpmState), os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

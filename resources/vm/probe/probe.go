@@ -23,7 +23,7 @@ type Output struct {
 	// Broken is called once if KVM fails.
 	Broken func()
 	text   []byte
-	// Failed tells whether KVM has failed.
+	// Failed reports whether KVM has failed.
 	Failed bool
 }
 

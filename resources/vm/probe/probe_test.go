@@ -17,7 +17,7 @@ func TestSectorIsItsSource(t *testing.T) {
 	obj, bin := filepath.Join(t.TempDir(), "probe.o"), filepath.Join(t.TempDir(), "probe.bin")
 	for _, cmd := range [][]string{{"as", "-o", obj, "probe.asm"}, {"ld", "-Ttext=0x7c00", "--oformat", "binary", "-o", bin, obj}} {
 		if out, err := exec.Command(cmd[0], cmd[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v: %s", cmd, err, out)
+			t.Fatalf("running %v failed: %v: %s", cmd, err, out)
 		}
 	}
 	made, err := os.ReadFile(bin)
@@ -32,7 +32,7 @@ func TestOutput(t *testing.T) {
 	o := &Output{Broken: func() { ended++ }}
 	for _, part := range []string{"qemu: warning: something\nKVM inter", "nal error. Suberror: 1\nextra data", strings.Repeat("x", maxOutput)} {
 		if n, err := o.Write([]byte(part)); n != len(part) || err != nil {
-			t.Fatal(n, err)
+			t.Fatalf("Write = %d, %v; want %d, nil", n, err, len(part))
 		}
 	}
 	if ended != 1 || !o.Failed || o.Last() != "KVM internal error. Suberror: 1" || len(o.text) > maxOutput {

@@ -1,4 +1,4 @@
-// Package process observes and ends the processes of machines, by what the kernel says about them.
+// Package process observes and ends the processes of VMs, by what the kernel says about them.
 //
 // It is called by resources/vm, and knows nothing of QEMU.
 package process
@@ -36,8 +36,8 @@ func Open(pid int) (*Process, error) {
 // kernelThread is PF_KTHREAD, one of a process's flags in /proc/PID/stat (proc_pid_stat(5)).
 const kernelThread = 0x00200000
 
-// Ends tells whether a process without memory has begun to end: the kernel waits for threads of it
-// that wait for a disk.
+// Ends reports whether a process without memory is exiting: the kernel is still waiting for threads that are
+// blocked on a disk.
 func (p *Process) Ends() bool {
 	var state string
 	var flags uint64
@@ -60,7 +60,7 @@ func (p *Process) CommandLine() ([]byte, error) {
 	return os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.PID), "cmdline"))
 }
 
-// Lives tells whether the process exists and has not begun to end.
+// Lives reports whether the process exists and is not exiting.
 func (p *Process) Lives() bool {
 	if s, _ := StandingOf(p.PID); !s.Memory {
 		return false
@@ -72,7 +72,7 @@ func (p *Process) Lives() bool {
 // Close releases the descriptor.
 func (p *Process) Close() error { return p.fd.Close() }
 
-// Gone tells whether the process has ended; it waits for a limited time.
+// Gone reports whether the process has exited, waiting at most wait.
 func (p *Process) Gone(wait time.Duration) (gone bool, err error) {
 	ctl := p.control(func(fd int) { gone, err = polled(fd, wait) })
 	if err = errors.Join(ctl, err); err != nil {
@@ -117,7 +117,7 @@ func (p *Process) Signal(sig unix.Signal) (err error) {
 	return err
 }
 
-// Wait returns nil once the process has ended. It needs no thread, however many machines are waited for.
+// Wait returns nil once the process has ended. It needs no thread, however many VMs are waited for.
 func (p *Process) Wait(ctx context.Context) error {
 	own, err := p.again()
 	if err != nil {

@@ -17,7 +17,7 @@ type Standing struct {
 	Killed bool   // a SIGKILL is pending
 }
 
-// StandingOf reads it; false if there is no such process.
+// StandingOf reads the status of a process. It returns false if the process does not exist.
 func StandingOf(pid int) (Standing, bool) {
 	text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "status"))
 	if err != nil {
@@ -47,7 +47,7 @@ func parseStanding(status string) (s Standing, ok bool) {
 	return s, ok
 }
 
-// ByUser returns the chosen users that have processes, each with one of these.
+// ByUser maps each user that chosen accepts and that has a process to one of its PIDs.
 func ByUser(chosen func(user uint32) bool) (map[uint32]int, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Thread has what may block a thread.
+// Thread describes what may be blocking a thread.
 type Thread struct {
 	InDisk bool          // the kernel waits for a disk or a server on its behalf
-	Queued time.Duration // how long it has waited for a processor since it began
+	Queued time.Duration // how long it has waited for a CPU since it began
 }
 
 // Threads returns the threads of the process. A thread about which the kernel reports nothing
@@ -27,7 +27,7 @@ func (p *Process) Threads() map[string]Thread {
 		state := stat(task)
 		// A stopped thread (T) has left the system call that is reported.
 		t.InDisk = strings.HasPrefix(state, "D") || strings.HasPrefix(state, "S") && readsOrWrites(task)
-		// Time on a processor, time in its queue, both in ns, and turns (sched-stats.rst).
+		// Time on a CPU, time in its queue, both in ns, and turns (sched-stats.rst).
 		sched, _ := os.ReadFile(filepath.Join(task, "schedstat"))
 		if f := strings.Fields(string(sched)); len(f) > 1 {
 			ns, _ := strconv.ParseInt(f[1], 10, 64)
@@ -38,7 +38,7 @@ func (p *Process) Threads() map[string]Thread {
 	return out
 }
 
-// readsOrWrites tells whether a thread is in a system call that reads or writes a file
+// readsOrWrites reports whether a thread is in a system call that reads or writes a file
 // (proc_pid_syscall(5)): with a FUSE file system, its sleep is interruptible there.
 func readsOrWrites(task string) bool {
 	text, _ := os.ReadFile(filepath.Join(task, "syscall")) // number, arguments, ...; or "running"

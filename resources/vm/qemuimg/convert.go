@@ -22,9 +22,9 @@ import (
 // inspectTimeout is how long qemu-img may take to examine an image.
 const inspectTimeout = 30 * time.Second
 
-// mostInfo limits what qemu-img may print about an image, in bytes. This includes a list of the
+// maxInfo limits what qemu-img may print about an image, in bytes. This includes a list of the
 // image's snapshots.
-const mostInfo = 4 << 20
+const maxInfo = 4 << 20
 
 // imageName is the image's name for qemu-img.
 const imageName = "image"
@@ -82,7 +82,7 @@ type imageInfo struct {
 func (s *Source) inspect(ctx context.Context) (int64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, inspectTimeout, fmt.Errorf("qemu-img could not read it within %v", inspectTimeout))
 	defer cancel()
-	said := Beginning{Most: mostInfo}
+	said := Beginning{Most: maxInfo}
 	run := Command{
 		Args:  []string{"info", "--output=json", "--image-opts", s.options()},
 		Files: s.files(), Said: &said,
@@ -109,7 +109,7 @@ func (s *Source) inspect(ctx context.Context) (int64, error) {
 	return info.Size, nil
 }
 
-// isArchive tells whether qemu-img names the image in its archive like this.
+// isArchive reports whether qemu-img names the image in its archive like this.
 func (s *Source) isArchive(name string) bool {
 	var file struct {
 		Driver string
@@ -119,9 +119,9 @@ func (s *Source) isArchive(name string) bool {
 	return is && s.length != 0 && json.Unmarshal([]byte(text), &file) == nil && file.Driver == "raw" && file.File.Filename == "/"+imageName
 }
 
-// whole refuses a damaged image. For most formats, qemu-img treats missing data at the end as
-// zeros, for example after an interrupted transfer.
-func (s *Source) whole(ctx context.Context) error {
+// checkIntact rejects a damaged image. For most formats, qemu-img treats missing data at the end as zeros,
+// for example after an interrupted transfer.
+func (s *Source) checkIntact(ctx context.Context) error {
 	err := Command{
 		Args:  []string{"check", "--image-opts", s.options()},
 		Files: s.files(), Said: io.Discard,
@@ -146,12 +146,12 @@ func (s *Source) whole(ctx context.Context) error {
 
 // convert writes the disk of an image to a file.
 func (s *Source) convert(ctx context.Context, to *os.File, copied func(int64)) error {
-	if err := s.whole(ctx); err != nil {
+	if err := s.checkIntact(ctx); err != nil {
 		return err
 	}
 	// If the disk went through the host's cache, making it durable would delay others.
 	cache := "none"
-	if direct, err := again(to, unix.O_RDWR|unix.O_DIRECT); err != nil {
+	if direct, err := reopen(to, unix.O_RDWR|unix.O_DIRECT); err != nil {
 		cache = "writeback" // its file system does not support direct writes
 	} else if err := direct.Close(); err != nil {
 		return err
@@ -175,7 +175,7 @@ func (s *Source) head(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer os.Remove(to.Name()) //nolint:errcheck // a few kB in the folder for temporary files
+	defer os.Remove(to.Name()) //nolint:errcheck // a few kB in the directory for temporary files
 	defer to.Close()
 	err = Command{
 		Args:  []string{"dd", "--image-opts", "-O", "raw", "bs=4096", fmt.Sprint("count=", size/4096), "if=" + s.options(), "of=/disk"},

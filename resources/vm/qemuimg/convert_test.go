@@ -26,7 +26,7 @@ func TestImageLeadsQEMUToNoOtherFile(t *testing.T) {
 			t.Skip("qemu-img is not here; install Debian's qemu-utils")
 		}
 		if out, err := exec.Command("qemu-img", append([]string{"create"}, args...)...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", name, err, out)
+			t.Fatalf("qemu-img create for %s failed: %v: %s", name, err, out)
 		}
 		refused(t, at(name), map[string]string{"outside": "qcow2"}[name])
 	}

@@ -17,7 +17,7 @@ const copyBuffer = 1 << 20
 
 // Image is a file from elsewhere from which a disk is created, in any format that QEMU can read.
 type Image struct {
-	// Name is how its user knows it.
+	// Name is the image's name in messages.
 	Name string
 	// File is the image, or an archive that contains it.
 	File *os.File
@@ -39,7 +39,7 @@ func (i Image) Measure(ctx context.Context) (int64, error) {
 	return src.size, nil
 }
 
-// NeedsUEFI tells whether the image has a system that only UEFI can start.
+// NeedsUEFI reports whether the image has an OS that only UEFI can boot.
 func (i Image) NeedsUEFI(ctx context.Context) (bool, error) {
 	src, err := i.Open(ctx)
 	if err != nil {
@@ -67,12 +67,12 @@ type Source struct {
 
 // Open opens the image. It refuses one from which no disk can be created.
 func (i Image) Open(ctx context.Context) (*Source, error) {
-	f, err := again(i.File, os.O_RDONLY) // File may have been opened without the right to read
+	f, err := reopen(i.File, os.O_RDONLY) // File may have been opened without the right to read
 	if err != nil {
 		return nil, fmt.Errorf("image %s: %w", i.Name, err)
 	}
 	src := &Source{file: f, name: i.Name, offset: i.Offset, length: i.Size}
-	if err := src.judge(ctx, i.Beside); err != nil {
+	if err := src.detectFormat(ctx, i.Beside); err != nil {
 		src.Close()
 		return nil, err
 	}
@@ -104,8 +104,8 @@ func (s *Source) read() []*os.File {
 // whatever has its name by now.
 func SamePath(f *os.File) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd()) }
 
-// judge finds out the format of the image.
-func (s *Source) judge(ctx context.Context, beside func(name string) (*os.File, error)) error {
+// detectFormat determines the format and size of the image.
+func (s *Source) detectFormat(ctx context.Context, beside func(name string) (*os.File, error)) error {
 	size, err := s.file.Seek(0, io.SeekEnd) // also for a device
 	if err == nil {
 		_, err = s.file.Seek(0, io.SeekStart)
@@ -169,7 +169,7 @@ func (s *Source) CopyTo(ctx context.Context, to *os.File, copied func(int64)) er
 }
 
 // unchanged refuses an image that has been written to: its header was read earlier, and qemu-img
-// has read it again. A raw image, which has no header, may be the disk of a running machine, but
+// has read it again. A raw image, which has no header, may be the disk of a running VM, but
 // not a file that is still being transferred, because the disk would then be incomplete.
 func (s *Source) unchanged() error {
 	for i, f := range s.read() {

@@ -41,13 +41,13 @@ type File struct {
 }
 
 const (
-	// mostMemory is how much memory qemu-img may map, in bytes. It needs 25 MiB for most images,
+	// maxMemory is how much memory qemu-img may map, in bytes. It needs 25 MiB for most images,
 	// and more for the tables of some.
-	mostMemory = 2 << 30
-	// mostFiles is how many open files it may have beside those that it is given.
-	mostFiles = 64
-	// mostComplaint limits the error output that is kept, in bytes.
-	mostComplaint = 2 << 10
+	maxMemory = 2 << 30
+	// maxFiles is how many open files it may have beside those that it is given.
+	maxFiles = 64
+	// maxErrorOutput limits the error output that is kept, in bytes.
+	maxErrorOutput = 2 << 10
 )
 
 // Run waits until it has ended. It is killed when ctx or this process ends.
@@ -59,7 +59,7 @@ func (c Command) Run(ctx context.Context) error {
 	if program, err = filepath.EvalSymlinks(program); err != nil {
 		return err
 	}
-	complaint := Beginning{Most: mostComplaint}
+	complaint := Beginning{Most: maxErrorOutput}
 	none, err := os.Open(os.DevNull)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (c Command) Run(ctx context.Context) error {
 			return err
 		}
 		var limits error
-		for what, most := range map[int]uint64{unix.RLIMIT_AS: mostMemory, unix.RLIMIT_NOFILE: mostFiles + uint64(len(c.Files)), unix.RLIMIT_CORE: 0} {
+		for what, most := range map[int]uint64{unix.RLIMIT_AS: maxMemory, unix.RLIMIT_NOFILE: maxFiles + uint64(len(c.Files)), unix.RLIMIT_CORE: 0} {
 			limits = errors.Join(limits, unix.Prlimit(cmd.Process.Pid, what, &unix.Rlimit{Cur: most, Max: most}, nil))
 		}
 		if limits != nil && !errors.Is(limits, unix.ESRCH) {
@@ -164,7 +164,7 @@ func (c Command) enter() error {
 	if err != nil {
 		return err
 	}
-	return powerless()
+	return dropCapabilities()
 }
 
 // tree is a clone of a mount that is attached nowhere yet, with its name in the new root.
@@ -250,15 +250,15 @@ func (t tree) attach() (err error) {
 	return unix.Mount("", t.name, "", flags, "")
 }
 
-// IsDevice tells whether a file is a device.
+// IsDevice reports whether a file is a device.
 func IsDevice(f *os.File) bool {
 	info, err := f.Stat()
 	return err == nil && info.Mode()&os.ModeDevice != 0
 }
 
-// powerless removes root's privileges from all that this thread starts (capabilities(7)). Only file
-// modes still do not restrict it, for the files that it sees.
-func powerless() error {
+// dropCapabilities removes root's capabilities from all processes that this thread starts (capabilities(7)).
+// Only CAP_DAC_OVERRIDE is kept, so that file modes do not restrict access to the visible files.
+func dropCapabilities() error {
 	for c := uintptr(0); c <= unix.CAP_LAST_CAP; c++ {
 		if c == unix.CAP_DAC_OVERRIDE {
 			continue

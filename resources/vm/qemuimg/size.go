@@ -15,5 +15,5 @@ func DiskSize(bytes int64) int64 {
 	return bytes
 }
 
-// again opens an open file again, whatever has its name by now.
-func again(f *os.File, flags int) (*os.File, error) { return os.OpenFile(SamePath(f), flags, 0) }
+// reopen opens an open file again with other flags, even if its name now refers to another file.
+func reopen(f *os.File, flags int) (*os.File, error) { return os.OpenFile(SamePath(f), flags, 0) }

@@ -40,7 +40,7 @@ func openPart(p image.Part, beside func(name string) (*os.File, error)) (*os.Fil
 		return nil, err
 	}
 	defer named.Close()
-	f, err := again(named, os.O_RDONLY)
+	f, err := reopen(named, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}

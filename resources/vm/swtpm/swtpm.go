@@ -1,4 +1,4 @@
-// Package swtpm runs the TPM of a machine, and keeps its state.
+// Package swtpm runs the TPM of a VM, and keeps its state.
 package swtpm
 
 import (
@@ -19,10 +19,10 @@ import (
 	"quorate/internal/durable"
 )
 
-// A machine's TPM is a process of its own, swtpm, which serves the machine's QEMU and ends with it.
-// Its state is in the machine's folder, in tpm/N. The target of a migration gets a new, empty folder
-// N+1 and receives the state with the machine: swtpm of the source keeps its folder open, and may
-// still write to it. The file tpm/current has the number that counts when the machine starts.
+// A VM's TPM is a separate process, swtpm, which serves the VM's QEMU and exits with it. Its state is in
+// tpm/N in the VM's directory. A migration target gets a new, empty directory N+1 and receives the state with
+// the VM, because the source's swtpm keeps its directory open and may still write to it. The file tpm/current
+// holds the number to use when the VM starts.
 const (
 	Folder  = "tpm"
 	current = "current"
@@ -32,7 +32,7 @@ const (
 // ErrMissing means that this node cannot emulate a TPM.
 var ErrMissing = errors.New("this node cannot emulate a TPM: install the package swtpm")
 
-// Current is the number of the folder with the state of the TPM of the machine in folder.
+// Current is the number of the directory with the state of the TPM of the VM in folder.
 func Current(folder string) (int, error) {
 	text, err := os.ReadFile(filepath.Join(folder, Folder, current))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -48,8 +48,8 @@ func Current(folder string) (int, error) {
 	return n, nil
 }
 
-// Open returns the folder for the state of the TPM of a machine that is about to start, and its
-// number. That of an incoming machine is empty.
+// Open returns the directory for the state of the TPM of a VM that is about to start, and its
+// number. That of an incoming VM is empty.
 func Open(folder string, user uint32, incoming bool) (dir *os.File, n int, err error) {
 	if n, err = Current(folder); err != nil {
 		return nil, 0, err
@@ -74,7 +74,7 @@ func Open(folder string, user uint32, incoming bool) (dir *os.File, n int, err e
 	return dir, n, err
 }
 
-// ownAll gives a folder and its files to a user, and nobody else.
+// ownAll gives a directory and its files to a user, and nobody else.
 func ownAll(folder string, user int) error {
 	entries, err := os.ReadDir(folder)
 	errs := []error{err, os.Lchown(folder, user, user), os.Chmod(folder, 0o700)}
@@ -84,7 +84,7 @@ func ownAll(folder string, user int) error {
 	return errors.Join(errs...)
 }
 
-// Start runs the TPM of a machine with its state in a folder, and returns the socket for QEMU.
+// Start runs the TPM of a VM with its state in a directory, and returns the socket for QEMU.
 func Start(dir, log *os.File, user uint32) (*os.File, error) {
 	path, err := exec.LookPath(Program)
 	if err != nil {
@@ -111,7 +111,7 @@ func Start(dir, log *os.File, user uint32) (*os.File, error) {
 	return qemu, nil
 }
 
-// Use makes folder n the one that counts for the machine in folder, and removes the one before.
+// Use makes n the current state directory of the VM in folder, and removes the previous one.
 func Use(folder string, n int) error {
 	had, err := Current(folder)
 	if err != nil || had == n {
@@ -123,10 +123,10 @@ func Use(folder string, n int) error {
 	return os.RemoveAll(filepath.Join(folder, Folder, strconv.Itoa(had)))
 }
 
-// StateFile is where a new machine's folder has the state of its TPM. swtpm replaces it by a rename.
+// StateFile is where a new VM's directory has the state of its TPM. swtpm replaces it by a rename.
 const StateFile = Folder + "/1/tpm2-00.permall"
 
-// State reads the state of the TPM of the machine in folder; nil if it has none yet.
+// State reads the state of the TPM of the VM in folder; nil if it has none yet.
 func State(folder string) ([]byte, error) {
 	n, err := Current(folder)
 	if err != nil {

@@ -1,7 +1,7 @@
-// Package tap makes the taps that connect machines' network cards to the bridges of a node.
+// Package tap makes the taps that connect VMs' NICs to the bridges of a node.
 //
 // It is called by resources/vm. A tap has a name of at most 15 characters; its caller chooses the same
-// one for a card each time, so that what a crash has left is replaced.
+// one for a NIC each time, so that what a crash has left is replaced.
 package tap
 
 import (
@@ -15,7 +15,7 @@ import (
 	"quorate/internal/netbridge"
 )
 
-// flags are the flags of a machine's tap: only frames, with the header that offloads need.
+// flags are the flags of a VM's tap: only frames, with the header that offloads need.
 const flags = netlink.TUNTAP_NO_PI | netlink.TUNTAP_VNET_HDR
 
 // Open opens an existing tap (tuntap.rst of Linux).
@@ -43,7 +43,7 @@ func Connect(tap, bridge string, vlan int) (was string, err error) {
 	return previous[tap], err
 }
 
-// Disconnect disconnects a tap from its bridge. When it is connected again, it is in no VLAN of before.
+// Disconnect disconnects a tap from its bridge. The tap loses its VLAN membership.
 func Disconnect(tap string) error {
 	link, err := netlink.LinkByName(tap)
 	if err == nil {

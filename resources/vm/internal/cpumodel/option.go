@@ -66,18 +66,18 @@ func (g Guest) Option() string {
 }
 
 const (
-	// usualBits is the number of physical address bits that QEMU gives a processor by default.
+	// usualBits is the number of physical address bits that QEMU gives a CPU by default.
 	usualBits = 40
 	// deviceMiB is the address space for devices above the memory.
 	deviceMiB = 64 << 10
-	// reservedMiB is where an AMD processor has a gap in its memory, which ends at 1 TiB: QEMU
+	// reservedMiB is where an AMD CPU has a gap in its memory, which ends at 1 TiB: QEMU
 	// moves memory that would reach into the gap above 1 TiB.
 	reservedMiB = 1012 << 10
 )
 
-// addressBits gives a processor more physical address bits if the machine's memory needs them: as
+// addressBits gives a CPU more physical address bits if the VM's memory needs them: as
 // many as necessary and not as many as the host has, so that they are the same on every node that
-// can run the machine. A machine that an earlier version started keeps its number of bits, because
+// can run the VM. A VM that an earlier version started keeps its number of bits, because
 // the running guest has placed its devices accordingly.
 func addressBits(memoryMiB int64) string {
 	if memoryMiB+deviceMiB <= reservedMiB {

@@ -100,7 +100,7 @@ func dialNew(ctx context.Context, path string, ended <-chan struct{}) (*qmp.Moni
 	}
 }
 
-// notFeatures are properties of a processor that a guest does not see, or that only affect how QEMU
+// notFeatures are properties of a CPU that a guest does not see, or that only affect how QEMU
 // implements it. Those that begin with "x-" and Hyper-V's, which begin with "hv-", are also
 // excluded. Nodes and saved states of earlier versions contain host-phys-bits, which QEMU enables
 // on every host with KVM. So it stays among the features; otherwise this node would seem to lack

@@ -26,8 +26,8 @@ func TestSupportOf(t *testing.T) {
 	}
 }
 
-// TestFeaturesHoldWhatEarlierVersionsName: one of their nodes moves a machine that has all of its host's
-// processor only to a node that names all that it names itself.
+// TestFeaturesHoldWhatEarlierVersionsName matters because a node of an earlier version migrates a VM with the
+// host CPU model only to a node that reports all of its own features.
 func TestFeaturesHoldWhatEarlierVersionsName(t *testing.T) {
 	p := supportOf(nil, qmp.CPUModel{Props: map[string]any{
 		"avx2": true, "host-phys-bits": true, "pmu": true, "x-vendor-cpuid-only": true, "hle": false,
