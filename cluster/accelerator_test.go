@@ -98,7 +98,7 @@ func TestGainingOrLosingKVMIsAnEvent(t *testing.T) {
 	} {
 		e := AcceleratorEvent(&pb.Node{Facts: &pb.NodeFacts{Accelerator: c.was}}, &pb.NodeFacts{Accelerator: c.now, AcceleratorNote: c.note})
 		if got := e.GetNote().GetLevel() + " " + e.GetNote().GetKind(); got != c.want {
-			t.Errorf("%+v: %q", c, got)
+			t.Errorf("AcceleratorEvent for %+v = %q, want %q", c, got, c.want)
 		}
 	}
 }

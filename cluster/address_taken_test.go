@@ -22,7 +22,7 @@ func TestTakenAddressIsTold(t *testing.T) {
 	} {
 		note := AddressTaken(s, c.address, 1, c.times, c.lost).GetNote()
 		if note.Subject != c.subject || note.Text != c.text || note.Level != Warning {
-			t.Errorf("%v", note)
+			t.Errorf("AddressTaken = %v, want a warning about %q with text %q", note, c.subject, c.text)
 		}
 	}
 }

@@ -41,12 +41,12 @@ func TestClusterAddressIsOnANetworkOfItsOwn(t *testing.T) {
 	d.must(address("192.168.101.9"))
 	g := d.State().Groups[ClusterGroup]
 	if g.Owner != 1 || g.Type != TypeCluster || d.State().Networks["192.168.101.0/24"].Role != pb.NetworkRole_NETWORK_ROLE_CLUSTER_AND_CLIENT {
-		t.Fatalf("%v, %v", g, d.State().Networks)
+		t.Fatalf("cluster group = %v, networks = %v, want owner 1 on a cluster-and-client network", g, d.State().Networks)
 	}
 	epoch := g.Epoch
 	d.must(address("192.168.101.10"))
 	if g := d.State().Groups[ClusterGroup]; g.Address != "192.168.101.10" || g.Epoch != epoch+1 {
-		t.Fatalf("%v", g)
+		t.Fatalf("cluster group = %v, want the new address at epoch %d", g, epoch+1)
 	}
 	for _, c := range []*pb.Command{
 		{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: ClusterGroup}}},
@@ -61,8 +61,8 @@ func TestClusterAddressIsOnANetworkOfItsOwn(t *testing.T) {
 	}
 }
 
-// TestAddressChangesHandsWhenTheLeaseIsOver: it writes to no disk, so keys need not
-// be removed; but its old owner must have let go.
+// TestAddressChangesHandsWhenTheLeaseIsOver checks that the address fails over once its owner's lease has
+// expired, without key removal.
 func TestAddressChangesHandsWhenTheLeaseIsOver(t *testing.T) {
 	d := addressed(t)
 	d.refused(move(d, 2), "is up")
@@ -79,11 +79,12 @@ func TestAddressChangesHandsWhenTheLeaseIsOver(t *testing.T) {
 	}
 	d.must(move(d, 2))
 	if g := d.State().Groups[ClusterGroup]; g.Owner != 2 {
-		t.Fatalf("%v", g)
+		t.Fatalf("cluster group = %v, want owner 2", g)
 	}
 }
 
-// TestAddressOfARemovedNodeMoves: whoever is removed holds no lease any longer.
+// TestAddressOfARemovedNodeMoves checks that the address fails over from a removed node, which holds no
+// lease.
 func TestAddressOfARemovedNodeMoves(t *testing.T) {
 	d := addressed(t)
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: 1, Fencer: 2, SaidStopped: true}}})
@@ -93,11 +94,11 @@ func TestAddressOfARemovedNodeMoves(t *testing.T) {
 		d.must(cmd)
 	}
 	if g := d.State().Groups[ClusterGroup]; g.Owner != 2 && g.Owner != 3 {
-		t.Fatalf("%v", g)
+		t.Fatalf("cluster group = %v, want owner 2 or 3", g)
 	}
 }
 
-// TestNodeHoldsTheAddressThatItOwns, and no other, and only with a lease.
+// TestNodeHoldsTheAddressThatItOwns checks that a node holds only its own address, and only with a lease.
 func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 	d := addressed(t)
 	d.State().Nodes[3].State = pb.NodeState_NODE_STATE_DOWN
@@ -111,7 +112,7 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 	}
 	acts := addressActions(d.State(), d.Holdings(), local(1, true))
 	if h, ok := acts[0].(HoldAddress); !ok || h.Address != "192.168.100.200" || h.Subnet != "192.168.100.0/24" || !slices.Equal(h.Tolerated, []string{"52:54:00:00:00:03"}) {
-		t.Fatalf("%v", acts)
+		t.Fatalf("actions = %v, want HoldAddress that tolerates node 3's MAC", acts)
 	}
 	if acts := addressActions(d.State(), d.Holdings(), local(1, true, "192.168.100.200")); len(acts) != 0 {
 		t.Fatalf("all is well, and it does %v", acts)
@@ -124,10 +125,10 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 	// What is refused stays failed, and is retried later.
 	d.must(&pb.Command{AtMs: 1000, Kind: clusterStatus(d, 1, pb.GroupState_GROUP_STATE_FAILED).Kind})
 	if acts := addressActions(d.State(), d.Holdings(), Local{Node: 1, Lease: true, WallMS: 1001}); len(acts) != 0 {
-		t.Fatalf("%v", acts)
+		t.Fatalf("actions during the retry delay = %v, want none", acts)
 	}
 	if acts := addressActions(d.State(), d.Holdings(), Local{Node: 1, Lease: true, WallMS: 1000 + restartDelay}); len(acts) != 1 {
-		t.Fatalf("%v", acts)
+		t.Fatalf("actions after the retry delay = %v, want one", acts)
 	}
 	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]); reason != "" {
 		t.Fatalf("it moves: %s", reason) // another node would meet the same conflict
@@ -139,8 +140,8 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 	}
 }
 
-// TestAddressLeavesANodeThatItsNetworkHasLost, where it is known that it is that
-// node, and its owner has let it go.
+// TestAddressLeavesANodeThatItsNetworkHasLost checks that the address moves once its owner is known to be cut
+// off and has released it.
 func TestAddressLeavesANodeThatItsNetworkHasLost(t *testing.T) {
 	d := addressed(t)
 	const subnet = "192.168.100.0/24"
@@ -175,7 +176,7 @@ func TestAddressLeavesANodeThatItsNetworkHasLost(t *testing.T) {
 	c := NewController(Profiles()[0])
 	cmds := c.reassignGroups(Input{Self: 2, State: d.State(), Holdings: d.Holdings()})
 	if len(cmds) != 1 || cmds[0].GetGroupAssign().To == 1 {
-		t.Fatalf("%v", cmds)
+		t.Fatalf("commands = %v, want one assignment to another node", cmds)
 	}
 	d.must(cmds[0])
 }

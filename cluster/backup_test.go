@@ -97,7 +97,7 @@ func TestBackupGoesOnAfterAFailoverWithTheSamePoint(t *testing.T) {
 	d.must(again)
 	d.endAttempt(&pb.BackupEnd{Point: &pb.BackupPoint{Id: id, Stored: 3 << 20}})
 	if ended := d.s.EndedBackups; len(ended) != 1 || ended[0].PointId != id || ended[0].Attempts != 2 || len(d.storageActs(1, running)) != 0 {
-		t.Errorf("%v", ended)
+		t.Errorf("ended backups = %v, want one job with 2 attempts and the same restore point ID", ended)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestBackupFailsAfterItsRetries(t *testing.T) {
 		}
 	}
 	if e := d.newestEvent(); !strings.HasPrefix(e, "error backup-failed") || d.s.Groups["sql"].Backups.Failed["nas"] != "no space left" {
-		t.Error(e)
+		t.Errorf("newest event = %q, want backup-failed with the reason recorded", e)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestFewBackupsRunAtOnce(t *testing.T) {
 	d.must(askBackup())
 	acts := d.storageActs(2, running)
 	if len(acts) != 2 {
-		t.Fatalf("%v", acts)
+		t.Fatalf("actions = %v, want 2", acts)
 	}
 	for _, a := range acts {
 		d.must(beginBackup(a.(RunBackup)))
@@ -134,7 +134,7 @@ func TestFewBackupsRunAtOnce(t *testing.T) {
 	d.must(desire("a", pb.Desire_DESIRE_STARTED))
 	d.must(desire("a", pb.Desire_DESIRE_STOPPED))
 	if a := d.s.Groups["a"].Backups.Attempt; a.Interrupted != "it is being started" {
-		t.Errorf("%v", a)
+		t.Errorf("attempt = %v, want interrupted by the start", a)
 	}
 	if n := d.must(&pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{}}}).Number; n != 4 || !CaptureOpen(d.s.Groups["b"]) {
 		t.Errorf("%d were cancelled; b has %v", n, d.s.Groups["b"].Backups)
@@ -166,10 +166,10 @@ func TestScheduleQueuesOnceAndTellsWhatWasMissed(t *testing.T) {
 		t.Fatalf("%d jobs in the first night", jobs())
 	}
 	if step(at(2, 5)); jobs() != 0 || !strings.Contains(d.newestEvent(), "error backup-missed backups of the schedule nightly did not begin in time: sql") {
-		t.Fatal(d.newestEvent())
+		t.Fatalf("newest event = %q, want backup-missed and no jobs", d.newestEvent())
 	}
 	if step(at(4, 23)) != 2 || jobs() != 1 || !strings.Contains(d.newestEvent(), "missed its backup of 2026-05-03 22:00 UTC") {
-		t.Fatal(d.newestEvent())
+		t.Fatalf("newest event = %q, want the missed slot reported and one job", d.newestEvent())
 	}
 	if late := Overdue(d.s, at(4, 23), nil); late["sql"] != "nightly" {
 		t.Errorf("overdue: %v", late)

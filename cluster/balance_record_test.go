@@ -57,7 +57,7 @@ func TestSettingsAreTriedOnARecording(t *testing.T) {
 	} {
 		r, err := ReplayBalance(record(t), c.change)
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: ReplayBalance failed: %v", name, err)
 		}
 		var got []string
 		for i, m := range r.Moves {

@@ -14,10 +14,9 @@ import (
 	"quorate/resources"
 )
 
-// TestBalanceHasATwin compares what the balance plans, on clusters made at random, with a
-// twin that is slow and obvious: for each move it looks at every VM on every node, by
-// sums that it makes again.
-func TestBalanceHasATwin(t *testing.T) {
+// TestBalanceMatchesReference checks load balancing on random clusters against a slow reference
+// implementation that recomputes all sums for each move.
+func TestBalanceMatchesReference(t *testing.T) {
 	now := time.UnixMilli(1_800_000_000_000)
 	spread, ruled, none := 0, 0, 0
 	for seed := range uint64(5000) {
@@ -91,11 +90,11 @@ func randomLoad(r *rand.Rand, s *pb.State) map[uint64]NodeLoad {
 	return out
 }
 
-// balanceTwin balances slowly.
+// balanceTwin is the slow reference implementation of load balancing.
 type balanceTwin struct {
 	*twin
 	load map[uint64]NodeLoad
-	// made are the moves, by rules the first ones.
+	// made are the planned moves, those of rules first.
 	made []twinMove
 }
 
@@ -124,11 +123,11 @@ func (w *balanceTwin) make(g *pb.Group, to uint64, rule string) {
 	w.moved[g.Name] = to
 }
 
-// use is what a node's VMs ask for, in thousandths of it.
+// use returns the demand of a node's VMs, in thousandths of its capacity.
 func (w *balanceTwin) use(id uint64, and ...string) int64 {
 	l := w.load[id]
 	cpu, memory := l.Used.CPUMilli, l.Used.MemoryMiB
-	var asked []resources.Load // by those that come and go for the load, at what they ask for where they were
+	var asked []resources.Load // demand of the migrated VMs, as measured on their old nodes
 	var signs []int64
 	note := func(m twinMove, sign int64) {
 		from := w.load[m.from]
@@ -330,7 +329,7 @@ func (w *balanceTwin) even() {
 	}
 }
 
-// keep leaves moves out that take capacity away which is kept for the loss of nodes.
+// keep drops the moves that would use the failover reserve.
 func (w *balanceTwin) keep() {
 	short := func(moves []twinMove) map[string]uint32 {
 		s := proto.CloneOf(w.s)

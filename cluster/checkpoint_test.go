@@ -43,7 +43,7 @@ func (d *db) endWork(fault string) {
 	d.must(&pb.Command{AtMs: 1000, Kind: &pb.Command_CheckpointsEnd{CheckpointsEnd: &pb.CheckpointsEnd{Group: "sql", Epoch: 1, Work: cp.Work, Settled: cp.Revision, Fault: fault}}})
 }
 
-// checkpoint makes one, as the owner does.
+// checkpoint creates a checkpoint as the VM's owner would.
 func (d *db) checkpoint(name string) uint64 {
 	id := d.must(createCheckpoint(name, false)).Number
 	work := d.must(beginWork()).Number
@@ -133,8 +133,8 @@ func TestRequestsForCheckpointsAreChecked(t *testing.T) {
 	d.refused(createCheckpoint("", true), "leave out --memory")
 }
 
-// TestWorkOnCheckpointsExcludesTheRest: a late step counts no more, an incomplete checkpoint is deleted,
-// and the VM neither starts nor changes hands meanwhile.
+// TestWorkOnCheckpointsExcludesTheRest checks that late steps are refused, incomplete checkpoints are
+// deleted, and the VM neither starts nor changes owner during a checkpoint operation.
 func TestWorkOnCheckpointsExcludesTheRest(t *testing.T) {
 	d := newDB(t)
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))

@@ -90,7 +90,7 @@ func (d *db) refused(c *pb.Command, want string) {
 func TestProfilesAreSound(t *testing.T) {
 	for _, p := range Profiles() {
 		if err := p.Validate(); err != nil {
-			t.Errorf("%s: %v", p.Name, err)
+			t.Errorf("Validate of profile %s = %v, want nil", p.Name, err)
 		}
 	}
 	if err := (Profile{Tick: 1, Election: 3}).Validate(); err == nil {
@@ -110,17 +110,17 @@ func TestGroupChangesHandsOnlyWhenItsOwnerIsFenced(t *testing.T) {
 	d.must(assign(1, 1))
 	g := d.State().Groups["sql"]
 	if g.Owner != 1 || g.Epoch != 2 {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want owner 1 at epoch 2", g)
 	}
 	d.refused(assign(1, 1), "epoch")
-	d.refused(status(2, 1, pb.GroupState_GROUP_STATE_ONLINE), "epoch") // the old owner's word counts no more
+	d.refused(status(2, 1, pb.GroupState_GROUP_STATE_ONLINE), "epoch") // reports of the old owner are refused
 	d.refused(proof(2, 2, pb.ProofKind_PROOF_KIND_POWER_OFF, ""), "epoch")
 	d.must(&pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Volume1", Epoch: 1, To: 1}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}})
 	if n := d.State().Nodes[2]; n.Epoch != 2 || n.Fence != nil {
-		t.Fatalf("%v", n)
+		t.Fatalf("node = %v, want epoch 2 and no fence", n)
 	}
-	d.refused(down(2, 1), "epoch") // what was decided about the last epoch
+	d.refused(down(2, 1), "epoch") // a decision about the previous epoch
 }
 
 func TestVolumeChangesHandsOnlyWhenItsCoordinatorCannotWrite(t *testing.T) {
@@ -133,7 +133,7 @@ func TestVolumeChangesHandsOnlyWhenItsCoordinatorCannotWrite(t *testing.T) {
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	d.must(take)
 	if v := d.State().Volumes["Volume1"]; v.Coordinator != 1 || v.Epoch != 2 || v.ReadyEpoch == 2 {
-		t.Fatalf("%v", v)
+		t.Fatalf("volume = %v, want coordinator 1 at epoch 2, not ready yet", v)
 	}
 }
 
@@ -152,7 +152,7 @@ func TestMigrationPassesOwnershipOnce(t *testing.T) {
 	}
 	d.refused(sw(), "epoch")
 	if g := d.State().Groups["sql"]; g.Owner != 1 || g.Epoch != 2 || g.Migration != nil {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want owner 1 at epoch 2 and no migration", g)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestMigrationToANodeThatDiesStaysHome(t *testing.T) {
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: 1, Fencer: 2}}})
 	d.refused(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: id, Epoch: 1}}}, "has ended")
 	if g := d.State().Groups["sql"]; g.Owner != 2 || g.Migration != nil {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want owner 2 and no migration", g)
 	}
 }
 
@@ -305,7 +305,7 @@ func kinds(d Decisions) string {
 	return strings.Join(s, " ")
 }
 
-// TestFailover walks the whole way from silence to a new owner.
+// TestFailover checks a failover from the node's silence to the new owner.
 func TestFailover(t *testing.T) {
 	d := newDB(t)
 	c := NewController(normal)
@@ -358,9 +358,9 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// TestLeaderOfBeforeDecidesNothing: a leader that hung wakes, believes that
-// everybody is dead, and its decision is forwarded to the new leader.
-func TestLeaderOfBeforeDecidesNothing(t *testing.T) {
+// TestDeposedLeaderDecidesNothing checks that a decision of a leader that hung is refused when it is
+// forwarded to the new leader.
+func TestDeposedLeaderDecidesNothing(t *testing.T) {
 	d := newDB(t)
 	in := input(d, t0.Add(time.Hour), Heard{Raft: t0, Renewed: t0})
 	in.Term = 6
@@ -400,9 +400,9 @@ func TestNewLeaderWaitsNoLongerThanTheOldOneWould(t *testing.T) {
 	}
 }
 
-// TestGossipIsToldAndDecidesNothing: it may still see whom the leader does not
-// hear, or miss whom the leader hears. Only what it knows of a loss is told.
-func TestGossipIsToldAndDecidesNothing(t *testing.T) {
+// TestGossipOnlyAnnotatesDecisions checks that gossip never causes or prevents a decision, and is mentioned
+// only if it confirms a failure.
+func TestGossipOnlyAnnotatesDecisions(t *testing.T) {
 	d := newDB(t)
 	now := t0.Add(time.Hour)
 	in := input(d, now, Heard{Raft: t0, Renewed: t0, Granted: t0})
@@ -410,7 +410,7 @@ func TestGossipIsToldAndDecidesNothing(t *testing.T) {
 		in.Gossip = map[uint64]string{2: said}
 		got := NewController(normal).Step(in)
 		if kinds(got) != "NodeDown" || got.Commands[0].GetNodeDown().Reason != want {
-			t.Fatalf("%s: %v", said, got)
+			t.Fatalf("gossip %s: decisions = %v, want NodeDown with reason %q", said, got, want)
 		}
 	}
 	in = input(d, now, Heard{Raft: now, Renewed: now, Granted: now})
@@ -426,7 +426,7 @@ func TestSilentClusterdAloneCostsNothing(t *testing.T) {
 	in := input(d, now, Heard{Raft: now.Add(-time.Minute), Renewed: now, Granted: now})
 	got := NewController(normal).Step(in)
 	if kinds(got) != "NodeReport" || !got.Commands[0].GetNodeReport().Unmonitored {
-		t.Fatalf("%v", got)
+		t.Fatalf("decisions = %v, want a report that the node is unmonitored", got)
 	}
 	in = input(d, now, Heard{Raft: now, Renewed: now.Add(-time.Minute), Granted: now.Add(-time.Minute)})
 	if got := kinds(NewController(normal).Step(in)); got != "NodeDown" {
@@ -482,9 +482,9 @@ func TestAgentStartsOnlyWhatIsItsOwn(t *testing.T) {
 	}
 }
 
-// TestDelayOfAStartIsItsOwners: who takes a group over starts it at once, however
-// often it failed before; and a clock that was set back keeps no start waiting.
-func TestDelayOfAStartIsItsOwners(t *testing.T) {
+// TestRestartDelayIsPerOwner checks that a new owner starts a group at once, and that a clock that was set
+// back delays no start.
+func TestRestartDelayIsPerOwner(t *testing.T) {
 	d := newDB(t)
 	failed := status(2, 1, pb.GroupState_GROUP_STATE_FAILED)
 	failed.AtMs = 1 << 50 // by a clock that runs ahead

@@ -7,9 +7,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestDirectoryIsAVolumeWithoutACoordinator: neither a disk nor a coordinator, moves it or fences on
-// it; nodes attach it, and one that alone has lost it while its VM lies there is
-// given up.
+// TestDirectoryIsAVolumeWithoutACoordinator checks that a directory volume has no disk, coordinator or
+// fencing, and that a node that alone loses it while using it is declared dead.
 func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 	d := newDB(t)
 	add := func(name, dir string) *pb.Command {

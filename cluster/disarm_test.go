@@ -12,8 +12,8 @@ func disarmFor(length time.Duration) *pb.Command {
 	return &pb.Command{AtMs: 9, Kind: &pb.Command_Disarm{Disarm: &pb.Disarm{ForMs: length.Milliseconds(), Why: "the switch is replaced"}}}
 }
 
-// TestDisarmedClusterTakesNobodyForDead: a node that loses power stays what it is until
-// the time is over, and is then failed over from at once.
+// TestDisarmedClusterTakesNobodyForDead checks that a failed node stays up until the disarm period ends, and
+// then fails over at once.
 func TestDisarmedClusterTakesNobodyForDead(t *testing.T) {
 	d := newDB(t)
 	c := NewController(normal)
@@ -41,7 +41,7 @@ func TestDisarmedClusterTakesNobodyForDead(t *testing.T) {
 		}
 	}
 	if n := d.State().Nodes[2]; n.State != pb.NodeState_NODE_STATE_UP || !strings.Contains(n.Held, "has not answered") {
-		t.Fatalf("%v", n)
+		t.Fatalf("node = %v, want up and held", n)
 	}
 	if got := step(61 * time.Second); got != "Arm" {
 		t.Fatalf("its time is over, and the leader does %q", got)
@@ -54,8 +54,8 @@ func TestDisarmedClusterTakesNobodyForDead(t *testing.T) {
 	}
 }
 
-// TestDisarmedTimeGoesOnWithTheNextLeader: as far as it was committed, whatever the
-// leaders' clocks say.
+// TestDisarmedTimeGoesOnWithTheNextLeader checks that a new leader continues from the committed remaining
+// time, regardless of clocks.
 func TestDisarmedTimeGoesOnWithTheNextLeader(t *testing.T) {
 	d := newDB(t)
 	d.must(disarmFor(10 * time.Minute))
@@ -79,8 +79,8 @@ func TestDisarmedTimeGoesOnWithTheNextLeader(t *testing.T) {
 	}
 }
 
-// TestDisarmedClusterStartsNothingUnasked: a VM whose process has ended stays so,
-// its owner's word that it starts is refused, and an administrator's wish counts.
+// TestDisarmedClusterStartsNothingUnasked checks that a crashed VM restarts only on an administrator's
+// request.
 func TestDisarmedClusterStartsNothingUnasked(t *testing.T) {
 	d := newDB(t)
 	d.must(disarmFor(time.Minute))
@@ -114,8 +114,8 @@ func TestDisarmedClusterStartsNothingUnasked(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_Arm{Arm: &pb.Arm{}}}, "is not disarmed")
 }
 
-// TestDisarmedClusterMovesNothing: what a node had that stopped by its own word stays
-// its own; its volume alone gets another coordinator, for others wait for it.
+// TestDisarmedClusterMovesNothing checks that a stopped node keeps its groups, and that only its volume gets
+// another coordinator.
 func TestDisarmedClusterMovesNothing(t *testing.T) {
 	d := newDB(t)
 	d.must(disarmFor(time.Minute))
@@ -134,7 +134,7 @@ func TestDisarmedClusterMovesNothing(t *testing.T) {
 	}
 }
 
-// TestDrainRestsWhileDisarmed: and continues afterwards.
+// TestDrainRestsWhileDisarmed checks that a drain pauses while the cluster is disarmed.
 func TestDrainRestsWhileDisarmed(t *testing.T) {
 	w := newTown(t)
 	w.must(disarmFor(20 * time.Second))
@@ -148,7 +148,7 @@ func TestDrainRestsWhileDisarmed(t *testing.T) {
 	w.until(60, "drained", w.isDrained)
 }
 
-// TestDisarmedAtMostADay: and not for no time.
+// TestDisarmedAtMostADay checks the limits of the disarm duration.
 func TestDisarmedAtMostADay(t *testing.T) {
 	d := newDB(t)
 	for _, length := range []time.Duration{0, -time.Second, DisarmedAtMost + time.Second} {

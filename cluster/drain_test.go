@@ -11,8 +11,8 @@ import (
 	"quorate/quorum"
 )
 
-// town is a cluster of three nodes with VMs on the second, and a leader's
-// controller. What it decides is applied, and work does what nodes would.
+// town is a test cluster of three nodes with VMs on the second. It applies the controller's decisions, and
+// work simulates the nodes.
 type town struct {
 	*db
 	c   *Controller
@@ -142,7 +142,7 @@ func sortedKeys[V any](m map[string]V) []string {
 	return out
 }
 
-// until continues, at most so many seconds, until a thing is so.
+// until runs the cluster until a condition holds, for at most the given number of seconds.
 func (w *town) until(seconds int, what string, is func() bool) {
 	w.t.Helper()
 	for range seconds {
@@ -176,7 +176,7 @@ func (w *town) resume(failback bool) {
 
 func (w *town) isDrained() bool { return drained(w.State().Nodes[2]) }
 
-// events are the newest of a kind.
+// events returns the events of a kind.
 func (w *town) event(kind string) string {
 	for _, e := range slices.Backward(w.State().Events) {
 		if e.Kind == kind {
@@ -186,20 +186,20 @@ func (w *town) event(kind string) string {
 	return ""
 }
 
-// TestDrainSaysThatAGroupOfResourcesStops: it goes at the same moment as VMs that move
-// live, and who uses it notices.
+// TestDrainSaysThatAGroupOfResourcesStops checks that the drain plan shows that a group of resources is
+// restarted, not live-migrated.
 func TestDrainSaysThatAGroupOfResourcesStops(t *testing.T) {
 	w := newTown(t)
 	w.State().Groups["shop"].Type = TypeRole
 	for _, l := range DrainPlan(w.State(), 2, w.now) {
 		if is := l.Kind == kindRole && l.How == LeaveAnew && l.To != 0; is != (l.Name == "shop") {
-			t.Errorf("%+v", l)
+			t.Errorf("plan entry = %+v, want only shop to be restarted on another node", l)
 		}
 	}
 }
 
-// TestDrainMovesEverythingAndFailsBack: VMs that run move, two at once; what is off
-// changes owner, the volume and the address change hands; and all of it comes back.
+// TestDrainMovesEverythingAndFailsBack checks that a drain migrates two VMs at a time, reassigns stopped VMs,
+// the volume and the address, and that all of them fail back.
 func TestDrainMovesEverythingAndFailsBack(t *testing.T) {
 	w := newTown(t)
 	plan := DrainPlan(w.State(), 2, w.now)
@@ -245,7 +245,7 @@ func TestDrainMovesEverythingAndFailsBack(t *testing.T) {
 	}
 }
 
-// TestDrainSurvivesItsLeader: each second another leads.
+// TestDrainSurvivesItsLeader checks that a drain completes although the leader changes every second.
 func TestDrainSurvivesItsLeader(t *testing.T) {
 	w := newTown(t)
 	w.drain(0)
@@ -259,7 +259,8 @@ func TestDrainSurvivesItsLeader(t *testing.T) {
 	}
 }
 
-// TestDrainWaitsForRoomAndSaysSo: it continues by itself when there is capacity.
+// TestDrainWaitsForRoomAndSaysSo checks that a drain reports missing capacity and continues once there is
+// some.
 func TestDrainWaitsForRoomAndSaysSo(t *testing.T) {
 	w := newTown(t)
 	w.room(3072, 8192, 1024)
@@ -271,7 +272,7 @@ func TestDrainWaitsForRoomAndSaysSo(t *testing.T) {
 	})
 	d := w.State().Nodes[2].Drain
 	if w.isDrained() || !strings.Contains(d.Waits, "wiki: no node can run it") || !strings.Contains(d.Waits, "0 MiB are free, 1024 are needed") {
-		t.Fatalf("%v", d)
+		t.Fatalf("drain = %v, want it to wait for memory for wiki", d)
 	}
 	if got := w.event("node-drain-waits"); !strings.Contains(got, "waits, and continues by itself") {
 		t.Errorf("said is %q", got)
@@ -280,8 +281,8 @@ func TestDrainWaitsForRoomAndSaysSo(t *testing.T) {
 	w.until(30, "drained", w.isDrained)
 }
 
-// TestDrainForces: what cannot go is stopped, or saved, and starts again on the node when
-// that is resumed.
+// TestDrainForces checks that VMs that cannot move are stopped or saved, and restart when the node is
+// resumed.
 func TestDrainForces(t *testing.T) {
 	for force, saved := range map[pb.DrainForce]bool{pb.DrainForce_DRAIN_FORCE_STOP: false, pb.DrainForce_DRAIN_FORCE_SAVE: true} {
 		w := newTown(t)
@@ -290,7 +291,7 @@ func TestDrainForces(t *testing.T) {
 		w.until(60, "drained", w.isDrained)
 		g := w.State().Groups["wiki"]
 		if held := w.State().Nodes[2].Drain.Held; !slices.Equal(held, []string{"wiki"}) || (g.Saved != nil) != saved || g.Owner == 2 {
-			t.Fatalf("%v: %v, %v", force, held, g)
+			t.Fatalf("force %v: held = %v, group = %v, want wiki held and on another node", force, held, g)
 		}
 		w.resume(false)
 		w.until(10, "it runs again", func() bool {
@@ -302,8 +303,8 @@ func TestDrainForces(t *testing.T) {
 	}
 }
 
-// TestStoppedMachineStartsWhereThereIsRoom: one that could not be moved, and was stopped,
-// starts elsewhere when it can, and comes back with the rest.
+// TestStoppedMachineStartsWhereThereIsRoom checks that a VM stopped for a drain starts elsewhere when
+// possible, and fails back.
 func TestStoppedMachineStartsWhereThereIsRoom(t *testing.T) {
 	w := newTown(t)
 	w.room(3072, 8192, 1024)
@@ -311,19 +312,19 @@ func TestStoppedMachineStartsWhereThereIsRoom(t *testing.T) {
 	w.until(60, "drained", w.isDrained)
 	g := w.State().Groups["wiki"]
 	if g.Status.State != pb.GroupState_GROUP_STATE_OFFLINE {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want offline", g)
 	}
 	w.room(4096, 8192, 1024)
 	w.until(10, "it runs on s1", func() bool {
 		return g.Owner == 1 && g.Epoch == g.Status.Epoch && g.Status.State == pb.GroupState_GROUP_STATE_ONLINE
 	})
 	if d := w.State().Nodes[2].Drain; len(d.Held) > 0 {
-		t.Errorf("%v", d)
+		t.Errorf("drain = %v, want no held VMs", d)
 	}
 	w.resume(true)
 	w.until(60, "all is back", func() bool { return w.State().Nodes[2].Returning == nil })
 	if g.Owner != 2 {
-		t.Errorf("%v", g)
+		t.Errorf("group after the failback = %v, want owner 2", g)
 	}
 }
 
@@ -343,8 +344,8 @@ func TestMachineThatCannotMoveStartsElsewhere(t *testing.T) {
 	})
 }
 
-// TestHeldMachineIsTheAdministrators: one that he starts or stops himself meanwhile is
-// not started by the end of the drain.
+// TestHeldMachineIsTheAdministrators checks that the end of a drain does not start a VM that an administrator
+// has started or stopped meanwhile.
 func TestHeldMachineIsTheAdministrators(t *testing.T) {
 	w := newTown(t)
 	w.room(3072, 8192, 1024)
@@ -354,12 +355,12 @@ func TestHeldMachineIsTheAdministrators(t *testing.T) {
 	w.resume(true)
 	w.until(30, "all is back", func() bool { return w.State().Nodes[2].Returning == nil })
 	if g := w.State().Groups["wiki"]; g.Desire != pb.Desire_DESIRE_STOPPED {
-		t.Errorf("%v", g)
+		t.Errorf("group after the resume = %v, want stopped", g)
 	}
 }
 
-// TestMoveThatFailsIsTriedElsewhere: and after that, again, with pauses that grow; what
-// cannot be moved at all is said.
+// TestMoveThatFailsIsTriedElsewhere checks that a failed migration is retried on other nodes with backoff,
+// and that the drain reports it.
 func TestMoveThatFailsIsTriedElsewhere(t *testing.T) {
 	w := newTown(t)
 	w.refuses[1] = true
@@ -370,14 +371,14 @@ func TestMoveThatFailsIsTriedElsewhere(t *testing.T) {
 	w.drain(0)
 	w.until(200, "a third try has failed", func() bool { return w.State().Nodes[2].Drain.Setbacks["web"].GetTimes() == 3 })
 	if d := w.State().Nodes[2].Drain; !strings.Contains(d.Waits, "failed") || !strings.Contains(d.Waits, "it cannot load there") {
-		t.Errorf("%v", d)
+		t.Errorf("drain = %v, want it to report the failed migration", d)
 	}
 	w.refuses = nil
 	w.until(200, "drained", w.isDrained)
 }
 
-// TestDrainedNodeIsNoTarget: nothing gives it anything, also where it is the last that is
-// up; nor does it start what stayed its own.
+// TestDrainedNodeIsNoTarget checks that a drained node gets and starts no group, even if it is the last node
+// up.
 func TestDrainedNodeIsNoTarget(t *testing.T) {
 	w := newTown(t)
 	w.drain(0)
@@ -405,7 +406,7 @@ func TestDrainedNodeIsNoTarget(t *testing.T) {
 	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}}) // with the volume that it coordinates
 }
 
-// TestDrainedIsNotStatedBeforeItIsSo: whoever says so.
+// TestDrainedIsNotStatedBeforeItIsSo checks that NodeDrained is refused while something is left on the node.
 func TestDrainedIsNotStatedBeforeItIsSo(t *testing.T) {
 	w := newTown(t)
 	said := &pb.Command{Kind: &pb.Command_NodeDrained{NodeDrained: &pb.NodeDrained{Node: 2, Epoch: 1}}}
@@ -440,8 +441,8 @@ func TestDrainedIsNotStatedBeforeItIsSo(t *testing.T) {
 	w.must(said)
 }
 
-// TestDrainTurnsAwayWhatComes: what is on its way to the node is called off.
-func TestDrainTurnsAwayWhatComes(t *testing.T) {
+// TestDrainCancelsIncomingMoves checks that a drain cancels moves to the node.
+func TestDrainCancelsIncomingMoves(t *testing.T) {
 	w := newTown(t)
 	w.add("new", 1, 10)
 	w.must(desire("new", pb.Desire_DESIRE_STARTED))
@@ -449,16 +450,16 @@ func TestDrainTurnsAwayWhatComes(t *testing.T) {
 	w.must(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "new", To: 2}}})
 	w.drain(0)
 	if m := w.State().Groups["new"].Migration; m != nil {
-		t.Errorf("%v", m)
+		t.Errorf("migration to the drained node = %v, want none", m)
 	}
 	w.until(30, "drained", w.isDrained)
 	if g := w.State().Groups["new"]; g.Owner != 1 {
-		t.Errorf("%v", g)
+		t.Errorf("group = %v, want owner 1", g)
 	}
 }
 
-// TestDrainWithoutAnotherNode: it is refused unless VMs may be stopped; then the
-// node keeps what nobody else can have, off.
+// TestDrainWithoutAnotherNode checks that the last node can be drained only by force, and keeps its stopped
+// VMs.
 func TestDrainWithoutAnotherNode(t *testing.T) {
 	w := newTown(t)
 	for _, id := range []uint64{1, 3} {
@@ -473,14 +474,14 @@ func TestDrainWithoutAnotherNode(t *testing.T) {
 	w.drain(pb.DrainForce_DRAIN_FORCE_SAVE)
 	w.until(60, "drained", w.isDrained)
 	if g := w.State().Groups["web"]; g.Owner != 2 || g.Saved == nil {
-		t.Errorf("%v", g)
+		t.Errorf("group = %v, want saved on node 2", g)
 	}
 	w.refused(desire("web", pb.Desire_DESIRE_STARTED), "s2, the owner of web, is drained")
 	w.resume(true)
 	w.until(10, "it runs again", func() bool { return w.State().Groups["web"].Status.State == pb.GroupState_GROUP_STATE_ONLINE })
 }
 
-// TestDrainForAShutdownEndsAfterIt: and not before the node has booted again.
+// TestDrainForAShutdownEndsAfterIt checks that a drain for a shutdown ends only after the reboot.
 func TestDrainForAShutdownEndsAfterIt(t *testing.T) {
 	w := newTown(t)
 	w.State().Nodes[2].Facts = &pb.NodeFacts{BootId: "a"}
@@ -502,8 +503,8 @@ func TestDrainForAShutdownEndsAfterIt(t *testing.T) {
 	}
 }
 
-// TestWhatCannotComeBackStays: it is tried for a while, and named then.
-func TestWhatCannotComeBackStays(t *testing.T) {
+// TestFailbackTimesOut checks that an impossible failback is retried for a while and then reported.
+func TestFailbackTimesOut(t *testing.T) {
 	w := newTown(t)
 	w.drain(0)
 	w.until(30, "drained", w.isDrained)
@@ -515,8 +516,8 @@ func TestWhatCannotComeBackStays(t *testing.T) {
 	}
 }
 
-// TestSavedMachineDoesNotStayOnADrainedNode: one that is to go on from its state, and
-// whose node is drained, does so elsewhere as soon as there is another node.
+// TestSavedMachineDoesNotStayOnADrainedNode checks that a saved VM on a drained node resumes elsewhere as
+// soon as possible.
 func TestSavedMachineDoesNotStayOnADrainedNode(t *testing.T) {
 	w := newTown(t)
 	for _, id := range []uint64{1, 3} {
@@ -533,14 +534,13 @@ func TestSavedMachineDoesNotStayOnADrainedNode(t *testing.T) {
 	})
 }
 
-// TestDrainOfADeadNode: it is planned as what it is, what it had is taken over, and it
-// takes nothing when it comes back.
+// TestDrainOfADeadNode checks that a dead node's groups fail over, and that it gets none when it returns.
 func TestDrainOfADeadNode(t *testing.T) {
 	w := newTown(t)
 	w.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true}}})
 	for _, l := range DrainPlan(w.State(), 2, w.now) {
 		if l.Kind == kindMachine && l.Name != "off" && (l.How != LeaveWaits || l.Why != "s2 is down: another node takes over") {
-			t.Errorf("%+v", l)
+			t.Errorf("plan entry = %+v, want it to wait for the failover", l)
 		}
 	}
 	w.drain(0)
@@ -555,21 +555,22 @@ func TestDrainOfADeadNode(t *testing.T) {
 	}
 }
 
-// TestDrainedNodeSaysWhatItDoesNotRun: so that another may have it.
-func TestDrainedNodeSaysWhatItDoesNotRun(t *testing.T) {
+// TestDrainedNodeReportsStoppedGroups checks that a drained node reports a group offline, so that another
+// node can take it.
+func TestDrainedNodeReportsStoppedGroups(t *testing.T) {
 	w := newTown(t)
 	w.State().Nodes[2].Drain = &pb.Drain{DoneMs: 1}
 	g := w.State().Groups["web"]
-	g.Epoch++ // it has said nothing by this one
+	g.Epoch++ // no report at this epoch yet
 	l := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: "direct"}}}
 	acts := groupActions(w.State(), l, g, &migrationPlanner{s: w.State(), holdings: w.Holdings(), l: l})
 	if len(acts) != 1 || acts[0].(Report).Command.GetGroupReport().Status.State != pb.GroupState_GROUP_STATE_OFFLINE {
-		t.Errorf("%v", acts)
+		t.Errorf("actions = %v, want one offline report", acts)
 	}
 }
 
-// TestDrainOfManyMachines: of thousands a step of the leader looks at some, and all of
-// them go.
+// TestDrainOfManyMachines checks that each step handles only some of thousands of VMs, and that all of them
+// leave.
 func TestDrainOfManyMachines(t *testing.T) {
 	w := newTown(t)
 	for i := range 3 * maxLooked {

@@ -8,9 +8,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestFencedNodeHoldsNothingAtACoordinator: what a node holds ends with the epoch at which it was
-// fenced, also where nobody waits for it yet, and where the node is up again or was removed. A node
-// that has connected since keeps what it has, and so does one that is not fenced.
+// TestFencedNodeHoldsNothingAtACoordinator checks that a fenced node's leases and locks are dropped up to its
+// fenced epoch, even if it is up again or removed. Later connections and unfenced nodes keep theirs.
 func TestFencedNodeHoldsNothingAtACoordinator(t *testing.T) {
 	d := newDB(t)
 	d.State().Volumes["Volume1"].ReadyEpoch = 1
@@ -22,7 +21,7 @@ func TestFencedNodeHoldsNothingAtACoordinator(t *testing.T) {
 		l.Volumes["Volume1"] = v
 		a, ok := find[Coordinate](Act(d.State(), l))
 		if ok && (!slices.Equal(a.Evicted, []uint64{node}) || a.Until[node] < epoch) {
-			t.Fatalf("%+v", a)
+			t.Fatalf("action = %+v, want node %d evicted up to epoch %d", a, node, epoch)
 		}
 		return ok
 	}
@@ -52,8 +51,8 @@ func TestFencedNodeHoldsNothingAtACoordinator(t *testing.T) {
 	}
 }
 
-// TestNodeThatCannotOpenAVolumeHoldsNobodyUp: a coordinator that begins awaits whoever used the
-// volume before. A node that is up again without a path to the LUN never comes back to that.
+// TestNodeThatCannotOpenAVolumeHoldsNobodyUp checks that a new coordinator stops waiting for a node that
+// returned without a path to the LUN.
 func TestNodeThatCannotOpenAVolumeHoldsNobodyUp(t *testing.T) {
 	d := newDB(t)
 	d.State().Volumes["Volume1"].ReadyEpoch = 1
@@ -63,7 +62,7 @@ func TestNodeThatCannotOpenAVolumeHoldsNobodyUp(t *testing.T) {
 		t.Helper()
 		r, ok := find[Report](Act(d.State(), l))
 		if !ok || r.Command.GetVolumeReport() == nil {
-			t.Fatalf("%+v", r)
+			t.Fatalf("action = %+v, want a volume report", r)
 		}
 		d.must(r.Command)
 	}

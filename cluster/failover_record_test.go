@@ -74,7 +74,8 @@ func TestFailoverRecordsAreBounded(t *testing.T) {
 	}
 }
 
-// TestForcedQuorumIsNoFailoverOfItsOwnNode: it begins again, and nobody found it dead.
+// TestForcedQuorumIsNoFailoverOfItsOwnNode checks that the node on which quorum is forced gets no failover
+// record.
 func TestForcedQuorumIsNoFailoverOfItsOwnNode(t *testing.T) {
 	d := newDB(t)
 	d.Force(1, 1000)

@@ -2,7 +2,8 @@ package cluster
 
 import "testing"
 
-// TestKeysOfAClusterStay: a cluster that was upgraded finds its reservations by them.
+// TestKeysOfAClusterStay checks that key tags are stable, so that an upgraded cluster recognises its
+// reservations.
 func TestKeysOfAClusterStay(t *testing.T) {
 	for id, want := range map[string]uint32{"": 0x811c9dc5, "a": 0xe40c292c, "foobar": 0xbf9cf968} { // test vectors of FNV-1a
 		if got := KeyTag(id); got != want {

@@ -25,11 +25,11 @@ func TestForceBeginsANewIncarnation(t *testing.T) {
 	d.Force(1, 5)
 	s := d.State()
 	if s.Cluster.Incarnation != 1<<16+1 || s.Quorum.WitnessVoter != voter+1 || s.Nodes[1].State != pb.NodeState_NODE_STATE_DOWN {
-		t.Fatalf("%v", s)
+		t.Fatalf("state after Force = %v, want a new incarnation, a new witness voter and node 1 down", s)
 	}
 	n := s.Nodes[2]
 	if n.State != pb.NodeState_NODE_STATE_DOWN || n.Fence.Fencer != 1 || n.Fence.DoneMs != 0 || !slices.Equal(n.Fence.Disks, []string{"v"}) {
-		t.Fatalf("%v", n)
+		t.Fatalf("node after Force = %v, want down and being fenced by node 1", n)
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: s.Nodes[1].Epoch, Fencer: 1, SaidStopped: true}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: s.Nodes[1].Epoch}}})
@@ -39,9 +39,8 @@ func TestForceBeginsANewIncarnation(t *testing.T) {
 	}
 }
 
-// TestForcedEpochsLieBeyondWhatWasLost: the others may have gone on to epochs that the
-// copy does not know, and may have fenced the node itself: nothing begins by an epoch of
-// before, and the node stops and says so first.
+// TestForcedEpochsLieBeyondWhatWasLost checks that Force raises all epochs above any that the other nodes may
+// have reached, and that the node first stops and reports that.
 func TestForcedEpochsLieBeyondWhatWasLost(t *testing.T) {
 	d := newDB(t)
 	own := d.s.Nodes[1].Epoch
@@ -49,27 +48,27 @@ func TestForcedEpochsLieBeyondWhatWasLost(t *testing.T) {
 	d.Force(1, at*1000)
 	for id, n := range d.s.Nodes {
 		if n.Epoch < at || n.Fence.GetEpoch() >= at {
-			t.Fatalf("%d: %v", id, n)
+			t.Fatalf("node %d = %v, want epoch at least %d and an earlier fence", id, n, at)
 		}
 	}
 	for _, v := range d.s.Volumes {
 		if v.Epoch < at || v.ReadyEpoch >= v.Epoch {
-			t.Fatalf("%v", v)
+			t.Fatalf("volume = %v, want epoch at least %d, not ready", v, at)
 		}
 	}
 	for _, g := range d.s.Groups {
 		if g.Epoch < at {
-			t.Fatalf("%v", g)
+			t.Fatalf("group = %v, want epoch at least %d", g, at)
 		}
 	}
 	l := Local{Node: 1, Keeper: true, KeeperState: "active", KeeperEpoch: own, Lease: true}
 	if acts := d.Act(l); len(acts) != 1 || acts[0] != (Release{Epoch: d.s.Nodes[1].Epoch}) {
-		t.Fatalf("%v", acts)
+		t.Fatalf("actions = %v, want Release", acts)
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: d.s.Nodes[1].Epoch, Fencer: 1, SaidStopped: true}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: d.s.Nodes[1].Epoch}}})
 	if n := d.s.Nodes[1]; n.State != pb.NodeState_NODE_STATE_UP || n.Epoch <= at {
-		t.Fatalf("%v", n)
+		t.Fatalf("node = %v, want up at an epoch above %d", n, at)
 	}
 }
 
@@ -86,9 +85,8 @@ func TestForceCallsMovesOff(t *testing.T) {
 	}
 }
 
-// TestQuorumForcedOnTwoNodesMakesTwoIncarnations: whoever has not heard that quorum was
-// forced, and forces it too, begins another incarnation than that one, and either of the
-// two comes after all before.
+// TestQuorumForcedOnTwoNodesMakesTwoIncarnations checks that independent forces create distinct incarnations,
+// both later than all earlier ones.
 func TestQuorumForcedOnTwoNodesMakesTwoIncarnations(t *testing.T) {
 	before := uint64(0)
 	for range 3 {

@@ -66,9 +66,8 @@ func settings(seen map[protoreflect.FullName]uint32) {
 	}
 }
 
-// TestEveryCommandHasItsFormat: what is added to the commands declares the format in which
-// it came, so that no older node ever meets it; what was there stays. A new field of a
-// message that older nodes keep declares that no rule of Apply needs it.
+// TestEveryCommandHasItsFormat checks that each addition to a command declares its format, or that Apply does
+// not need it, and that nothing was removed.
 func TestEveryCommandHasItsFormat(t *testing.T) {
 	seen := map[protoreflect.FullName]uint32{}
 	formats((&pb.Command{}).ProtoReflect().Descriptor(), OldestFormat, seen)
@@ -85,7 +84,7 @@ func TestEveryCommandHasItsFormat(t *testing.T) {
 		var name string
 		var came uint32
 		if _, err := fmt.Sscan(line, &came, &name); err != nil {
-			t.Fatalf("%q: %v", line, err)
+			t.Fatalf("parsing line %q: %v", line, err)
 		}
 		if have := seen[protoreflect.FullName(name)]; have != came {
 			t.Errorf("%s came with format %d, and is of format %d now: older nodes know it as it was", name, came, have)
@@ -144,8 +143,8 @@ func TestEverySettingOfAMachineHasItsFormat(t *testing.T) {
 	}
 }
 
-// TestNamesOfFieldsAreThoseOfTheirLists: each name by which a command says what it sets stands
-// beside the fields that it sets, from which it has its format.
+// TestNamesOfFieldsAreThoseOfTheirLists checks that each field-mask name is declared on the fields that it
+// sets.
 func TestNamesOfFieldsAreThoseOfTheirLists(t *testing.T) {
 	for list, want := range map[protoreflect.FullName][]string{
 		"quorate.cluster.v1.GroupPolicySet.fields": PolicyFields, "quorate.cluster.v1.PlacementSet.fields": PlacementFields,
@@ -196,8 +195,8 @@ func unknownField(m proto.Message) {
 	m.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 500, protowire.VarintType), 1))
 }
 
-// TestUnknownCommandDoesNotMakeReplicasDiffer: a replica that meets a command of a
-// later version, or one with more in it, ends before it, and is as it was.
+// TestUnknownCommandDoesNotMakeReplicasDiffer checks that a replica stops, unchanged, at a command from a
+// later version.
 func TestUnknownCommandDoesNotMakeReplicasDiffer(t *testing.T) {
 	kind := &pb.Command{Id: 99}
 	unknownField(kind)
@@ -213,7 +212,7 @@ func TestUnknownCommandDoesNotMakeReplicasDiffer(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := d.Apply(later, 7); !errors.Is(err, ErrTooNew) || !strings.Contains(err.Error(), "format") {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: Apply = %v, want ErrTooNew", what, err)
 		}
 		if after, err := d.Snapshot(); err != nil || !bytes.Equal(before, after) {
 			t.Errorf("%s: it was changed: %v", what, err)
@@ -268,9 +267,8 @@ func nested(way []protoreflect.FieldDescriptor) *pb.Command {
 	return c
 }
 
-// TestNoUnknownValueIsApplied: a value that this version does not know ends the replica
-// wherever it stands in a command, as in a proof against a node: some replicas would
-// decide by it and others not.
+// TestNoUnknownValueIsApplied checks that an unknown enum value anywhere in a command stops the replica,
+// because replicas would otherwise diverge.
 func TestNoUnknownValueIsApplied(t *testing.T) {
 	commands := map[string]*pb.Command{}
 	withUnknownValues((&pb.Command{}).ProtoReflect().Descriptor(), nil, map[protoreflect.FullName]bool{}, commands)
@@ -282,12 +280,12 @@ func TestNoUnknownValueIsApplied(t *testing.T) {
 	d := newDB(t)
 	for name, c := range commands {
 		if _, err := d.Apply(c, 7); !errors.Is(err, ErrTooNew) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Apply = %v, want ErrTooNew", name, err)
 		}
 	}
 }
 
-// TestDatabaseOfBeforeTheFirstReleaseIsRefused: what served it is gone.
+// TestDatabaseOfBeforeTheFirstReleaseIsRefused checks that Restore rejects a pre-release format.
 func TestDatabaseOfBeforeTheFirstReleaseIsRefused(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Format = OldestFormat - 1
@@ -296,7 +294,7 @@ func TestDatabaseOfBeforeTheFirstReleaseIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := d.Restore(snap); !errors.Is(err, ErrTooOld) {
-		t.Fatal(err)
+		t.Fatalf("Restore = %v, want ErrTooOld", err)
 	}
 }
 
@@ -353,8 +351,8 @@ func canFormat(node uint64, format uint32) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: node, Facts: &pb.NodeFacts{Version: "v", Format: format}}}}
 }
 
-// TestFormatMovesWhenAllNodesCan: the database continues once every node can, and who
-// cannot gets in no more.
+// TestFormatMovesWhenAllNodesCan checks that the format is upgraded once all nodes support it, and that older
+// nodes can then no longer join.
 func TestFormatMovesWhenAllNodesCan(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Format = OldestFormat
@@ -363,12 +361,12 @@ func TestFormatMovesWhenAllNodesCan(t *testing.T) {
 	}
 	d.must(canFormat(1, Format))
 	if to, waits := Reachable(d.State()); to != OldestFormat || len(waits) != 1 || !strings.Contains(waits[0], "s2") {
-		t.Fatalf("%d, %v", to, waits)
+		t.Fatalf("Reachable = %d, %v, want %d, waiting for s2", to, waits, OldestFormat)
 	}
 	d.refused(upgrade(Format), "s2")
 	d.must(canFormat(2, Format))
 	if to, waits := Reachable(d.State()); to != Format || len(waits) != 0 {
-		t.Fatalf("%d, %v", to, waits)
+		t.Fatalf("Reachable = %d, %v, want %d", to, waits, Format)
 	}
 	d.must(upgrade(Format))
 	if FormatOf(d.State()) != Format {

@@ -19,7 +19,7 @@ func heldUpDB(t *testing.T, nodes uint64) *db {
 	return d
 }
 
-// owing has node 2, the coordinator, say for how long others have owed it an answer.
+// owing makes node 2, the coordinator, report how long other nodes have been unresponsive.
 func owing(d *db, of map[uint64]time.Duration) {
 	l := at(d, 2, "sql")
 	v := l.Volumes["Volume1"]
@@ -53,8 +53,8 @@ func downs(d *db) map[uint64]string {
 	return out
 }
 
-// TestNodeThatHoldsAVolumeUpIsTakenDown: one that answers the coordinator nothing, for
-// long enough, and nobody else; where most are silent it is the coordinator.
+// TestNodeThatHoldsAVolumeUpIsTakenDown checks that only a node that ignores the coordinator for too long is
+// declared dead, or the coordinator if most nodes seem silent.
 func TestNodeThatHoldsAVolumeUpIsTakenDown(t *testing.T) {
 	long, short := normal.HeldUp(), normal.HeldUp()-time.Second
 	for _, c := range []struct {
@@ -91,8 +91,8 @@ func TestNodeThatHoldsAVolumeUpIsTakenDown(t *testing.T) {
 	}
 }
 
-// TestNodeThatHeldAVolumeUpIsEvictedAndComesBack: the coordinator is told when it is
-// fenced; what was said of its epoch of before does not count when it is back.
+// TestNodeThatHeldAVolumeUpIsEvictedAndComesBack checks that a fenced node is evicted at the coordinator, and
+// that reports about its old epoch are ignored.
 func TestNodeThatHeldAVolumeUpIsEvictedAndComesBack(t *testing.T) {
 	d := heldUpDB(t, 2)
 	owes := map[uint64]time.Duration{1: normal.HeldUp()}

@@ -12,8 +12,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestHoldingsFollowMigrations: a VM that moves is its source's business until it
-// has passed, and one that is stopped or removed needs nothing.
+// TestHoldingsFollowMigrations checks that a migrating VM is indexed under its source until the switch, and
+// that stopped or removed VMs need no capacity.
 func TestHoldingsFollowMigrations(t *testing.T) {
 	d := newDB(t)
 	has := func(node uint64, wanted int, groups ...string) {
@@ -54,7 +54,7 @@ func large(tb testing.TB, nodes, groups int) *Database {
 		id++
 		c.Id = id
 		if res, err := d.Apply(c, 1); err != nil || res.Code != pb.Code_CODE_OK {
-			tb.Fatal(res, err)
+			tb.Fatalf("Apply = %v, %v, want success", res, err)
 		}
 	}
 	for i := 2; i <= nodes; i++ {
@@ -76,7 +76,7 @@ func large(tb testing.TB, nodes, groups int) *Database {
 	return d
 }
 
-// TestPlanChangesNothing: it works upon groups that are the database's own until they change.
+// TestPlanChangesNothing checks that planning does not modify the groups that it shares with the database.
 func TestPlanChangesNothing(t *testing.T) {
 	planned := 0
 	for seed := range uint64(1000) {
@@ -114,13 +114,13 @@ func BenchmarkPlan(b *testing.B) {
 			a.Groups = append(a.Groups, fmt.Sprintf("vm%d", 4*i+j))
 		}
 		if res, err := d.Apply(&pb.Command{Id: uint64(1_000_000 + i), Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: a}}}, 1); err != nil || res.Code != pb.Code_CODE_OK {
-			b.Fatal(res, err)
+			b.Fatalf("Apply(AffinitySet) = %v, %v, want success", res, err)
 		}
 	}
 	b.ReportAllocs()
 	for b.Loop() {
 		if got, err := PlanLoss(d.State(), []uint64{7}, t0); err != nil || len(got) != 125 {
-			b.Fatal(len(got), err)
+			b.Fatalf("PlanLoss = %d entries, %v, want 125", len(got), err)
 		}
 	}
 }
@@ -140,7 +140,7 @@ func BenchmarkLarge(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
 			if got := c.Step(in).Commands; len(got) > 0 {
-				b.Fatal(got)
+				b.Fatalf("Step = %v, want no commands", got)
 			}
 		}
 	})
@@ -154,7 +154,7 @@ func BenchmarkLarge(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
 			if got := d.Act(l); len(got) > 0 {
-				b.Fatal(got)
+				b.Fatalf("Act = %v, want no actions", got)
 			}
 		}
 	})

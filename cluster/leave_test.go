@@ -13,8 +13,8 @@ func leave(node uint64, cancel bool) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: node, Cancel: cancel}}}
 }
 
-// TestNodeLeaves walks from the wish to the removal: it stops by itself, another
-// takes its volume, it loses its vote, and only then it is removed.
+// TestNodeLeaves checks that a leaving node stops, hands over its volume and loses its vote before it is
+// removed.
 func TestNodeLeaves(t *testing.T) {
 	d, c := newDB(t), NewController(normal)
 	conf, changing := quorum.Configuration{Voters: []uint64{1, 2, FirstWitness}}, false
@@ -59,12 +59,12 @@ func TestNodeLeaves(t *testing.T) {
 	changing = false
 	step("NodeRemove")
 	if d.State().Nodes[2] != nil || d.State().Volumes["Volume1"].Coordinator != 1 {
-		t.Fatalf("%v", d.State())
+		t.Fatalf("state = %v, want node 2 removed and coordinator 1", d.State())
 	}
 	d.refused(leave(1, false), "last node")
 }
 
-// TestDeadNodeIsRemovedOnlyWhenFenced: a wish to remove it fences nobody.
+// TestDeadNodeIsRemovedOnlyWhenFenced checks that a removal request does not replace fencing.
 func TestDeadNodeIsRemovedOnlyWhenFenced(t *testing.T) {
 	d, c := newDB(t), NewController(normal)
 	d.must(down(2, 1))
@@ -88,7 +88,7 @@ func TestDeadNodeIsRemovedOnlyWhenFenced(t *testing.T) {
 		}
 	}
 	if d.State().Nodes[2] != nil || d.State().Groups["sql"].Owner != 1 {
-		t.Fatalf("%v", d.State())
+		t.Fatalf("state = %v, want node 2 removed and sql on node 1", d.State())
 	}
 }
 

@@ -19,8 +19,8 @@ func volumeSeen(volume string, node, epoch uint64, state string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: volume, Node: node, NodeEpoch: epoch, Status: &pb.VolumeStatus{State: state}}}}
 }
 
-// TestGroupWaitsForTheFenceOnItsOwnDisks: a LUN that nobody can fence a node on keeps no group
-// from another node that does not lie there. Nodes of the format before know another rule.
+// TestGroupWaitsForTheFenceOnItsOwnDisks checks that a lost LUN delays only the failover of groups stored on
+// it. The previous format has another rule.
 func TestGroupWaitsForTheFenceOnItsOwnDisks(t *testing.T) {
 	d := dbWithTwoDisks(t)
 	d.must(down(2, 1))
@@ -76,14 +76,14 @@ func TestNodeIsFencedWhereALUNIsReached(t *testing.T) {
 	}
 }
 
-// TestNodeThatStoppedButForALUNSaysSo: its word counts for the disks to which nothing of it is
-// in progress.
+// TestNodeThatStoppedButForALUNSaysSo checks that a node's stop report fences it on the disks without writes
+// in flight.
 func TestNodeThatStoppedButForALUNSaysSo(t *testing.T) {
 	d := dbWithTwoDisks(t)
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true, Unsettled: []string{"w"}}}})
 	f := d.State().Nodes[2].Fence
 	if f.DoneMs != 0 || !DoesNotAnswer(f) || !CannotWriteTo(f, "v") || CannotWriteTo(f, "w") {
-		t.Fatalf("%v", f)
+		t.Fatalf("fence = %v, want complete except for disk w", f)
 	}
 	d.must(assign(1, 1))
 }
@@ -122,6 +122,6 @@ func TestNoVolumeIsRemovedWhileNoNodeIsUp(t *testing.T) {
 	d.must(down(2, 1))
 	d.must(down(1, 1))
 	if cmds := removeVolumes(d.State()); len(cmds) != 0 {
-		t.Fatalf("%v", cmds)
+		t.Fatalf("removeVolumes = %v, want no commands", cmds)
 	}
 }

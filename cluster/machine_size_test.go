@@ -19,9 +19,9 @@ func sized(node, epoch uint64, st pb.GroupState, size, next *pb.MachineSize) *pb
 	return c
 }
 
-// TestMachineCountsWithWhatItHas: whoever has changed its settings by hand while it ran, it counts with
-// what it was started with, and is given a node, when its own is lost, by what it starts with there.
-func TestMachineCountsWithWhatItHas(t *testing.T) {
+// TestPlacementUsesStartedSize checks that a running VM counts with the size that it was started with, and
+// fails over with the size in its edited settings.
+func TestPlacementUsesStartedSize(t *testing.T) {
 	d := newDB(t)
 	g := d.State().Groups["sql"]
 	has := func(when string, memory uint64, cpus uint32, networks ...string) {
@@ -30,7 +30,7 @@ func TestMachineCountsWithWhatItHas(t *testing.T) {
 			t.Errorf("%s: %d MiB, %d processors, %v", when, g.MemoryMib, g.Cpus, g.Cards)
 		}
 		if err := d.holdings.Check(d.State()); err != nil {
-			t.Errorf("%s: %v", when, err)
+			t.Errorf("%s: holdings.Check = %v, want nil", when, err)
 		}
 	}
 	d.must(sized(2, 1, pb.GroupState_GROUP_STATE_ONLINE, sizeOf(1024, "a"), sizeOf(4096, "b")))
@@ -38,7 +38,7 @@ func TestMachineCountsWithWhatItHas(t *testing.T) {
 	if n := needNow(g); n.MemoryMiB != 4096 || n.CPUs != 8 {
 		t.Errorf("it is given a node by %+v", n)
 	}
-	d.must(status(2, 1, pb.GroupState_GROUP_STATE_PAUSED)) // by who has not seen it
+	d.must(status(2, 1, pb.GroupState_GROUP_STATE_PAUSED)) // a report without the size
 	has("nobody says", 1024, 2, "a")
 	d.must(down(2, 1))
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
@@ -54,9 +54,8 @@ func TestMachineCountsWithWhatItHas(t *testing.T) {
 	has("it is to start, and was changed just now", 2048, 4, "a")
 }
 
-// TestSavedMachineCountsWithWhatItHad: it continues with that, whatever its settings say by now. By those it
-// may have no capacity on any node.
-func TestSavedMachineCountsWithWhatItHad(t *testing.T) {
+// TestSavedMachineKeepsItsSize checks that a saved VM keeps its size even if its settings were changed.
+func TestSavedMachineKeepsItsSize(t *testing.T) {
 	d := newDB(t)
 	g := d.State().Groups["sql"]
 	has := func(when string) {
@@ -82,7 +81,7 @@ func TestSavedMachineCountsWithWhatItHad(t *testing.T) {
 	}
 }
 
-// TestSizesCountFromTheirFormatOn: what was said before is taken in then.
+// TestSizesCountFromTheirFormatOn checks that sizes reported earlier are adopted at the format upgrade.
 func TestSizesCountFromTheirFormatOn(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Format = SizeFormat - 1
@@ -152,6 +151,6 @@ func TestChangedSettingsAreReportedOnce(t *testing.T) {
 	l.Machines = nil
 	once("it is off")
 	if g.MemoryMib != 2048 || g.Next != nil || g.Status.Ending != pb.Ending_ENDING_LATE || g.Status.Detail != "its power was cut" {
-		t.Errorf("%v", g)
+		t.Errorf("group = %v, want 2048 MiB and its ending preserved", g)
 	}
 }

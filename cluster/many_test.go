@@ -42,7 +42,7 @@ func many() Input {
 	return in
 }
 
-// lose has nodes be down and fenced, from one on.
+// lose marks a range of nodes as down and fenced.
 func lose(in Input, from, n uint64) {
 	for id := from; id < from+n; id++ {
 		in.State.Nodes[id].State = pb.NodeState_NODE_STATE_DOWN
@@ -88,8 +88,8 @@ func TestStepAssignsABoundedNumberOfGroups(t *testing.T) {
 
 func up(s *pb.State, id uint64) bool { return s.Nodes[id].State == pb.NodeState_NODE_STATE_UP }
 
-// TestAssignmentIsNotProposedTwice: neither when the best place for the group has
-// changed meanwhile.
+// TestAssignmentIsNotProposedTwice checks that an assignment is not repeated even if the best node has
+// changed.
 func TestAssignmentIsNotProposedTwice(t *testing.T) {
 	lane := func(to uint64) string {
 		return DecisionLane(&pb.Command{Kind: &pb.Command_GroupAssign{GroupAssign: &pb.GroupAssign{Name: "a", Epoch: 3, To: to}}})
@@ -131,7 +131,7 @@ func BenchmarkSiteLost64(b *testing.B) {
 	}
 }
 
-// BenchmarkAct64 is what one node looks at.
+// BenchmarkAct64 measures one reconcile pass of a node.
 func BenchmarkAct64(b *testing.B) {
 	in := many()
 	l := Local{Node: 7, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: true, Machines: map[string]LocalMachine{}, Volumes: map[string]LocalVolume{}}

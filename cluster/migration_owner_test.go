@@ -7,10 +7,9 @@ import (
 	"quorate/migration"
 )
 
-// TestMemoryOfBeforeRunsNoMore: a target that has a VM's whole memory may let it run
-// after the switch of that migration and in no other case: not when the move was called
-// off, and not when the VM failed over to that very node since.
-func TestMemoryOfBeforeRunsNoMore(t *testing.T) {
+// TestStaleTargetNeverRuns checks that a loaded target may run only after the switch of its own migration,
+// not after a cancellation or a later failover to the same node.
+func TestStaleTargetNeverRuns(t *testing.T) {
 	const node, epoch = 1, 1
 	start := func(d *db) uint64 {
 		return d.must(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: node}}}).Number
@@ -28,7 +27,7 @@ func TestMemoryOfBeforeRunsNoMore(t *testing.T) {
 	d := newDB(t)
 	id := start(d)
 	look(d, id, migration.OwnerPeer, migration.OwnerPeer)
-	// It is called off; another one begins.
+	// The migration is cancelled, and another begins.
 	d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "sql", Id: id, Reason: "x"}}})
 	look(d, id, migration.OwnerElse, migration.OwnerElse)
 	second := start(d)
@@ -40,12 +39,12 @@ func TestMemoryOfBeforeRunsNoMore(t *testing.T) {
 	d.must(assign(1, node))
 	look(d, id, migration.OwnerElse, migration.OwnerElse)
 	look(d, second, migration.OwnerElse, migration.OwnerElse)
-	// It was started there: a process of it that stands still is this ownership's.
+	// The VM was started there, so a paused process belongs to this ownership.
 	d.must(status(node, 2, pb.GroupState_GROUP_STATE_ONLINE))
 	if got := OwnerOfLeftover(d.s.Groups["sql"], node, true); got != migration.OwnerSelf {
 		t.Errorf("the machine that runs there is told %v", got)
 	}
-	// And the move that goes well.
+	// A successful migration.
 	d = newDB(t)
 	id = start(d)
 	d.must(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: id, Epoch: epoch}}})

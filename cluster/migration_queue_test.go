@@ -37,8 +37,8 @@ func movers(t *testing.T, set *pb.MigrationSettings) *db {
 	return d
 }
 
-// moves is what node 2 does about migrations: begins (with a question mark), drives, and
-// prepares (in brackets). Some VMs are in its hands.
+// moves describes node 2's migration actions: begin (with a question mark), run, and prepare (in brackets).
+// Some VMs have an operation in progress.
 func moves(d *db, inHand ...string) string {
 	l := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Machines: map[string]LocalMachine{}, Volumes: map[string]LocalVolume{"Volume1": {State: "direct"}}, Moving: map[string]bool{}}
 	for name := range d.s.Groups {
@@ -69,8 +69,8 @@ func begin(d *db, name string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_MigrationBegin{MigrationBegin: &pb.MigrationBegin{Group: name, Id: d.s.Groups[name].Migration.GetId()}}}
 }
 
-// TestMigrationsWaitForOneAnother: so many leave a node and come to one at once, the
-// more urgent first, and the queue says what each waits for.
+// TestMigrationsWaitForOneAnother checks the concurrency limits, the priority order and the reasons shown in
+// the queue.
 func TestMigrationsWaitForOneAnother(t *testing.T) {
 	d := movers(t, nil)
 	if got := moves(d); got != "m0? m7?" { // m7 has priority; it goes to another node
@@ -78,7 +78,7 @@ func TestMigrationsWaitForOneAnother(t *testing.T) {
 	}
 	d.must(begin(d, "m7"))
 	d.must(begin(d, "m0"))
-	d.must(begin(d, "m0")) // again is the same
+	d.must(begin(d, "m0")) // idempotent
 	d.refused(begin(d, "m1"), "s2 already has 2 outgoing migrations, which is the limit")
 	if got := moves(d); got != "m0 (m1) m7" {
 		t.Fatalf("two are under way: %s", got)
@@ -88,7 +88,7 @@ func TestMigrationsWaitForOneAnother(t *testing.T) {
 		said = append(said, fmt.Sprintf("%s:%v", w.Group, w.Waits == ""))
 	}
 	if got := strings.Join(said, " "); got != "m7:true m0:true m1:false m2:false m3:false m4:false m5:false m6:false" {
-		t.Fatal(got)
+		t.Fatalf("queue = %q, want m7 and m0 begun, then m1 to m6", got)
 	}
 	d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "m7", Id: d.s.Groups["m7"].Migration.Id, Reason: "x"}}})
 	if got := moves(d); got != "m0 m1?" {
@@ -102,18 +102,18 @@ func TestMigrationsWaitForOneAnother(t *testing.T) {
 func TestMigrationsDoNotBlockOthers(t *testing.T) {
 	d := movers(t, &pb.MigrationSettings{Out: 3, In: 1})
 	if got := moves(d); got != "m0? m7?" {
-		t.Fatal(got)
+		t.Fatalf("moves = %q, want m0 and m7 to begin", got)
 	}
 	d.must(begin(d, "m0"))
 	d.must(begin(d, "m7"))
 	d.refused(begin(d, "m1"), "s1 already has 1 incoming migrations, which is the limit")
 	if got := moves(d); got != "m0 (m1) m7" {
-		t.Fatal(got)
+		t.Fatalf("moves = %q, want m0 and m7 running and m1 prepared", got)
 	}
 }
 
-// TestNextTargetIsPrepared: of those that wait one is driven, so that its copy can begin at
-// once, and it begins although it is in the node's hands.
+// TestNextTargetIsPrepared checks that one queued migration is prepared, and begins although its VM is busy
+// with that.
 func TestNextTargetIsPrepared(t *testing.T) {
 	d := movers(t, nil)
 	d.must(begin(d, "m0"))
@@ -175,6 +175,6 @@ func TestNetworksForMigrationHaveAnOrder(t *testing.T) {
 	d.refused(none(nil), "does not use B")
 	d.refused(none(&pb.MigrationOrder{Order: 3}), "does not use B")
 	if d.s.Networks["10.0.0.0/24"].MigrationOrder != 0 || d.s.Networks["10.0.1.0/24"].MigrationOrder != 1 {
-		t.Errorf("%v", d.s.Networks)
+		t.Errorf("networks = %v, want migration orders 0 and 1", d.s.Networks)
 	}
 }

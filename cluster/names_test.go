@@ -26,7 +26,7 @@ func TestNamesOfAnyScript(t *testing.T) {
 	d.refused(newRole("бухгалтерия 1"), "a group named Бухгалтерия 1 already exists")
 }
 
-// TestNamesOfAnyScriptWaitForTheFormat: nodes of before refuse them.
+// TestNamesOfAnyScriptWaitForTheFormat checks that non-ASCII names are refused before formatNames.
 func TestNamesOfAnyScriptWaitForTheFormat(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Format = formatNames - 1
@@ -38,9 +38,9 @@ func TestNamesOfAnyScriptWaitForTheFormat(t *testing.T) {
 	d.must(&pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: "WEB"}}})
 }
 
-// TestWhatOnceDifferedInCaseGoesOn: names that were given before formatNames keep nobody from changing
-// what has them, nor from adding a volume without a name.
-func TestWhatOnceDifferedInCaseGoesOn(t *testing.T) {
+// TestOldNamesMayDifferInCase checks that names from before formatNames that differ only in case block
+// neither changes nor new volumes.
+func TestOldNamesMayDifferInCase(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Format = formatNames - 1
 	d.must(newRole("web"))

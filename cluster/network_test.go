@@ -86,7 +86,7 @@ func TestNetworkIsSet(t *testing.T) {
 	// What was set stays, whatever is found later.
 	d.must(&pb.Command{Kind: &pb.Command_PortalAdd{PortalAdd: &pb.PortalAdd{Portal: "192.168.100.1:3260"}}})
 	if n := d.State().Networks["192.168.101.0/24"]; n.Role != none || n.Metric != 20000 {
-		t.Errorf("%v", n)
+		t.Errorf("network = %v, want its role and metric kept", n)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	d.must(report(1, 2))
 	d.must(report(3, 2))
 	if kinds("network-path-lost") != 1 || !slices.Equal(LostPaths(d.State(), "192.168.100.0/24"), []string{"s2 cannot be reached from s1, s3"}) {
-		t.Fatalf("%v", d.State().Events)
+		t.Fatalf("events = %v, want one network-path-lost for s2", d.State().Events)
 	}
 	d.must(report(1))
 	if kinds("network-path-restored") != 0 {
@@ -118,13 +118,13 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	}
 	d.must(report(3))
 	if kinds("network-path-restored") != 1 {
-		t.Fatalf("%v", d.State().Events)
+		t.Fatalf("events = %v, want one network-path-restored", d.State().Events)
 	}
 	// A node that is down is no network's fault.
 	d.must(report(1, 2))
 	d.must(down(2, 1))
 	if lost := LostPaths(d.State(), "192.168.100.0/24"); len(lost) != 0 {
-		t.Fatalf("%v", lost)
+		t.Fatalf("LostPaths with the node down = %v, want none", lost)
 	}
 	d.refused(report(2), "epoch")
 }
@@ -136,16 +136,16 @@ func TestNodedIsToldWhomToAsk(t *testing.T) {
 	peers := LeasePeers(d.State())
 	local := Local{Node: 1, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: true, KeeperPeers: peers}
 	if acts := Act(d.State(), local); len(acts) != 0 {
-		t.Fatalf("%v", acts)
+		t.Fatalf("actions = %v, want none", acts)
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{
 		Name: "s4", ApiPort: 7400, Facts: &pb.NodeFacts{Format: Format}, Addresses: []*pb.NodeAddress{{Network: "192.168.101.0/24", Host: "192.168.101.14"}},
 	}}}})
 	acts := Act(d.State(), local)
 	if len(acts) != 1 {
-		t.Fatalf("%v", acts)
+		t.Fatalf("actions after the change = %v, want one", acts)
 	}
 	if c, ok := acts[0].(Configure); !ok || !slices.Contains(c.Peers, "192.168.101.14:7400") || c.Epoch != 1 {
-		t.Fatalf("%v", acts)
+		t.Fatalf("actions = %v, want Configure with the new peer", acts)
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"quorate/resources"
 )
 
-// TestPlacementHasATwin compares the planner, on clusters made at random, with a twin that
-// is slow and obvious: it looks at everything again for each group, and remembers nothing.
-func TestPlacementHasATwin(t *testing.T) {
+// TestPlacementMatchesReference checks placement on random clusters against a slow reference implementation
+// without caches.
+func TestPlacementMatchesReference(t *testing.T) {
 	placed, stuck, short := 0, 0, 0
 	for seed := range uint64(400) {
 		r := rand.New(rand.NewPCG(seed, 7))
@@ -125,7 +125,7 @@ func randomNode(r *rand.Rand, i int) *pb.Node {
 	return n
 }
 
-// randomGroup is a VM, or periodically a role with a disk of its own.
+// randomGroup returns a VM, or occasionally a group of resources with its own disk.
 func randomGroup(r *rand.Rand, i int, node func() uint64) *pb.Group {
 	g := &pb.Group{Name: fmt.Sprintf("g%02d", i), Type: "vm", Volume: []string{"V1", "V2"}[r.IntN(2)], Owner: node(), Epoch: 2, MemoryMib: uint64(256 * (1 + r.IntN(8))), Cpus: uint32(r.IntN(4)), Desire: pb.Desire_DESIRE_STARTED}
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Node: g.Owner, Epoch: 2}
@@ -154,7 +154,7 @@ func randomGroup(r *rand.Rand, i int, node func() uint64) *pb.Group {
 	return g
 }
 
-// twin places slowly.
+// twin is the slow reference implementation of placement.
 type twin struct {
 	s      *pb.State
 	wallMS int64
@@ -166,7 +166,7 @@ func (w *twin) dead(id uint64) bool {
 	return w.lost[id] || w.s.Nodes[id].State == pb.NodeState_NODE_STATE_DOWN
 }
 
-// homeless are those to place: of dead nodes, and that failed too often where they may go on.
+// homeless returns the groups to place: those of dead nodes, and those that failed too often on their node.
 func (w *twin) homeless() []*pb.Group {
 	var on, off []*pb.Group
 	for _, priority := range [][]pb.Priority{{pb.Priority_PRIORITY_HIGH}, {pb.Priority_PRIORITY_MEDIUM}, {pb.Priority_PRIORITY_LOW, pb.Priority_PRIORITY_NO_AUTO_START}} {
@@ -207,7 +207,7 @@ func (w *twin) where(g *pb.Group) uint64 {
 	return g.Owner
 }
 
-// given is what the groups of a node take up.
+// given returns the capacity that a node's groups use.
 func (w *twin) given(id uint64) (memory, cpus, groups uint64) {
 	for _, g := range w.s.Groups {
 		at := g.Owner
@@ -227,8 +227,7 @@ func (w *twin) given(id uint64) (memory, cpus, groups uint64) {
 	return memory, cpus, groups
 }
 
-// scores is what a node that can have a group has for it: of two nodes the one that is
-// ahead in the first that differs is chosen.
+// scores returns a node's scores for a group. The first score that differs decides between two nodes.
 func (w *twin) scores(g *pb.Group, id uint64) (scores []int64, fits, room bool) {
 	n := w.s.Nodes[id]
 	if w.dead(id) || n.Leaving || n.Drain != nil {
@@ -317,7 +316,7 @@ func (w *twin) wishes(g *pb.Group, id uint64) (scores []int64, barred bool) {
 	return []int64{-failed, -last, -apart, preferred, beside}, barred
 }
 
-// is on which node a group is, or is to be, whatever has become of that node.
+// is returns the node that a group is on or moving to, whatever that node's state.
 func (w *twin) is(g *pb.Group) uint64 {
 	if to := w.moved[g.Name]; to != 0 {
 		return to
@@ -388,7 +387,7 @@ func (w *twin) place(g *pb.Group) uint64 {
 	return best
 }
 
-// twinShortages are the losses that could not be carried.
+// twinShortages returns the node failures for which capacity is lacking.
 func twinShortages(s *pb.State, wallMS int64) (out []string) {
 	var up []uint64
 	for _, id := range sortedIDs(s.Nodes) {

@@ -11,19 +11,19 @@ import (
 func TestWordsOfPolicies(t *testing.T) {
 	for _, word := range []string{"high", "medium", "low", "no-auto-start"} {
 		if p, err := ParsePriority(word); err != nil || PriorityOf(p) != word {
-			t.Errorf("%s: %v, %v", word, p, err)
+			t.Errorf("ParsePriority(%q) = %v, %v, want a round trip", word, p, err)
 		}
 	}
 	if _, err := ParsePriority("urgent"); err == nil {
 		t.Error("urgent is a priority")
 	}
 	if PriorityOf(99) != "unknown" {
-		t.Error(PriorityOf(99))
+		t.Errorf("PriorityOf(99) = %q, want unknown", PriorityOf(99))
 	}
 	for _, word := range []string{"never", "at-once", "22-6", "0-23"} {
 		p := &pb.GroupPolicy{}
 		if err := ParseFailback(word, p); err != nil || FailbackOf(p) != word {
-			t.Errorf("%s: %s, %v", word, FailbackOf(p), err)
+			t.Errorf("ParseFailback(%q) = %s, %v, want a round trip", word, FailbackOf(p), err)
 		}
 	}
 	for _, word := range []string{"", "always", "24-6", "6-6", "-1-3", "6", "a-b"} {
@@ -62,8 +62,8 @@ func TestFailbackIsOpenWithinItsHours(t *testing.T) {
 	}
 }
 
-// TestNotesSayWhatHolds walks a VM through what is told of it.
-func TestNotesSayWhatHolds(t *testing.T) {
+// TestNotesDescribeConstraints checks the result of Notes as a VM's situation changes.
+func TestNotesDescribeConstraints(t *testing.T) {
 	p := newPlay(t)
 	for _, line := range strings.Split(`cluster s1=8192 s2=8192 s3=8192 at 21:00
 vm a 512 s2
@@ -89,18 +89,18 @@ wait 60s`, "\n") {
 	says("a", p.now, "once within 1h0m0s, and the limit is 2", "will go back to s2 between 22 and 6 o'clock UTC", "rule ab: a, b should run on different nodes")
 	says("a", p.now.Add(time.Hour), "will go back to s2 when that node has been up for a minute")
 	if got := Broken(s, s.Affinities["pair"]); got != "b on s1, a on s3" {
-		t.Error(got)
+		t.Errorf("Broken(pair) = %q, want b on s1, a on s3", got)
 	}
 	if got := Broken(s, s.Affinities["ab"]); got != "" {
-		t.Error(got)
+		t.Errorf("Broken(ab) = %q, want empty", got)
 	}
 	p.line("migrate a s1")
 	p.pass(5 * time.Second)
 	if got := Broken(s, s.Affinities["ab"]); got != "a, b on s1" {
-		t.Error(got)
+		t.Errorf("Broken(ab) = %q, want a, b on s1", got)
 	}
 	if got := Broken(s, s.Affinities["pair"]); got != "" {
-		t.Error(got)
+		t.Errorf("Broken(pair) = %q, want empty", got)
 	}
 	s.Groups["a"].Failovers = append(s.Groups["a"].Failovers, &pb.Failover{AtMs: p.now.UnixMilli(), From: 3})
 	says("a", p.now, "which is the limit")
@@ -109,6 +109,6 @@ wait 60s`, "\n") {
 	s.Groups["a"].Status.State = pb.GroupState_GROUP_STATE_OFFLINE
 	says("a", p.now, "it cannot start on s1 now: it is not a possible owner")
 	if got := RulesOf(s, "b"); strings.Join(got, " ") != "ab pair" {
-		t.Error(got)
+		t.Errorf("RulesOf(b) = %v, want [ab pair]", got)
 	}
 }

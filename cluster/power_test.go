@@ -6,8 +6,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestNodeWaitsForAnAttemptToSwitchItOff: it comes up when that has failed, and not while one is
-// wanted again, be it by hand or by another agent.
+// TestNodeWaitsForAnAttemptToSwitchItOff checks that a node comes up only after a failed power-off, and not
+// while another is pending.
 func TestNodeWaitsForAnAttemptToSwitchItOff(t *testing.T) {
 	d := newDB(t)
 	agent := func(name string) *pb.Command {
@@ -45,7 +45,7 @@ func TestNodeWaitsForAnAttemptToSwitchItOff(t *testing.T) {
 	}
 }
 
-// TestFenceAgentHasASensibleTime: one that has none set has its own.
+// TestFenceAgentHasASensibleTime checks the limits of a fence agent's timeout, which is optional.
 func TestFenceAgentHasASensibleTime(t *testing.T) {
 	for ms, fits := range map[int64]bool{0: true, 1_000: true, 240_000: true, 3_600_000: true, -1: false, 999: false, 3_600_001: false} {
 		if err := CheckPowerSwitch(&pb.PowerSwitch{Agent: "fence_azure_arm", TimeoutMs: ms}); (err == nil) != fits {

@@ -9,7 +9,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestClusterHasAProcessorModel from the beginning, and another once that is set.
+// TestClusterHasAProcessorModel checks the default CPU model and changing it.
 func TestClusterHasAProcessorModel(t *testing.T) {
 	d := newDB(t)
 	set := func(model string) *pb.Command {
@@ -72,8 +72,8 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 	}
 }
 
-// TestMachineRunsNotWhereItsProcessorIsLacking: what counts is what it was started
-// with, not what a VM would get now.
+// TestMachineRunsNotWhereItsProcessorIsLacking checks that migration targets are judged by the CPU model that
+// the VM was started with.
 func TestMachineRunsNotWhereItsProcessorIsLacking(t *testing.T) {
 	n := &pb.Node{Name: "s2", Facts: &pb.NodeFacts{CpuModels: []*pb.CpuModel{{Name: "x86-64-v2"}, {Name: "EPYC", Missing: []string{"sha-ni", "avx2"}}}}}
 	for model, want := range map[string]string{
@@ -97,7 +97,7 @@ func TestProcessorThatAMachineWasStartedWithIsReported(t *testing.T) {
 	online := pb.GroupState_GROUP_STATE_ONLINE
 	out := report(l, g, online, "")
 	if len(out) != 1 {
-		t.Fatalf("%v", out)
+		t.Fatalf("actions = %v, want one report", out)
 	}
 	g.Status = out[0].(Report).Command.GetGroupReport().Status
 	if g.Status.CpuModel != "EPYC" || g.Status.CpuFrom != CPUFromCluster {
@@ -119,6 +119,6 @@ func TestProcessorsOfNodesThatStay(t *testing.T) {
 		names = append(names, p.Node)
 	}
 	if !slices.Equal(names, []string{"s1", "s3"}) || !Processors(s)[0].KVM {
-		t.Errorf("%v", names)
+		t.Errorf("Processors = %v, want s1 and s3 with KVM", names)
 	}
 }

@@ -35,7 +35,7 @@ func TestRenamedMachineIsKnownEverywhere(t *testing.T) {
 	d.must(status(s.Groups["sql"].Owner, s.Groups["sql"].Epoch, pb.GroupState_GROUP_STATE_OFFLINE))
 	d.must(rename("sql", "vWS08-SQL01"))
 	if g := s.Groups["vWS08-SQL01"]; g == nil || g.Name != "vWS08-SQL01" || g.Folder != g.Name {
-		t.Errorf("%v", g)
+		t.Errorf("renamed group = %v, want the new name and directory", g)
 	}
 	if err := d.Holdings().Check(s); err != nil {
 		t.Error(err)

@@ -90,8 +90,8 @@ func twoSites(t *testing.T) (a, b *site) {
 	return a, b
 }
 
-// TestSitesAgreeOnWhoRunsAMachine: whatever people do while the line is cut, and whichever site is down, a
-// VM may start at one site at most once they have heard each other, and not before that at one that was down.
+// TestSitesAgreeOnWhoRunsAMachine checks that after any partition or outage a VM may start on at most one
+// site once the sites are in contact, and not before on a site that was down.
 func TestSitesAgreeOnWhoRunsAMachine(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		a, b := twoSites(t)
@@ -149,7 +149,8 @@ func TestFormerPrimaryLearnsOfAFailover(t *testing.T) {
 	}
 }
 
-// TestNewLeaderSaysFirstWhetherTheSiteWasDown: until then nobody knows it.
+// TestNewLeaderSaysFirstWhetherTheSiteWasDown checks that replicated VMs wait until a new leader has recorded
+// any outage.
 func TestNewLeaderSaysFirstWhetherTheSiteWasDown(t *testing.T) {
 	a, _ := twoSites(t)
 	term := a.State().Alive.Term + 1
@@ -178,7 +179,7 @@ func TestHandoverThatFailsLetsTheMachineRunOn(t *testing.T) {
 	a.refused(handOverStep(true, ""), "has not been sent")
 	a.must(handOverStep(false, "the line is cut"))
 	if a.State().Groups["sql"].Desire != pb.Desire_DESIRE_STARTED || b.replica().Role != standby {
-		t.Errorf("%v", a.replica())
+		t.Errorf("replica = %v, want the VM started on site a and site b on standby", a.replica())
 	}
 	a.refused(&pb.Command{Kind: &pb.Command_PeerRemove{PeerRemove: &pb.PeerRemove{Name: "b"}}}, "replica disable sql")
 }

@@ -14,8 +14,8 @@ import (
 	"quorate/resources"
 )
 
-// playedRole is a role on a node of a script. What decides about it is the product's own;
-// its resources start and stop at once.
+// playedRole is a scripted group of resources. It uses the real state machine, and its resources start and
+// stop instantly.
 type playedRole struct {
 	at     uint64
 	role   *resources.Role
@@ -125,7 +125,7 @@ func (p *play) startRole(id uint64, group string) {
 	r.role.Want(true)
 }
 
-// workRoles has the roles of a node go on, and says what there is of them.
+// workRoles advances a node's groups of resources, and reports their states.
 func (p *play) workRoles(id uint64, seen map[string]LocalMachine) {
 	for _, name := range sortedKeys(p.roles) {
 		r, g := p.roles[name], p.State().Groups[name]

@@ -58,12 +58,12 @@ func savedDB(t *testing.T, to uint64) (*db, *pb.Group) {
 	return d, d.State().Groups["sql"]
 }
 
-// TestSavedStateIsUsedOnce: whoever proposes to use a state up a second time is refused,
-// and so is what was proposed by an attempt, an owner or an epoch of before.
+// TestSavedStateIsUsedOnce checks that a second use of a saved state is refused, as are proposals from an
+// earlier attempt, owner or epoch.
 func TestSavedStateIsUsedOnce(t *testing.T) {
 	d, g := savedDB(t, 0)
 	if g.Desire != pb.Desire_DESIRE_STOPPED || g.Saved.Size != 9 || g.Saved.Crc32C != 7 {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want stopped with the saved state", g)
 	}
 	id := g.Saved.Id
 	d.refused(saveOf(0), "already saved")
@@ -100,8 +100,7 @@ func TestSavedStateIsUsedOnce(t *testing.T) {
 	}
 }
 
-// TestSaveThatIsCalledOff: a start, a stop, another owner or the loss of the process ends
-// a save, and what was written counts no more.
+// TestSaveThatIsCalledOff checks that a start, a stop, a new owner or a crash cancels a save.
 func TestSaveThatIsCalledOff(t *testing.T) {
 	for name, end := range map[string]func(*db){
 		"start": func(d *db) { d.must(desire("sql", pb.Desire_DESIRE_STARTED)) },
@@ -128,14 +127,14 @@ func TestSaveThatIsCalledOff(t *testing.T) {
 		end(d)
 		g := d.State().Groups["sql"]
 		if g.Saving != nil || g.NotSaved == "" {
-			t.Errorf("%s: %v", name, g)
+			t.Errorf("%s: group = %v, want the save cancelled with a reason", name, g)
 		}
 		d.refused(savedOf(id, g.Epoch, 1), "has ended")
 	}
 }
 
-// TestSavedMachineStaysSaved: through a failover, and a move; its end in the cluster takes
-// a word; a state that is of no use is kept and not retried unasked.
+// TestSavedMachineStaysSaved checks that a saved state survives failovers and moves, is discarded only
+// explicitly, and is kept but not retried if unusable.
 func TestSavedMachineStaysSaved(t *testing.T) {
 	d, g := savedDB(t, 0)
 	id := g.Saved.Id
@@ -143,7 +142,7 @@ func TestSavedMachineStaysSaved(t *testing.T) {
 	d.refused(moveOff(2), "already on s2")
 	d.must(moveOff(1))
 	if g.Owner != 1 || g.Epoch != 2 || g.Saved.GetId() != id {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want owner 1 at epoch 2 with saved state %d", g, id)
 	}
 	d.must(moveOff(2))
 	d.must(down(2, 1))
@@ -151,7 +150,7 @@ func TestSavedMachineStaysSaved(t *testing.T) {
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_SAID_STOPPED, ""))
 	d.must(assign(3, 1))
 	if g.Owner != 1 || g.Saved.GetId() != id || g.Desire != pb.Desire_DESIRE_STOPPED {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want stopped on node 1 with saved state %d", g, id)
 	}
 	if _, ok := find[StartMachine](Act(d.State(), at(d, 1))); ok {
 		t.Error("it is started unasked")
@@ -159,12 +158,12 @@ func TestSavedMachineStaysSaved(t *testing.T) {
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	s, ok := find[StartMachine](Act(d.State(), at(d, 1)))
 	if !ok || s.Saved != id {
-		t.Fatalf("%+v", s)
+		t.Fatalf("start = %+v, want from saved state %d", s, id)
 	}
 	d.must(starting(1, 4, id, pb.GroupState_GROUP_STATE_STARTING, ""))
 	d.must(starting(1, 4, id, pb.GroupState_GROUP_STATE_FAILED, "it is torn"))
 	if g.Saved.GetFault() != "it is torn" || g.Desire != pb.Desire_DESIRE_STOPPED {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want stopped with the fault recorded", g)
 	}
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	if g.Saved.Fault != "" {
@@ -172,30 +171,30 @@ func TestSavedMachineStaysSaved(t *testing.T) {
 	}
 	d.must(discard())
 	if s, _ := find[StartMachine](Act(d.State(), at(d, 1))); s.Saved != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("start = %+v, want from disk", s)
 	}
 	d, _ = savedDB(t, 0)
 	d.must(&pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: "sql", DiscardState: true}}})
 }
 
-// TestSavedToGoOnElsewhere: the owner passes when its process has ended, and back where
-// the state cannot be loaded there.
-func TestSavedToGoOnElsewhere(t *testing.T) {
+// TestQuickMigration checks that ownership passes once the saved process has exited, and returns if the
+// target cannot load the state.
+func TestQuickMigration(t *testing.T) {
 	d := newDB(t)
 	d.refused(saveOf(2), "already")
 	d.refused(saveOf(3), "no node")
 	d, g := savedDB(t, 1)
 	if g.Owner != 1 || g.Epoch != 2 || g.Desire != pb.Desire_DESIRE_STARTED || g.Saved.GetFrom() != 2 {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want starting on node 1 at epoch 2, saved by node 2", g)
 	}
 	s, ok := find[StartMachine](Act(d.State(), at(d, 1)))
 	if !ok || s.Saved != g.Saved.Id {
-		t.Fatalf("%+v", s)
+		t.Fatalf("start = %+v, want from the saved state", s)
 	}
 	d.must(starting(1, 2, g.Saved.Id, pb.GroupState_GROUP_STATE_STARTING, ""))
 	d.must(starting(1, 2, 0, pb.GroupState_GROUP_STATE_FAILED, "no room"))
 	if g.Owner != 2 || g.Epoch != 3 || g.Saved.GetFrom() != 0 || g.Desire != pb.Desire_DESIRE_STARTED {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want back on node 2 at epoch 3", g)
 	}
 	// Its target is lost before the process has ended.
 	d = newDB(t)
@@ -204,11 +203,11 @@ func TestSavedToGoOnElsewhere(t *testing.T) {
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: 1, Fencer: 2}}})
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE))
 	if g := d.State().Groups["sql"]; g.Owner != 2 || g.Saved.GetTo() != 0 || g.Desire != pb.Desire_DESIRE_STARTED {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want resuming on node 2", g)
 	}
 }
 
-// TestQuickMoveIsCancelled: until the memory is saved, and no longer.
+// TestQuickMoveIsCancelled checks that a quick migration can be cancelled only until the memory is saved.
 func TestQuickMoveIsCancelled(t *testing.T) {
 	cancel := func() *pb.Command {
 		return &pb.Command{Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: "sql", Reason: "x"}}}
@@ -218,7 +217,7 @@ func TestQuickMoveIsCancelled(t *testing.T) {
 	d.must(saveOf(1))
 	d.must(cancel())
 	if g := d.State().Groups["sql"]; g.Saving != nil || !strings.Contains(g.NotSaved, "cancelled") {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want the save cancelled", g)
 	}
 	d, _ = savedDB(t, 1)
 	d.refused(cancel(), "can no longer be cancelled")
@@ -256,22 +255,22 @@ func TestMaintenanceSavesMachinesFirst(t *testing.T) {
 	d.refused(save(false), "--stop")
 	d.must(save(true))
 	if g := d.State().Groups["sql"]; g.Desire != pb.Desire_DESIRE_STOPPED {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want stopped", g)
 	}
 	d = newDB(t)
 	d.must(save(false))
 	d.must(EndSave("sql", d.State().Groups["sql"].Saving.Id, "no room"))
 	if why := NotSavedFor(d.State(), d.State().Volumes["Volume1"]); !strings.Contains(why, "no room") {
-		t.Fatal(why)
+		t.Fatalf("NotSavedFor = %q, want the reason of the failed save", why)
 	}
 	d.must(maintenance(false, false))
 	if g := d.State().Groups["sql"]; g.Desire != pb.Desire_DESIRE_STARTED || g.Saving != nil {
-		t.Fatalf("%v", g)
+		t.Fatalf("group = %v, want started and not being saved", g)
 	}
 }
 
-// plays runs a story once for each way in which it can go: pick chooses among n, and of
-// the ways but the first at most faults are taken in one run.
+// plays runs a scenario once for each combination of choices. pick chooses among n, with at most faults
+// non-default choices per run.
 func plays(faults int, story func(pick func(n int) int)) (runs int) {
 	var path, width []int
 	for {
@@ -300,7 +299,7 @@ func plays(faults int, story func(pick func(n int) int)) (runs int) {
 	}
 }
 
-// stage is two nodes that do with one VM what Act says, as package node does it.
+// stage simulates two nodes that execute the actions of Act for one VM, as package node does.
 type stage struct {
 	*db
 	pick   func(int) int
@@ -345,7 +344,7 @@ func (x *stage) run(node uint64) {
 // crash unwinds an action whose clusterd is gone.
 type crash struct{}
 
-// restore point is a moment at which the clusterd of a node may be killed, or the node.
+// point is a moment at which a node or its clusterd may be killed.
 func (x *stage) point(node uint64) {
 	switch x.pick(3) {
 	case 1:
@@ -361,7 +360,7 @@ func (x *stage) point(node uint64) {
 	}
 }
 
-// late is a command that is committed after so many more looks.
+// late is a command that is committed after some more reconcile passes.
 type late struct {
 	*pb.Command
 	looks int
@@ -378,8 +377,8 @@ func (x *stage) arrive() {
 	x.flight = slices.DeleteFunc(x.flight, func(l late) bool { return l.looks == 0 })
 }
 
-// propose commits a command; known is false where its proposer is not told what came of
-// it, which may be committed at once or later.
+// propose commits a command. known is false if the proposer does not learn the result; the command may then
+// be committed now or later.
 func (x *stage) propose(c *pb.Command) (res *pb.Result, known bool) {
 	x.id++
 	c.Id = x.id
@@ -399,14 +398,14 @@ func (x *stage) propose(c *pb.Command) (res *pb.Result, known bool) {
 
 func (x *stage) local(node uint64) Local {
 	l := at(x.db, node)
-	l.WallMS = 1 << 50 // whatever waits has waited
+	l.WallMS = 1 << 50 // all delays have passed
 	if p := x.procs[node]; p != nil {
 		l.Machines["sql"] = LocalMachine{Running: p.running, Paused: "paused", Incoming: p.incoming}
 	}
 	return l
 }
 
-// look has a node do all that Act says, and reports whether that was anything.
+// look runs one reconcile pass on a node, and reports whether it had any actions.
 func (x *stage) look(node uint64) (did bool) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -553,7 +552,7 @@ func (x *stage) recover(node uint64, a RecoverMachine) {
 	}
 }
 
-// settle has all go on until nothing more happens.
+// settle runs the nodes until nothing more happens.
 func (x *stage) settle() {
 	for range 40 {
 		did := len(x.flight) > 0
@@ -584,11 +583,10 @@ func newStage(t *testing.T, pick func(int) int) *stage {
 	return x
 }
 
-// TestSaveAndStartWhateverCrashes: a VM is saved, perhaps to go on elsewhere, and
-// started again, while a clusterd is killed, a node is lost, a volume is full, an answer
-// does not come or a commit comes late, at each step, three such things in a run. It never
-// runs twice at once nor with memory that is older than its disk, nor loses its memory but
-// with a node; in the end it runs, and nothing is left.
+// TestSaveAndStartWhateverCrashes saves and resumes a VM with up to three faults at any step: a killed
+// clusterd, a lost node, a full volume, a lost response or a late commit. It checks that the VM never runs
+// twice or with memory older than its disk, loses its memory only with a node, and finally runs with nothing
+// left over.
 func TestSaveAndStartWhateverCrashes(t *testing.T) {
 	for _, to := range []uint64{0, 1} {
 		runs := plays(3, func(pick func(int) int) {

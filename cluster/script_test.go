@@ -19,9 +19,8 @@ import (
 
 var updateScripts = flag.Bool("update-scripts", false, "write what the scripts in testdata/policy say into them")
 
-// TestPolicies plays the scripts in testdata/policy: how things stand, what happens, and
-// below the line the cluster's log that comes of it, which reads as a story. The leader's
-// controller and the nodes' agents are the real ones; what they touch is a script's.
+// TestPolicies runs the scripts in testdata/policy. Each has a setup, events, and below the line the expected
+// event log. The controller and the agents are real; their environment is scripted.
 func TestPolicies(t *testing.T) {
 	files, err := filepath.Glob("testdata/policy/*.txt")
 	if err != nil || len(files) == 0 {
@@ -132,8 +131,8 @@ func (p *play) line(line string) {
 	p.events()
 }
 
-// happens changes what lies outside the database: the power of nodes, the processes of VMs,
-// the load, the guests and the disks. It returns false for a line that says nothing of these.
+// happens applies a script line that changes the environment: node power, VM processes, load, guests or
+// disks. It returns false for other lines.
 func (p *play) happens(word []string) bool {
 	p.t.Helper()
 	switch word[0] {
@@ -181,8 +180,7 @@ func (p *play) happens(word []string) bool {
 	return true
 }
 
-// prints writes down what an administrator would read. It returns false for a line that does not
-// ask for it.
+// prints handles a script line that prints output. It returns false for other lines.
 func (p *play) prints(word []string) bool {
 	p.t.Helper()
 	switch word[0] {
@@ -337,7 +335,7 @@ func (p *play) clusterCommand(word []string) *pb.Command {
 	return nil
 }
 
-// update is of a line like "update s1 s2 restarts".
+// update parses a line like "update s1 s2 restarts".
 func (p *play) update(word []string) *pb.Command {
 	u := &pb.Update{Command: "upgrade", LimitMs: DefaultUpdateLimit.Milliseconds(), PatienceMs: (10 * time.Minute).Milliseconds()}
 	for _, w := range word {
@@ -348,7 +346,7 @@ func (p *play) update(word []string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_UpdateStart{UpdateStart: &pb.UpdateStart{Update: u}}}
 }
 
-// run is a node's part in an update: its command takes until it is looked at again.
+// run simulates a node's update command, which lasts until the next reconcile pass.
 func (p *play) run(id uint64, a RunUpdate) {
 	boot := p.State().Nodes[id].Facts.GetBootId()
 	ran := &pb.UpdateRan{Id: a.ID, Node: id, Run: a.Run}
@@ -424,7 +422,7 @@ func (p *play) load() map[uint64]NodeLoad {
 	return out
 }
 
-// placement is of a line like "placement memory=90 CPUs=400 reserve=1 refuse=1".
+// placement parses a line like "placement memory=90 processors=400 reserve=1 refuse=1".
 func (p *play) placement(word []string) *pb.Command {
 	set := &pb.PlacementSet{Settings: &pb.PlacementSettings{}}
 	for _, w := range word[1:] {
@@ -525,7 +523,7 @@ func (p *play) watch(text string) *pb.Watch {
 		n, err := strconv.ParseUint(part[2], 10, 32)
 		d, err2 := time.ParseDuration(part[3])
 		if err != nil || err2 != nil {
-			p.t.Fatal(err, err2)
+			p.t.Fatalf("parsing the watch limits: %v, %v", err, err2)
 		}
 		w.MaxActs, w.PeriodMs = uint32(n), d.Milliseconds()
 	}
@@ -681,7 +679,7 @@ func sortedIDs[V any](m map[uint64]V) []uint64 {
 	return out
 }
 
-// work has each node that has power act, and does what that comes to.
+// work executes the actions of each node that has power.
 func (p *play) work() {
 	for _, id := range sortedIDs(p.State().Nodes) {
 		if _, off := p.off[id]; off {
@@ -814,7 +812,7 @@ func (p *play) moveMachine(a MoveMachine) {
 	}
 }
 
-// obeyed fails where what never may be is so.
+// obeyed fails the test if an invariant is violated.
 func (p *play) obeyed() {
 	s := p.State()
 	for name, at := range p.running {
@@ -832,7 +830,7 @@ func (p *play) obeyed() {
 	}
 }
 
-// events tells what has happened.
+// events prints the new events.
 func (p *play) events() {
 	for _, e := range p.State().Events {
 		if e.Id > p.event && p.set {

@@ -21,9 +21,9 @@ func timings(d *db) string {
 	return t.Short.Name + " " + t.Long.Name
 }
 
-// TestLongerTimingsCountUntilAllNodesLiveByTheNewOnes, whichever way it goes, and
-// over several changes.
-func TestLongerTimingsCountUntilAllNodesLiveByTheNewOnes(t *testing.T) {
+// TestLongerTimingsApplyDuringChange checks that the longer timings apply until all nodes use the new ones,
+// in both directions and over several changes.
+func TestLongerTimingsApplyDuringChange(t *testing.T) {
 	d := networked(t)
 	want := func(what, want string) {
 		t.Helper()
@@ -55,17 +55,18 @@ func TestLongerTimingsCountUntilAllNodesLiveByTheNewOnes(t *testing.T) {
 	d.State().Nodes[3].Fence.DoneMs = 1
 	want("one is fenced", "fast normal")
 	if got := Unsettled(d.State()); len(got) != 1 || !strings.HasPrefix(got[0], "s3") {
-		t.Fatalf("%v", got)
+		t.Fatalf("Unsettled = %v, want only s3", got)
 	}
 	d.must(lives(d, 3))
 	want("it is back", "normal normal")
 }
 
-// TestUpgradeShortensTheLeaseWhenAllNodesLiveByIt, also in a database that named no sensitivity.
-func TestUpgradeShortensTheLeaseWhenAllNodesLiveByIt(t *testing.T) {
+// TestUpgradeShortensLease checks that the shorter lease applies once all nodes use it, even if the database
+// named no sensitivity.
+func TestUpgradeShortensLease(t *testing.T) {
 	short := normal.At(LeaseFormat)
 	if err := short.Validate(); err != nil || short.Lease >= normal.Lease || short.Dead != normal.Dead {
-		t.Fatalf("%+v: %v", short, err)
+		t.Fatalf("profile = %+v, Validate = %v, want valid with only a shorter lease", short, err)
 	}
 	for _, named := range []string{"normal", ""} {
 		d := networked(t)
@@ -98,9 +99,9 @@ func TestUpgradeShortensTheLeaseWhenAllNodesLiveByIt(t *testing.T) {
 	}
 }
 
-// TestNodeSaysWhatItLivesBy only when its noded was told, no older lease is left,
-// and its voters have waited by it.
-func TestNodeSaysWhatItLivesBy(t *testing.T) {
+// TestNodeReportsItsTimings checks that a node reports new timings only once noded has them, no older lease
+// is left, and its voters have used them long enough.
+func TestNodeReportsItsTimings(t *testing.T) {
 	d := networked(t)
 	d.must(sensitivity("fast"))
 	fast, _ := ProfileNamed("fast")
@@ -109,7 +110,7 @@ func TestNodeSaysWhatItLivesBy(t *testing.T) {
 		KeeperLease: fast.Lease, KeeperBeat: fast.LeaseBeat, LeaseSpan: fast.Lease, Ticked: settledAfter * fast.Election,
 	}
 	if acts := Act(d.State(), settled); len(acts) != 1 || acts[0].(Report).Command.GetProfileReport() == nil {
-		t.Fatalf("%v", acts)
+		t.Fatalf("actions = %v, want a ProfileReport", acts)
 	}
 	for name, change := range map[string]func(*Local){
 		"an older lease":  func(l *Local) { l.LeaseSpan = 3 * time.Second },
@@ -157,6 +158,6 @@ func TestLeaseIsJudgedByTheLongerTimings(t *testing.T) {
 	}
 	a := NewLeases(Profiles()[0]).Renew(now, Leadership{Leads: true, LastQuorum: now}, d.State(), 2, 1)
 	if a.Reason != "" || a.Lease != wan.Lease {
-		t.Fatalf("%v", a)
+		t.Fatalf("Renew = %v, want a lease of %v", a, wan.Lease)
 	}
 }

@@ -13,8 +13,8 @@ func hasFree(size, free int64) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 1, Size: size, Used: size - free, Free: &free}}}
 }
 
-// TestSpaceIsWarnedOfOnce: at each threshold there is one event, which says what to do,
-// and another only after the volume was healthy below it.
+// TestSpaceIsWarnedOfOnce checks that each threshold causes one event with a remedy, and another only after
+// usage fell clearly below it.
 func TestSpaceIsWarnedOfOnce(t *testing.T) {
 	d := newDB(t)
 	const size = 100 << 30
@@ -60,7 +60,7 @@ func TestSpaceIsWarnedOfOnce(t *testing.T) {
 		t.Errorf("between its own threshold, which was told of, and the product's: %q", got)
 	}
 	if v := d.State().Volumes["Volume1"]; v.Warned != 50 || !slices.Equal(WarnAt(v), []uint32{50}) {
-		t.Errorf("%v", v)
+		t.Errorf("volume = %v, want the threshold 50 set and reported", v)
 	}
 }
 
@@ -93,7 +93,8 @@ func TestFullVolumeReportsAtOnce(t *testing.T) {
 	}
 }
 
-// TestMachineOnAFullVolumeGoesOnWhenThereIsRoom: not before, and by itself.
+// TestMachineOnAFullVolumeGoesOnWhenThereIsRoom checks that a paused VM resumes automatically once there is
+// free space.
 func TestMachineOnAFullVolumeGoesOnWhenThereIsRoom(t *testing.T) {
 	d := newDB(t)
 	const size = 1 << 30

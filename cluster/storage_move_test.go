@@ -75,7 +75,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	}
 	move := only[MoveStorage](t, d.storageActs(2, running))
 	if move.Move != id || move.From != "Volume1" || move.To != "Volume2" || move.Epoch != 1 {
-		t.Errorf("%+v", move)
+		t.Errorf("MoveStorage = %+v, want move %d from Volume1 to Volume2 at epoch 1", move, id)
 	}
 	for what, change := range map[string]func(*Local){
 		"no lease":     func(l *Local) { l.Lease = false },
@@ -85,7 +85,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 		"it has ended": func(l *Local) { delete(l.Machines, "sql") },
 	} {
 		if acts := d.storageActs(2, running, change); len(acts) != 0 {
-			t.Errorf("%s: %v", what, acts)
+			t.Errorf("%s: actions = %v, want none", what, acts)
 		}
 	}
 	only[MoveStorage](t, d.storageActs(2, &LocalMachine{Running: true, Incoming: true})) // it came by a migration
@@ -98,7 +98,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	d.must(storageSwitch(id, 1))
 	g := d.State().Groups["sql"]
 	if g.Volume != "Volume2" || !g.StorageMove.Moved {
-		t.Fatalf("%v", g)
+		t.Fatalf("group after the switch = %v, want on Volume2", g)
 	}
 	if d.holdings.nodes[2].volumes["Volume2"] != 1 {
 		t.Errorf("it is counted on %v", d.holdings.nodes[2].volumes)
@@ -107,7 +107,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	d.refused(storageStart("Volume1"), "the cleanup after the storage move of sql on Volume1")
 	clean := only[CleanStorage](t, d.storageActs(2, running))
 	if clean.Volume != "Volume1" || clean.Move != id || !clean.Reached || clean.Lane() != move.Lane() {
-		t.Errorf("%+v", clean)
+		t.Errorf("CleanStorage = %+v, want Volume1, in the move's lane", clean)
 	}
 	if clean = only[CleanStorage](t, d.storageActs(2, running, func(l *Local) { delete(l.Volumes, "Volume1") })); clean.Reached {
 		t.Error("it is to be removed from a volume that is not there")
@@ -124,8 +124,8 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	d.must(storageStart("Volume1")) // and back
 }
 
-// TestSwitchCountsOnlyForTheCopyThatWasMade: whatever happens to the VM between the
-// copy and the switch, a switch that was proposed before comes through no more.
+// TestSwitchCountsOnlyForTheCopyThatWasMade checks that a proposed switch is refused if anything happened to
+// the VM after the copy.
 func TestSwitchCountsOnlyForTheCopyThatWasMade(t *testing.T) {
 	for what, happens := range map[string]func(*db, uint64){
 		"it is given up":        func(d *db, id uint64) { d.must(StorageFailed("sql", id, "the administrator gave it up")) },
@@ -149,7 +149,7 @@ func TestSwitchCountsOnlyForTheCopyThatWasMade(t *testing.T) {
 			}
 		}
 		if mv := g.StorageMove; mv.Id == id && mv.Step != pb.StorageStep_STORAGE_STEP_UNDOING {
-			t.Errorf("%s: %v", what, mv)
+			t.Errorf("%s: storage move = %v, want it undone", what, mv)
 		}
 	}
 }
@@ -160,7 +160,7 @@ func failOver(d *db) {
 	d.must(assign(1, 1))
 }
 
-// TestCopyThatWasLeftIsGivenUp by whoever finds it begun, and removed where it lies.
+// TestCopyThatWasLeftIsGivenUp checks that an interrupted copy is failed and removed.
 func TestCopyThatWasLeftIsGivenUp(t *testing.T) {
 	d := twoVolumes(t)
 	id := d.must(storageStart("Volume2")).Number
@@ -172,11 +172,11 @@ func TestCopyThatWasLeftIsGivenUp(t *testing.T) {
 	}
 	d.must(rep.Command)
 	if clean := only[CleanStorage](t, d.storageActs(2, running)); clean.Volume != "Volume2" {
-		t.Errorf("%+v", clean)
+		t.Errorf("CleanStorage on node 2 = %+v, want Volume2", clean)
 	}
 	failOver(d)
 	if clean := only[CleanStorage](t, d.storageActs(1, nil)); clean.Volume != "Volume2" {
-		t.Errorf("%+v", clean)
+		t.Errorf("CleanStorage on node 1 = %+v, want Volume2", clean)
 	}
 	d.must(StorageEnded("sql", id))
 	// Where nobody had begun, nothing is left.
@@ -184,7 +184,7 @@ func TestCopyThatWasLeftIsGivenUp(t *testing.T) {
 	id = d.must(storageStart("Volume2")).Number
 	d.must(StorageFailed("sql", id, "x"))
 	if step := d.State().Groups["sql"].StorageMove.Step; step != pb.StorageStep_STORAGE_STEP_ENDED {
-		t.Error(step)
+		t.Errorf("step = %v, want ended", step)
 	}
 }
 
@@ -202,7 +202,7 @@ func TestMachineThatIsOffMovesToAnotherVolume(t *testing.T) {
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_STARTING))
 	if g := d.State().Groups["sql"]; g.Volume != "Volume2" || g.StorageMove.Step != pb.StorageStep_STORAGE_STEP_CLEANING {
-		t.Errorf("%v", g)
+		t.Errorf("group = %v, want on Volume2 and cleaning", g)
 	}
 }
 
@@ -233,15 +233,15 @@ func TestStorageMoveRefused(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: "Volume2"}}}, "`clusterctl task cancel 3`")
 }
 
-// TestWhatIsLeftOnAVolumeThatGoesIsForgotten: nobody waits for it.
-func TestWhatIsLeftOnAVolumeThatGoesIsForgotten(t *testing.T) {
+// TestLeftoverOnRemovedVolumeIsForgotten checks that a storage move does not wait for a removed volume.
+func TestLeftoverOnRemovedVolumeIsForgotten(t *testing.T) {
 	d := twoVolumes(t)
 	id := d.must(storageStart("Volume2")).Number
 	d.must(storageBegin(id))
 	d.must(StorageFailed("sql", id, "x"))
 	d.must(&pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: "Volume2"}}})
 	if rep := only[Report](t, d.storageActs(2, running)); rep.Command.GetStorageMoveEnd() == nil {
-		t.Errorf("%v", rep)
+		t.Errorf("report = %v, want StorageMoveEnd", rep)
 	}
 	v := d.State().Volumes["Volume2"]
 	for _, st := range v.Status {
@@ -249,6 +249,6 @@ func TestWhatIsLeftOnAVolumeThatGoesIsForgotten(t *testing.T) {
 	}
 	d.must(&pb.Command{Kind: &pb.Command_VolumeRemoved{VolumeRemoved: &pb.VolumeRemoved{Name: "Volume2", CloseEpoch: v.CloseEpoch}}})
 	if mv := d.State().Groups["sql"].StorageMove; mv.Step != pb.StorageStep_STORAGE_STEP_ENDED {
-		t.Errorf("%v", mv)
+		t.Errorf("storage move = %v, want ended", mv)
 	}
 }

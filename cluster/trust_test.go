@@ -29,8 +29,8 @@ func certificates(s *pb.State) (out []string) {
 	return out
 }
 
-// TestAuthorityIsReplacedStepByStep: each step waits for every node, one that is down too, so
-// that nobody ever meets a certificate that he does not trust.
+// TestAuthorityIsReplacedStepByStep checks that each step of a CA rotation waits for every node, even one
+// that is down, so that no node sees an untrusted certificate.
 func TestAuthorityIsReplacedStepByStep(t *testing.T) {
 	d := newDB(t)
 	d.refused(authority("new", ""), "no CA ID")
@@ -136,7 +136,7 @@ func TestWithWhichNodeTheKeyWouldBeLost(t *testing.T) {
 	} {
 		s := &pb.State{Cluster: &pb.Cluster{Trust: &pb.Trust{Authorities: []*pb.Authority{{Id: 1}, {Id: 2}}}}, Nodes: map[uint64]*pb.Node{1: has(2, false), 2: c.other}}
 		if TakesTheKey(s, 1) != c.want {
-			t.Errorf("%s: %v", name, !c.want)
+			t.Errorf("%s: TakesTheKey = %v, want %v", name, !c.want, c.want)
 		}
 		s.Cluster.Trust = nil
 		if TakesTheKey(s, 1) {
@@ -179,8 +179,8 @@ func TestWhichAdministratorsAreAdmitted(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_AdministratorRemove{AdministratorRemove: &pb.AdministratorRemove{User: "nobody"}}}, "user list")
 }
 
-// TestGossipsKeyChangesWhenANodeHasLeft: the first who has made a key names it; one that was
-// lost with its maker is abandoned.
+// TestGossipsKeyChangesWhenANodeHasLeft checks that the first proposed gossip key wins, and that a key lost
+// with its node is replaced.
 func TestGossipsKeyChangesWhenANodeHasLeft(t *testing.T) {
 	d := newDB(t)
 	key := func(generation uint64, hash string) *pb.Command {
@@ -205,7 +205,7 @@ func TestGossipsKeyChangesWhenANodeHasLeft(t *testing.T) {
 	d.must(key(1, ""))
 	d.must(key(2, "b"))
 	if !bytes.Equal(tr.GossipHash, []byte("b")) || tr.Gossip != 2 {
-		t.Errorf("%v", tr)
+		t.Errorf("trust = %v, want generation 2 with the second key", tr)
 	}
 }
 

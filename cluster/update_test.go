@@ -8,7 +8,7 @@ import (
 	"quorate/quorum"
 )
 
-// TestNoNodeIsTakenThatTheMajorityNeeds: of five votes, three must be left.
+// TestNoNodeIsTakenThatTheMajorityNeeds checks that an update leaves three of five votes available.
 func TestNoNodeIsTakenThatTheMajorityNeeds(t *testing.T) {
 	const witness = 1 << 32
 	for name, c := range map[string]struct {

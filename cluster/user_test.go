@@ -99,6 +99,6 @@ func TestEventsSayWhoAsked(t *testing.T) {
 	events := d.State().Events
 	added, removed := events[len(events)-2], events[len(events)-1]
 	if added.Kind != "administrator-added" || added.By != "root@s1" || removed.By != "" {
-		t.Errorf("%v, %v", added, removed)
+		t.Errorf("events = %v, %v, want a user only in the first", added, removed)
 	}
 }

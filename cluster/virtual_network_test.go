@@ -28,7 +28,7 @@ func vnetRemove(name string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_VirtualNetworkRemove{VirtualNetworkRemove: &pb.VirtualNetworkRemove{Name: name}}}
 }
 
-// has are a node's bridges, those with a minus before them down.
+// has returns a node's bridges. A leading minus marks a bridge as down.
 func has(names ...string) *pb.Bridges {
 	out := &pb.Bridges{}
 	for _, n := range names {
@@ -116,8 +116,8 @@ func TestVirtualNetworkStaysWhileItIsUsed(t *testing.T) {
 	d.refused(vnetRemove(external), "there is no virtual network")
 }
 
-// TestNetworkOnANode: what counts is the virtual network, then what the node's file
-// says, then the bridge of that name; and what is said where it is not in order.
+// TestNetworkOnANode checks the lookup order (virtual network, node configuration, bridge of that name) and
+// the error texts.
 func TestNetworkOnANode(t *testing.T) {
 	s := &pb.State{VirtualNetworks: map[string]*pb.VirtualNetwork{external: {Name: external, Bridge: "br0", Nodes: map[uint64]string{2: "br1"}}}}
 	file := has("br3", "br1")
@@ -144,8 +144,8 @@ func TestNetworkOnANode(t *testing.T) {
 	}
 }
 
-// TestMachineGoesWhereItsNetworkIs when its node dies, and to where it is not if there is
-// no other: its start says there what is lacking.
+// TestMachineGoesWhereItsNetworkIs checks that failover prefers nodes with the VM's network, and falls back
+// to others.
 func TestMachineGoesWhereItsNetworkIs(t *testing.T) {
 	s := &pb.State{
 		Nodes:           map[uint64]*pb.Node{},

@@ -90,8 +90,8 @@ func TestMaintenanceStopsMachinesFirst(t *testing.T) {
 	}
 }
 
-// TestNodeThatComesUpLeavesAClosedVolumeAlone: it says that it has it closed, and does
-// not coordinate it though it is its coordinator.
+// TestNodeThatComesUpLeavesAClosedVolumeAlone checks that a returning coordinator reports the volume closed
+// and does not open it.
 func TestNodeThatComesUpLeavesAClosedVolumeAlone(t *testing.T) {
 	d := newDB(t)
 	v := d.State().Volumes["Volume1"]
@@ -128,8 +128,8 @@ func TestNodeThatComesUpLeavesAClosedVolumeAlone(t *testing.T) {
 	}
 }
 
-// TestNodeLostWhileAVolumeClosesIsFenced: who has closed it opens it again to remove the
-// key of one that had not; a word that it closed it before that counts no more.
+// TestNodeLostWhileAVolumeClosesIsFenced checks that a node reopens a closed volume to fence another, and
+// that its earlier close report becomes invalid.
 func TestNodeLostWhileAVolumeClosesIsFenced(t *testing.T) {
 	d := newDB(t)
 	v := d.State().Volumes["Volume1"]
@@ -139,7 +139,7 @@ func TestNodeLostWhileAVolumeClosesIsFenced(t *testing.T) {
 	late := hasClosed(1, 1, v.CloseEpoch)
 	d.must(down(2, 1))
 	if CannotWriteTo(d.State().Nodes[2].Fence, "v") || closedOn(v, d.State().Nodes[1]) {
-		t.Fatalf("%v", v)
+		t.Fatalf("volume = %v, want reopened on node 1 with node 2 not fenced yet", v)
 	}
 	d.refused(late, "opened again")
 	l := at(d, 1)

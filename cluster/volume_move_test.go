@@ -17,21 +17,21 @@ func letGo(epoch, node, nodeEpoch uint64) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_VolumeReleased{VolumeReleased: &pb.VolumeReleased{Name: "Volume1", Epoch: epoch, Node: node, NodeEpoch: nodeEpoch}}}
 }
 
-// TestVolumeMovesWhenItsCoordinatorHasLetGo walks a planned move: the coordinator is
-// asked, stops, says so, and the other has it.
+// TestVolumeMovesWhenItsCoordinatorHasLetGo checks that a planned coordinator move completes only after the
+// release.
 func TestVolumeMovesWhenItsCoordinatorHasLetGo(t *testing.T) {
 	d := newDB(t)
 	d.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 1, ServingEpoch: 1}}})
 	d.refused(moveVolume(2), "already")
 	d.refused(letGo(1, 2, 1), "no move of the coordinator")
 	d.must(moveVolume(1))
-	d.must(moveVolume(1)) // again is the same
+	d.must(moveVolume(1)) // idempotent
 	key := Key(KeyTag("c1"), 2, 1)
 	at2 := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 1, Key: key, Coordinating: true, Size: 1}}}
 	if a, ok := find[Relinquish](Act(d.State(), at2)); !ok || a.Epoch != 1 {
 		t.Fatalf("the coordinator is not asked to let go: %v", Act(d.State(), at2))
 	}
-	// It restarted instead: nobody can say that it has let go, so it serves on first.
+	// The coordinator restarted instead, so it cannot report a release and must serve the volume first.
 	at2.Volumes["Volume1"] = LocalVolume{State: "direct", Epoch: 1, Key: key}
 	if _, ok := find[Coordinate](Act(d.State(), at2)); !ok {
 		t.Fatalf("nobody serves: %v", Act(d.State(), at2))
@@ -54,9 +54,9 @@ func TestVolumeMovesWhenItsCoordinatorHasLetGo(t *testing.T) {
 	d.refused(letGo(1, 2, 1), "epoch")
 }
 
-// TestWordOfAMoveThatIsOffCountsNoMore: the target went down, the volume stays, and a
-// word that was given before and comes late changes nothing.
-func TestWordOfAMoveThatIsOffCountsNoMore(t *testing.T) {
+// TestLateReleaseOfCancelledMoveIsIgnored checks that a late release changes nothing after the move's target
+// went down.
+func TestLateReleaseOfCancelledMoveIsIgnored(t *testing.T) {
 	d := newDB(t)
 	d.must(moveVolume(1))
 	d.must(down(1, 1))
@@ -65,7 +65,7 @@ func TestWordOfAMoveThatIsOffCountsNoMore(t *testing.T) {
 	}
 	d.refused(letGo(1, 2, 1), "epoch")
 	d.refused(moveVolume(1), "not up")
-	// Nor does it of a node whose own epoch is over.
+	// A release from an earlier node epoch is ignored too.
 	d = newDB(t)
 	d.must(moveVolume(1))
 	d.must(down(2, 1))

@@ -29,8 +29,8 @@ func (d *db) votes(w *VoteWatch, now time.Time, heard ...uint64) []uint64 {
 	return w.View(in).Voters
 }
 
-// TestVoteOutlastsARestart: a voter that is away for a moment keeps its vote, one
-// that is silent for a lease loses it, and one that is considered down at once.
+// TestVoteOutlastsARestart checks that a voter keeps its vote through a short absence, and loses it after a
+// lease of silence or once it is down.
 func TestVoteOutlastsARestart(t *testing.T) {
 	d, w := three(t), NewVoteWatch(normal)
 	all, alone := []uint64{1, 2, 3}, []uint64{1}
@@ -72,6 +72,6 @@ func TestSiteOfANode(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_NodeSet{NodeSet: &pb.NodeSet{Node: 2, Site: "a/site"}}}, "letters")
 	d.refused(&pb.Command{Kind: &pb.Command_NodeSet{NodeSet: &pb.NodeSet{Node: 9}}}, "no node")
 	if e := ElectorateOf(d.State(), quorum.Configuration{}, func(uint64) bool { return true }); e.Nodes[1].Site != "hall-b" {
-		t.Fatalf("%+v", e)
+		t.Fatalf("ElectorateOf = %+v, want node 2 in site hall-b", e)
 	}
 }

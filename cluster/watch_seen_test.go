@@ -7,8 +7,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestGuestThatHungAsItMovedIsFound: that its CPUs stood still for a look, as on the node to
-// which it moves, does not make anybody forget that its agent was there.
+// TestGuestThatHungAsItMovedIsFound checks that a pause during a migration does not reset the knowledge that
+// the guest has an agent.
 func TestGuestThatHungAsItMovedIsFound(t *testing.T) {
 	w, h := &pb.Watch{Agent: true, AfterMs: 10_000}, &pb.GuestHealth{Agent: pb.Health_HEALTH_WELL}
 	var s GuestSights
@@ -24,9 +24,8 @@ func TestGuestThatHungAsItMovedIsFound(t *testing.T) {
 	}
 }
 
-// TestGuestIsSilentOnlyWhileItCouldAnswer: what a guest cannot help is not counted as its
-// silence: that it boots or has no agent, is paused, saved or moved, that its disk does not
-// answer, or that nobody looked.
+// TestGuestIsSilentOnlyWhileItCouldAnswer checks that silence is not counted while the guest boots, has no
+// agent, is paused, saved or migrated, has a stalled disk, or is not checked.
 func TestGuestIsSilentOnlyWhileItCouldAnswer(t *testing.T) {
 	well := GuestSight{Runs: true, Disk: true, Agent: true, Answers: true, Service: ServiceWell}
 	hangs := GuestSight{Runs: true, Disk: true, Agent: true}

@@ -8,7 +8,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestLostWitnessIsToldOnce: also by the next leader, and again when it is lost again.
+// TestLostWitnessIsToldOnce checks that each loss of the witness causes one event, even across a leader
+// change.
 func TestLostWitnessIsToldOnce(t *testing.T) {
 	d := newDB(t)
 	told := func(w *WitnessWatch, at time.Duration, host uint64) bool {
@@ -26,7 +27,7 @@ func TestLostWitnessIsToldOnce(t *testing.T) {
 		t.Fatal("it is not told once")
 	}
 	if e := d.State().Events[len(d.State().Events)-1]; e.Level != Error || !strings.HasSuffix(e.Text, "its LUN is gone") {
-		t.Fatalf("%v", e)
+		t.Fatalf("newest event = %v, want an error with the reason", e)
 	}
 	if told(&next, time.Minute, 0) || told(&next, 2*time.Minute, 0) {
 		t.Fatal("the next leader tells it again")

@@ -26,9 +26,8 @@ func witnessOnShare(folder string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_QuorumSet{QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_SHARE_MAJORITY, WitnessShare: folder}}}
 }
 
-// TestDiskIsClaimedBeforeItIsWrittenTo: of two that want a disk at once one is refused
-// before it writes; nothing else gets a disk that is claimed; a claim does not outlive
-// its node.
+// TestDiskIsClaimedBeforeItIsWrittenTo checks that a disk claim excludes other users and does not outlive its
+// node.
 func TestDiskIsClaimedBeforeItIsWrittenTo(t *testing.T) {
 	d := newDB(t)
 	d.must(&pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: "q2", Size: 1 << 30}}}})
@@ -50,38 +49,38 @@ func TestDiskIsClaimedBeforeItIsWrittenTo(t *testing.T) {
 	d.refused(witnessOn("q2", 9), "claimed meanwhile")
 	d.must(witnessOn("q2", 10))
 	if disk := d.State().Disks["q2"]; disk.Claim != nil || disk.Role != pb.DiskRole_DISK_ROLE_WITNESS {
-		t.Fatalf("%v", disk)
+		t.Fatalf("disk = %v, want the witness, without a claim", disk)
 	}
 }
 
-// TestWitnessGoesToAShareAndBack: each time it is a new voter, and the one of before is
-// hosted where it lies until it has no vote.
+// TestWitnessGoesToAShareAndBack checks that each new witness is a new voter, and that the previous one is
+// hosted until it loses its vote.
 func TestWitnessGoesToAShareAndBack(t *testing.T) {
 	d := newDB(t)
 	q := d.State().Quorum
 	former := func(disk, share string) {
 		t.Helper()
 		if q.FormerDisk != disk || q.FormerShare != share || q.FormerVoter != q.WitnessVoter-1 {
-			t.Fatalf("%v", q)
+			t.Fatalf("quorum = %v, want former disk %q and share %q", q, disk, share)
 		}
 		d.must(&pb.Command{Kind: &pb.Command_WitnessDropped{WitnessDropped: &pb.WitnessDropped{Voter: q.FormerVoter}}})
 		if q.FormerDisk != "" || q.FormerShare != "" || q.FormerVoter != 0 {
-			t.Fatalf("%v", q)
+			t.Fatalf("quorum = %v, want no former witness", q)
 		}
 	}
 	d.refused(witnessOnShare(""), "needs a directory")
 	d.must(witnessOnShare("/w/a"))
 	if q.WitnessDisk != "" || q.WitnessShare != "/w/a" || q.WitnessVoter != FirstWitness+1 {
-		t.Fatalf("%v", q)
+		t.Fatalf("quorum = %v, want a new witness in /w/a", q)
 	}
 	d.refused(witnessOnShare("/w/b"), "still has a vote")
 	former("q", "")
 	if role := d.State().Disks["q"].Role; role != pb.DiskRole_DISK_ROLE_AVAILABLE {
-		t.Fatalf("%v", role)
+		t.Fatalf("role of the former witness disk = %v, want available", role)
 	}
 	d.must(witnessOnShare("/w/a")) // it is there already
 	if q.FormerVoter != 0 {
-		t.Fatalf("%v", q)
+		t.Fatalf("quorum = %v, want no former voter", q)
 	}
 	d.must(witnessOnShare("/w/b"))
 	former("", "/w/a")
@@ -96,7 +95,7 @@ func TestWitnessGoesToAShareAndBack(t *testing.T) {
 	d.must(witnessOnShare("/w/c"))
 	d.Force(1, 5)
 	if q.WitnessVoter == 0 || q.FormerVoter != 0 || q.FormerDisk != "" || q.WitnessShare != "/w/c" {
-		t.Fatalf("%v", q)
+		t.Fatalf("quorum = %v, want only a witness in /w/c", q)
 	}
 }
 
