@@ -39,7 +39,7 @@ const maxSetbacks = 3
 // Leave is what a drain does with one group or volume of a node.
 type Leave struct {
 	Name string // of a group or a volume
-	Kind string // "VM", "group", "address", "volume"
+	Kind string // "machine", "group", "address", "volume"
 	How  string
 	To   uint64 // the node that it would move to now; 0: none
 	Why  string // why it waits, cannot leave, or stays

@@ -19,7 +19,7 @@ const (
 // Finding is a difference between two nodes that affects a migration.
 type Finding struct {
 	Severity Severity
-	// The subject: CPU, memory, volume, network, file, qemu, VM.
+	// What is the subject: processor, memory, volume, network, file, qemu or machine.
 	What string
 	// Text describes the problem and a solution.
 	Text string

@@ -4626,7 +4626,7 @@ func (*UpdateCancelRequest) Descriptor() ([]byte, []int) {
 type UpdateInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`      // 0: no update has run
-	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // continues, stopped, cancelled, done
+	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // goes on, stopped, cancelled, done
 	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`     // why the update stopped
 	Waits         string                 `protobuf:"bytes,4,opt,name=waits,proto3" json:"waits,omitempty"` // what it waits for
 	Command       string                 `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
@@ -5659,8 +5659,8 @@ func (x *NodeDrainResponse) GetPlan() []*DrainItem {
 type DrainItem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // VM, group, volume, address
-	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"`   // live, again, off, start, hands, waits, cannot, stays
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // machine, group, volume, address
+	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"`   // live, anew, off, start, hands, waits, cannot, stays
 	To            string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`     // node, or empty
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`   // why the item waits, cannot leave or stays
 	unknownFields protoimpl.UnknownFields
@@ -10791,7 +10791,7 @@ func (x *SanPathInfo) GetReason() string {
 type ProblemInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Severity      string                 `protobuf:"bytes,1,opt,name=severity,proto3" json:"severity,omitempty"` // error, warning
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // quorum, witness, node, version, watchdog, volume, path, san-path, space, VM, group, network, reserve, disarmed, update
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // quorum, witness, node, version, watchdog, volume, path, san-path, space, machine, group, network, reserve, disarmed, update
 	Subject       string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`   // its name; empty: the cluster
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	Means         string                 `protobuf:"bytes,5,opt,name=means,proto3" json:"means,omitempty"`
@@ -11608,7 +11608,7 @@ func (x *PlanResponse) GetQuorum() string {
 type PlanItem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // VM, volume, address
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // machine, volume, address
 	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
 	To            string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"` // empty: nowhere
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
@@ -23951,7 +23951,7 @@ func (x *VmChangeResponse) GetTrash() string {
 // VmDifference is a setting of a running VM that changes at its next start.
 type VmDifference struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Setting       string                 `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"` // its name in the settings file, or "disk PATH" or "NIC ADDRESS"
+	Setting       string                 `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"` // its name in the settings file, or "disk PATH" or "card ADDRESS"
 	Now           string                 `protobuf:"bytes,2,opt,name=now,proto3" json:"now,omitempty"`         // empty: there is none
 	Next          string                 `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -25727,7 +25727,7 @@ func (x *MigrationCheckResponse) GetExpectedPauseMs() int64 {
 type MigrationFinding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Severity      string                 `protobuf:"bytes,1,opt,name=severity,proto3" json:"severity,omitempty"` // error, warning
-	What          string                 `protobuf:"bytes,2,opt,name=what,proto3" json:"what,omitempty"`         // CPU, memory, volume, network, qemu, VM, path
+	What          string                 `protobuf:"bytes,2,opt,name=what,proto3" json:"what,omitempty"`         // processor, memory, volume, network, qemu, machine, path
 	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
