@@ -15,6 +15,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/options"
 	"quorate/internal/testkit/wait"
+	"quorate/resources/vm"
 )
 
 // alone is a clusterd without a noded, in folders and at ports of its own.
@@ -31,6 +32,7 @@ func alone(t *testing.T, dir string) *Node {
 	n, err := New(options.Node{
 		Name: "s1", StateDir: filepath.Join(dir, "state"), RunDir: filepath.Join(dir, "run"), EtcDir: dir, StorageDir: dir,
 		Listen: fmt.Sprintf("127.0.0.1:%d", port()), KeeperPort: port(), GossipPort: port(), Profile: "fast",
+		Accel:      vm.AccelTCG, // the probe takes seconds where /dev/kvm runs no guest
 		ShareGuard: func(string) error { return nil },
 	})
 	if err != nil {

@@ -68,13 +68,17 @@ func decode(p []byte) (r record, ok, blank bool) {
 }
 
 // verify reads the whole region and says what is wrong with it.
-func verify(f *os.File, buf []byte) (last uint64, n int, bad string) {
+func verify(f *os.File) (last uint64, n int, bad string) {
+	const slotsPerRead = 64 // one request for each slot would take half of an emulated guest's boot time
+	buf := aligned(slotsPerRead * slotSize)
 	seqs := make([]uint64, slots)
 	for i := range slots {
-		if _, err := f.ReadAt(buf, int64(i)*slotSize); err != nil {
-			return 0, 0, fmt.Sprintf("slot %d: %v", i, err)
+		if i%slotsPerRead == 0 {
+			if _, err := f.ReadAt(buf, int64(i)*slotSize); err != nil {
+				return 0, 0, fmt.Sprintf("slot %d: %v", i, err)
+			}
 		}
-		r, ok, blank := decode(buf)
+		r, ok, blank := decode(buf[i%slotsPerRead*slotSize:])
 		if blank {
 			continue
 		}
@@ -119,7 +123,7 @@ func main() {
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // never fails
 	boot := hex.EncodeToString(id[:])
-	last, n, bad := verify(f, buf)
+	last, n, bad := verify(f)
 	fmt.Printf("\nboot %s last %d\n", boot, last) // where it was killed before, a line may be cut off
 	if bad != "" {
 		fmt.Println("verify bad", bad)
