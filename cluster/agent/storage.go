@@ -110,7 +110,7 @@ func (v *storageMoves) move(ctx context.Context, act cluster.MoveStorage) error 
 	defer end()
 	done, err := v.queue(wanted) // a move that is cancelled while it waits must free the VM's lane
 	if err != nil {
-		return nil //nolint:nilerr // it is not wanted any more
+		return nil //nolint:nilerr // the move was cancelled
 	}
 	defer done()
 	if _, err := v.a.Propose(ctx, &pb.Command{Kind: &pb.Command_StorageMoveBegin{StorageMoveBegin: &pb.StorageMoveBegin{Group: act.Group, Id: act.Move}}}); err != nil {

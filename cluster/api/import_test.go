@@ -212,7 +212,7 @@ func TestFilesThatAreNotAMachine(t *testing.T) {
 		{"a disk of itself", &apipb.VmImportRequest{Files: []string{at("self.vmdk")}}, connect.CodeFailedPrecondition, "names itself"},
 		{"no memory", &apipb.VmImportRequest{Files: []string{at("raw")}}, connect.CodeInvalidArgument, "--memory 4GiB"},
 		{"no such network", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Networks: lan}, connect.CodeFailedPrecondition, "quorate-none"},
-		{"no such card", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Networks: []*apipb.ImportNetwork{{From: "DMZ", Network: "a"}}}, connect.CodeInvalidArgument, `no network card on "DMZ"`},
+		{"no such card", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Networks: []*apipb.ImportNetwork{{From: "DMZ", Network: "a"}}}, connect.CodeInvalidArgument, `no NIC on "DMZ"`},
 		{"a bad name", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Name: "a/b"}, connect.CodeInvalidArgument, "--name"},
 		{"a bad firmware", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Firmware: "uefy"}, connect.CodeInvalidArgument, "did you mean uefi"},
 	} {

@@ -373,7 +373,7 @@ func (h *API) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb
 			}
 		}
 		if err != nil {
-			return nil //nolint:nilerr // the machine, or the caller, ended the session
+			return nil //nolint:nilerr // the VM or the caller ended the session
 		}
 	}
 }

@@ -32,7 +32,7 @@ func (m *Member) ReadResource(r *apipb.ResourceSetRequest) error {
 	})
 	typ, err := resources.TypeNamed(is)
 	if err != nil {
-		return nil //nolint:nilerr // the database says so
+		return nil //nolint:nilerr // the database refuses an unknown type
 	}
 	r.Settings, err = typ.ReadSettings(r.Settings)
 	return err

@@ -3,5 +3,5 @@
 //
 // cluster/keeper uses it, and so does clusterd, which serves LeaseService.
 //
-// Traps: none beyond those in keeper.proto.
+// Caveats: none beyond those in keeper.proto.
 package keeperpb
