@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"quorate/internal/testkit/wait"
 )
 
 // newHost is a place of the test's own, in real cgroups.
@@ -140,9 +142,7 @@ func TestNothingRunsAfterShut(t *testing.T) {
 	late := Command{Host: h, Group: "shop", Resource: "late", StartWith: "touch " + sign + "; sleep 1000 &"}
 	done := make(chan error, 1)
 	go func() { done <- late.Start(ctx) }()
-	for !late.cell().populated() {
-		time.Sleep(time.Millisecond)
-	}
+	wait.For(t, "the late command runs", func() bool { return late.cell().populated() })
 	if _, err := h.Shut(); err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 	"quorate/resources/vm/appliance"
 	"quorate/test/lab/guest"
@@ -38,7 +39,7 @@ func TestImportedMachineBoots(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the guest's system runs", func() bool {
+	wait.For(t, "the guest's system runs", func() bool {
 		text, _ := os.ReadFile(m.ConsoleLog())
 		return strings.Contains(string(text), "verify bad")
 	})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"quorate/internal/fullfs"
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 )
 
@@ -48,7 +49,7 @@ func movePausedMachine(t *testing.T, format string) {
 	l.settings.Disks[0].Format = format
 	fullfs.Fill(t, root)
 	m := start(t, newHost(t, runDir(t)), l)
-	until(t, "the VM is paused for lack of space", func() bool {
+	wait.For(t, "the VM is paused for lack of space", func() bool {
 		st, err := m.Status(t.Context())
 		return err == nil && st.Status == "io-error"
 	})
@@ -59,7 +60,7 @@ func movePausedMachine(t *testing.T, format string) {
 	if err := m.Cont(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the write that had failed is on the new disk", func() bool {
+	wait.For(t, "the write that had failed is on the new disk", func() bool {
 		convertDisk(t, to.disk(), "raw", raw)
 		data, _ := os.ReadFile(raw)
 		return len(data) > 1<<20 && bytes.HasPrefix(data[1<<20:], writesAtBoot)

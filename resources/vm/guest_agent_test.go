@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"quorate/internal/qga"
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 )
 
@@ -26,7 +27,7 @@ func TestGuestAgentIsReached(t *testing.T) {
 	if there() {
 		t.Error("its agent is there before the guest is")
 	}
-	until(t, "its agent is there", there)
+	wait.For(t, "its agent is there", there)
 	c := agentOf(t, m)
 	if err := c.Ping(t.Context()); err != nil {
 		t.Fatal(err)
@@ -45,7 +46,7 @@ func TestGuestAgentIsReached(t *testing.T) {
 
 	ticks(t, m, 5)
 	_, _ = c.Start(t.Context(), "/bin/busybox", "killall", "-STOP", "agent") // which may stop before it answers
-	until(t, "an agent that stands still answers nothing", func() bool {
+	wait.For(t, "an agent that stands still answers nothing", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		return c.Ping(ctx) != nil
@@ -56,12 +57,12 @@ func TestGuestAgentIsReached(t *testing.T) {
 	if err := m.Reset(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the reset closes the port", func() bool { return !there() })
-	until(t, "its agent is there again", there)
+	wait.For(t, "the reset closes the port", func() bool { return !there() })
+	wait.For(t, "its agent is there again", there)
 	if err := agentOf(t, m).Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the guest has booted twice", func() bool { return len(console(t, m).Boots) == 2 })
+	wait.For(t, "the guest has booted twice", func() bool { return len(console(t, m).Boots) == 2 })
 }
 
 func agentOf(t *testing.T, m *vm.Machine) *qga.Client {
@@ -81,7 +82,7 @@ func runIn(t *testing.T, c *qga.Client, command ...string) (status int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the command ends", func() bool {
+	wait.For(t, "the command ends", func() bool {
 		ended, code, err := c.Ended(t.Context(), pid)
 		if err != nil {
 			t.Fatal(err)

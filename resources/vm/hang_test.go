@@ -15,6 +15,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 )
 
@@ -103,12 +104,12 @@ func TestProcessStoppedAsItReadHangs(t *testing.T) {
 	defer func() { _ = cmd.Wait() }()
 	defer func() { _ = cmd.Process.Kill() }()
 	task := fmt.Sprintf("/proc/%d/task", cmd.Process.Pid)
-	until(t, "it is stopped in a call that reads", func() bool {
+	wait.For(t, "it is stopped in a call that reads", func() bool {
 		if err := cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 			t.Fatal(err)
 		}
 		threads, _ := filepath.Glob(task + "/*")
-		until(t, "all threads stand still", func() bool {
+		wait.For(t, "all threads stand still", func() bool {
 			return !slices.ContainsFunc(threads, func(dir string) bool {
 				stat, _ := os.ReadFile(dir + "/stat")
 				return !strings.Contains(string(stat), ") T ")
@@ -164,7 +165,7 @@ func TestProcessThatWaitsForItsDisk(t *testing.T) {
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "it is told that it ends", func() bool { return h.Ending("m") })
+	wait.For(t, "it is told that it ends", func() bool { return h.Ending("m") })
 	close(f.answer)
 	if err := cmd.Wait(); err == nil {
 		t.Error("it was not killed")

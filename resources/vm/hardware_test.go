@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 	"quorate/test/lab/minivm"
 
@@ -42,7 +43,7 @@ func TestHardwareOfAMachine(t *testing.T) {
 		text, _ := os.ReadFile(m.ConsoleLog())
 		return strings.ReplaceAll(string(text), "\r", "")
 	}
-	until(t, "the TPM keeps a text", func() bool { return strings.Contains(said(m), "tpm: quorate1 3\n") })
+	wait.For(t, "the TPM keeps a text", func() bool { return strings.Contains(said(m), "tpm: quorate1 3\n") })
 	if text := said(m); !strings.Contains(text, "efi: /sys/firmware/efi secure boot: 0 disks: sda vda cards: \n") {
 		t.Errorf("the guest finds other hardware:\n%s", text)
 	}
@@ -62,7 +63,7 @@ func TestHardwareOfAMachine(t *testing.T) {
 	if err := m.Cont(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the TPM has it where the machine was restored", func() bool { return strings.Count(said(m), "tpm: quorate1") > 3 })
+	wait.For(t, "the TPM has it where the machine was restored", func() bool { return strings.Count(said(m), "tpm: quorate1") > 3 })
 	if err := m.Kill(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +71,7 @@ func TestHardwareOfAMachine(t *testing.T) {
 	if m, err = h.Start(t.Context(), s, folder); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the TPM has it after a power cut", func() bool { return strings.Contains(said(m), "it was there") })
+	wait.For(t, "the TPM has it after a power cut", func() bool { return strings.Contains(said(m), "it was there") })
 	if err := m.Kill(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +122,7 @@ func TestWindowsHardware(t *testing.T) {
 		}
 	})
 	const want = "efi: /sys/firmware/efi secure boot: 1 disks: sda cards: eth0 \n"
-	until(t, "the guest finds what it has drivers for", func() bool {
+	wait.For(t, "the guest finds what it has drivers for", func() bool {
 		text, _ := os.ReadFile(m.ConsoleLog())
 		return strings.Contains(strings.ReplaceAll(string(text), "\r", ""), want) && strings.Contains(string(text), "tpm: quorate1")
 	})

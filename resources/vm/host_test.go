@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"quorate/internal/qmp"
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 	"quorate/test/lab/guest"
 
@@ -124,16 +125,6 @@ func TestProcessIsKnownByItsDisks(t *testing.T) {
 	}
 }
 
-// until waits for a condition, for at most a minute.
-func until(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for start := time.Now(); !cond(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(start) > time.Minute {
-			t.Fatalf("waited a minute for: %s", what)
-		}
-	}
-}
-
 func console(t *testing.T, m *vm.Machine) guest.Console {
 	t.Helper()
 	f, err := os.Open(m.ConsoleLog())
@@ -152,7 +143,7 @@ func console(t *testing.T, m *vm.Machine) guest.Console {
 func ticks(t *testing.T, m *vm.Machine, n uint64) {
 	t.Helper()
 	from := console(t, m).Last()
-	until(t, "the guest counts", func() bool { return console(t, m).Last() >= from+n })
+	wait.For(t, "the guest counts", func() bool { return console(t, m).Last() >= from+n })
 }
 
 func nothingLost(t *testing.T, c guest.Console, disk string) {
@@ -228,7 +219,7 @@ func TestPowerCut(t *testing.T) {
 	before := console(t, m)
 	nothingLost(t, before, l.disk())
 	m = start(t, h, l)
-	until(t, "the guest boots again", func() bool { return len(console(t, m).Boots) == 2 && console(t, m).Boots[1].Verified != "" })
+	wait.For(t, "the guest boots again", func() bool { return len(console(t, m).Boots) == 2 && console(t, m).Boots[1].Verified != "" })
 	if b := console(t, m).Boots[1]; b.Last < before.Last() || !strings.HasPrefix(b.Verified, "ok") {
 		t.Errorf("after %d the guest found %+v", before.Last(), b)
 	}

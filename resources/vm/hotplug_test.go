@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"quorate/internal/qga"
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
 
@@ -44,7 +45,7 @@ func now(t *testing.T, out changes.Result) changes.Result {
 // sees waits until a command in the guest succeeds.
 func sees(t *testing.T, c *qga.Client, what, command string) {
 	t.Helper()
-	until(t, what, func() bool { return runIn(t, c, "/bin/busybox", "sh", "-c", command) == 0 })
+	wait.For(t, what, func() bool { return runIn(t, c, "/bin/busybox", "sh", "-c", command) == 0 })
 }
 
 // disksOf are the paths of a VM's disks, as it would take them elsewhere.
@@ -67,7 +68,7 @@ func TestDisksComeAndGoWhileTheMachineRuns(t *testing.T) {
 	l, h := newLab(t), newHost(t, runDir(t))
 	l.settings.GuestAgent = true
 	m := start(t, h, l)
-	until(t, "its agent is there", func() bool { there, err := m.AgentThere(t.Context()); return err == nil && there })
+	wait.For(t, "its agent is there", func() bool { there, err := m.AgentThere(t.Context()); return err == nil && there })
 	guest := agentOf(t, m)
 	added := now(t, changed(t, h, l, m, changes.AddDisk{Size: 64 << 20}))
 	if added.Device != "disk1.raw" {
@@ -211,7 +212,7 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 	if err := m.Cont(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the guest releases the disk late", func() bool { return disksOf(t, m) == "disk0.raw" })
+	wait.For(t, "the guest releases the disk late", func() bool { return disksOf(t, m) == "disk0.raw" })
 
 	if err := syscall.Kill(m.PID(), syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -398,7 +399,7 @@ func TestCardsComeAndGoWhileTheMachineRuns(t *testing.T) {
 	}
 	l.settings.GuestAgent = true
 	m := start(t, h, l)
-	until(t, "its agent is there", func() bool { there, err := m.AgentThere(t.Context()); return err == nil && there })
+	wait.For(t, "its agent is there", func() bool { there, err := m.AgentThere(t.Context()); return err == nil && there })
 	guest := agentOf(t, m)
 	mac := now(t, changed(t, h, l, m, changes.AddCard{Network: "lan"})).Device
 	sees(t, guest, "the guest has the card", "cat /sys/class/net/*/address | grep -q "+mac)

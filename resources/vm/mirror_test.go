@@ -9,6 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/testkit/skip"
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 )
 
@@ -35,7 +37,7 @@ func mirrored(t *testing.T, m *vm.Machine, to string, move uint64) {
 	if err := m.Mirror(t.Context(), to, move, 0); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the disks are equal", func() bool {
+	wait.For(t, "the disks are equal", func() bool {
 		_, _, equal, err := m.Mirrored(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -94,7 +96,7 @@ func TestMachineGoesToAnotherFolderAndBack(t *testing.T) {
 	}
 	nothingLost(t, console(t, m), l.disk())
 	m = start(t, h, l)
-	until(t, "the guest boots again", func() bool { return len(console(t, m).Boots) == 2 && console(t, m).Boots[1].Verified != "" })
+	wait.For(t, "the guest boots again", func() bool { return len(console(t, m).Boots) == 2 && console(t, m).Boots[1].Verified != "" })
 }
 
 // TestMirrorIsCancelled cancels a mirror at each stage. The VM must continue with its old disks, and the new
@@ -209,11 +211,11 @@ func TestMirrorThatFailsHarmsNobody(t *testing.T) {
 	}
 	if err := m.Mirror(t.Context(), to, 1, 0); err != nil {
 		if strings.Contains(err.Error(), "O_DIRECT") {
-			t.Skipf("this kernel's tmpfs has no direct I/O: %v", err)
+			skip.NotApplicable(t, "this kernel's tmpfs has no direct I/O: %v", err)
 		}
 		t.Fatal(err)
 	}
-	until(t, "the mirror fails", func() bool { _, _, _, err := m.Mirrored(t.Context()); return err != nil })
+	wait.For(t, "the mirror fails", func() bool { _, _, _, err := m.Mirrored(t.Context()); return err != nil })
 	if err := m.EndMirror(t.Context(), 1, ""); err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"quorate/internal/qmp"
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 	"quorate/test/lab/guest"
 )
@@ -174,7 +175,7 @@ func startByFirstRelease(t *testing.T, l lab, dir string) {
 		t.Fatal(err)
 	}
 	go func() { _ = cmd.Wait() }()
-	until(t, "it has noted its number", func() bool {
+	wait.For(t, "it has noted its number", func() bool {
 		text, _ := os.ReadFile(filepath.Join(dir, "qemu.pid"))
 		return len(text) > 0
 	})
@@ -190,7 +191,7 @@ func TestMachineOfAnEarlierVersionGoesOn(t *testing.T) {
 	startByFirstRelease(t, l, dir)
 	h := newHost(t, open)
 	var m *vm.Machine
-	until(t, "it is found and answers", func() bool {
+	wait.For(t, "it is found and answers", func() bool {
 		found, _, err := h.Find(nil)
 		if err != nil {
 			t.Fatal(err)

@@ -6,12 +6,13 @@ import (
 	"path/filepath"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/resources/vm/probe"
 )
 
 func TestProbeAgainFindsKVMThatWorksLater(t *testing.T) {
 	if os.Geteuid() != 0 || !HasKVMDevice() {
-		t.Skip("needs root, and /dev/kvm to exist")
+		skip.NotApplicable(t, "needs root, and /dev/kvm to exist")
 	}
 	dir, err := os.MkdirTemp("/tmp", "probe") // a t.TempDir is closed to other users
 	if err != nil {

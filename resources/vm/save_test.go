@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"quorate/internal/qmp"
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 )
 
@@ -98,7 +99,7 @@ func TestSavedVMResumes(t *testing.T) {
 		t.Fatal(err)
 	}
 	last := before.Last()
-	until(t, "the guest counts on", func() bool { return console(t, m).Last() >= last+5 })
+	wait.For(t, "the guest counts on", func() bool { return console(t, m).Last() >= last+5 })
 	if _, err := m.Stop(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}

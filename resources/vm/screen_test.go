@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"quorate/internal/testkit/wait"
 )
 
 // TestScreenAndKeyboard: a guest switches its screen to graphics, and ends when a key is pressed.
@@ -25,7 +27,7 @@ func TestScreenAndKeyboard(t *testing.T) {
 		t.Errorf("screenshot = %+v, %v; want a PNG at least 320 pixels wide", size, err)
 	}
 	sent := time.Time{}
-	until(t, "it has heard the key", func() bool {
+	wait.For(t, "it has heard the key", func() bool {
 		// A booting guest ignores keys, and sending them without a pause would fill QEMU's queue.
 		if time.Since(sent) > time.Second && !m.Gone() {
 			sent = time.Now()
@@ -52,7 +54,7 @@ func TestSecondFindsTheConsoleHeld(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	until(t, "it is held", func() bool { return m.ConsoleHeld(t.Context()) })
+	wait.For(t, "it is held", func() bool { return m.ConsoleHeld(t.Context()) })
 	conn.Close()
 	if m.ConsoleHeld(t.Context()) {
 		t.Error("the console was closed, and is still held")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 
 	"github.com/vishvananda/netlink"
@@ -100,7 +101,7 @@ func TestCards(t *testing.T) {
 	if err := m.Announce(t.Context()); err != nil {
 		t.Error(err)
 	}
-	until(t, "what both cards say reaches the bridge", func() bool {
+	wait.For(t, "what both cards say reaches the bridge", func() bool {
 		links, err := netlink.LinkList()
 		if err != nil {
 			t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/resources/vm"
 
 	"github.com/vishvananda/netlink"
@@ -43,7 +44,7 @@ func TestCardInAVLAN(t *testing.T) {
 		t.Fatalf("on a bridge without VLANs: %v", err)
 	}
 	if err := netlink.BridgeSetVlanFiltering(bridge, true); errors.Is(err, syscall.EOPNOTSUPP) {
-		t.Skip("this kernel has no VLANs on bridges (CONFIG_BRIDGE_VLAN_FILTERING)")
+		skip.NotApplicable(t, "this kernel has no VLANs on bridges (CONFIG_BRIDGE_VLAN_FILTERING)")
 	} else if err != nil {
 		t.Fatal(err)
 	}
