@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/cluster/access"
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
 
@@ -106,7 +107,7 @@ func (f hostFiles) openShared(path string) (*os.File, error) {
 	}
 	file, lies, err := openNamed(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no file %s: see `clusterctl media list`", path))
+		return nil, rpcerr.NotFoundf("there is no file %s: see `clusterctl media list`", path)
 	} else if err != nil {
 		return nil, err
 	}
@@ -129,7 +130,7 @@ func checkRegular(f *os.File) error {
 		return err
 	}
 	if !info.Mode().IsRegular() {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not a file but a %s", f.Name(), kindOfFile(info.Mode())))
+		return rpcerr.Refusedf("%s is not a file but a %s", f.Name(), kindOfFile(info.Mode()))
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +10,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources/vm"
 )
@@ -27,7 +27,7 @@ func (a *Agent) Identified(name, folder string, renew bool) (vm.Settings, error)
 	names := slices.Sorted(maps.Keys(others))
 	for _, other := range names { // checked first, because a new identity does not resolve a shared disk
 		if disk := (vm.Place{Settings: settings, Folder: folder}).SharedDisk(others[other]); disk != "" {
-			return settings, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s uses %s, and so does %s: copy that disk, and name the copy in %s", name, disk, other, vm.SettingsPath(folder)))
+			return settings, rpcerr.Refusedf("%s uses %s, and so does %s: copy that disk, and name the copy in %s", name, disk, other, vm.SettingsPath(folder))
 		}
 	}
 	if renew && !a.Known(name) {
@@ -40,7 +40,7 @@ func (a *Agent) Identified(name, folder string, renew bool) (vm.Settings, error)
 	}
 	for _, other := range names {
 		if both := (vm.Place{Settings: settings, Folder: folder}).Shares(others[other]); both != "" {
-			return settings, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s has %s, which %s has too: if it is a copy, `clusterctl vm add %s --new-identity` gives it a UUID and addresses of its own", name, both, other, shell.Quote(name)))
+			return settings, rpcerr.Refusedf("%s has %s, which %s has too: if it is a copy, `clusterctl vm add %s --new-identity` gives it a UUID and addresses of its own", name, both, other, shell.Quote(name))
 		}
 	}
 	return settings, nil

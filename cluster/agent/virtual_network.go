@@ -3,14 +3,13 @@ package agent
 import (
 	"cmp"
 	"errors"
-	"fmt"
 
-	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
 
@@ -88,7 +87,7 @@ func NotDirect(volume, state string) error {
 	if state == "direct" {
 		return nil
 	}
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is %s on this node now: see `clusterctl csv list`, and run this command on another node", volume, cmp.Or(state, "not mounted")))
+	return rpcerr.Refusedf("%s is %s on this node now: see `clusterctl csv list`, and run this command on another node", volume, cmp.Or(state, "not mounted"))
 }
 
 // CardsOf returns the networks and emulated hardware that a VM with these settings needs on its node.

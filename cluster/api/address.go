@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/resources/address"
 )
 
@@ -19,7 +19,7 @@ func readAddress(text string) (string, error) {
 	host, _, _ := strings.Cut(strings.TrimSpace(text), "/")
 	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
 	if err != nil || ip.Zone() != "" {
-		return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("--ip %.100q is not an address: write it as 192.168.100.200 or 2001:db8::200", text))
+		return "", rpcerr.Invalidf("--ip %.100q is not an address: write it as 192.168.100.200 or 2001:db8::200", text)
 	}
 	return ip.Unmap().String(), nil
 }
@@ -27,7 +27,7 @@ func readAddress(text string) (string, error) {
 // checkAddress refuses a cluster address that is outside this node's networks or already in use.
 func (h *API) checkAddress(ctx context.Context, text string) error {
 	invalid := func(format string, a ...any) error {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))
+		return rpcerr.Invalidf(format, a...)
 	}
 	ip, err := netip.ParseAddr(text)
 	if err != nil || ip.String() != text {

@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
 	"quorate/cluster/seed"
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
 
@@ -48,7 +49,7 @@ func (h *API) cloneVM(ctx context.Context, m *member.Member, r *connect.Request[
 			err = agent.NotDirect(on, s.Volumes[on].Status[m.ID.NodeID].GetState())
 		}
 		if err == nil && s.Groups[next] != nil {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a VM %s", next))
+			err = rpcerr.Refusedf("there is already a VM %s", next)
 		}
 	})
 	if err != nil {

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -14,6 +13,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/options"
 	"quorate/internal/choice"
+	"quorate/internal/rpcerr"
 )
 
 // ClusterSet implements the service.
@@ -28,7 +28,7 @@ func (h *API) ClusterSet(ctx context.Context, r *connect.Request[apipb.ClusterSe
 	sensitivity := r.Msg.Sensitivity
 	if sensitivity != "" {
 		if sensitivity, err = choice.Of(sensitivity, options.Profiles()); err != nil {
-			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("--sensitivity: %w", err))
+			return nil, rpcerr.Invalidf("--sensitivity: %w", err)
 		}
 	}
 	// Set the address first, because it is the most likely to be refused.
@@ -97,7 +97,7 @@ func (h *API) ClusterUpgrade(ctx context.Context, _ *connect.Request[apipb.Clust
 			return nil, err
 		}
 	case len(waits) > 0:
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the database stays at format %d: %s; upgrade those nodes, then retry", res.From, strings.Join(waits, ", and ")))
+		return nil, rpcerr.Refusedf("the database stays at format %d: %s; upgrade those nodes, then retry", res.From, strings.Join(waits, ", and "))
 	}
 	return connect.NewResponse(res), nil
 }

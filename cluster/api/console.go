@@ -19,6 +19,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 )
 
 // Console is the web console of this node.
@@ -41,7 +42,7 @@ func (h *API) ConsoleLogin(ctx context.Context, _ *connect.Request[apipb.Console
 		return nil, err
 	}
 	if h.Opt.Console.Off() {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the web console of %s is off: set `listen` under `console` in its clusterd.yaml, or use another node", h.Opt.Name))
+		return nil, rpcerr.Refusedf("the web console of %s is off: set `listen` under `console` in its clusterd.yaml, or use another node", h.Opt.Name)
 	}
 	_, port, err := net.SplitHostPort(h.Opt.Console.Listen)
 	if err != nil {

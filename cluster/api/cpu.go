@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -11,6 +10,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/migration"
 )
 
@@ -39,7 +39,7 @@ func (h *API) ClusterCpuSet(ctx context.Context, r *connect.Request[apipb.Cluste
 	m.DB.View(func(s *pb.State) { model, err = agent.ChosenModel(s, r.Msg.Model, r.Msg.Force) })
 	switch {
 	case errors.Is(err, agent.ErrUnknownModel):
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%q: %w; choose auto, host or %s", r.Msg.Model, err, strings.Join(migration.Models(), ", ")))
+		return nil, rpcerr.Invalidf("%q: %w; choose auto, host or %s", r.Msg.Model, err, strings.Join(migration.Models(), ", "))
 	case err != nil:
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}

@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/peer"
 	"quorate/cluster/trust"
 	"quorate/cluster/validate"
+	"quorate/internal/rpcerr"
 	"quorate/quorum"
 )
 
@@ -75,7 +76,7 @@ func (h *API) CreateCluster(ctx context.Context, r *apipb.CreateRequest, tell me
 // cluster.
 func (h *API) checkCreate(ctx context.Context, r *apipb.CreateRequest, m *member.Member) error {
 	invalid := func(format string, a ...any) error {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))
+		return rpcerr.Invalidf(format, a...)
 	}
 	if err := cluster.CheckName("cluster", r.Name); err != nil {
 		return invalid("%v", err)
@@ -95,7 +96,7 @@ func (h *API) checkCreate(ctx context.Context, r *apipb.CreateRequest, m *member
 			return invalid("use the path at which all nodes have the share mounted: %q is not an absolute path", r.Share)
 		}
 		if err := h.Guards(r.Share); err != nil {
-			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot hold the witness: %w", r.Share, err))
+			return rpcerr.Refusedf("%s cannot hold the witness: %w", r.Share, err)
 		}
 	}
 	had := ""
@@ -114,7 +115,7 @@ const maxNamed = 64
 
 func checkNamed(specs []string) error {
 	if len(specs) > maxNamed {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%d servers are named with --node, but one command accepts at most %d", len(specs), maxNamed))
+		return rpcerr.Invalidf("%d servers are named with --node, but one command accepts at most %d", len(specs), maxNamed)
 	}
 	return nil
 }
@@ -195,16 +196,16 @@ func (h *API) openOne(ctx context.Context, spec string) (*peer.Node, *apipb.Node
 
 func sameServer(a, b, name string) error {
 	if a == b {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s is named twice with --node: name each server once", nodeLabel(a)))
+		return rpcerr.Invalidf("%s is named twice with --node: name each server once", nodeLabel(a))
 	}
-	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s and %s are the same server, %s: name each server once with --node", nodeLabel(a), nodeLabel(b), name))
+	return rpcerr.Invalidf("%s and %s are the same server, %s: name each server once with --node", nodeLabel(a), nodeLabel(b), name)
 }
 
 // checkDistinct refuses a server that has the name or an identifier of one of the others.
 func checkDistinct(d *apipb.NodeDescription, others []*apipb.NodeDescription) error {
 	for _, o := range others {
 		if strings.EqualFold(o.Name, d.Name) {
-			return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("two servers are named %s: give one of them another host name, or `name:` in /etc/quorate/clusterd.yaml", d.Name))
+			return rpcerr.Invalidf("two servers are named %s: give one of them another host name, or `name:` in /etc/quorate/clusterd.yaml", d.Name)
 		}
 		if shared := validate.Shared(o, d); len(shared) > 0 {
 			return connect.NewError(connect.CodeFailedPrecondition, errors.New(strings.Join(shared, "; ")))
@@ -244,7 +245,7 @@ func commonFormat(others []*member.Enrollee) uint32 {
 // Join implements the service. A member calls it to add this node to its cluster.
 func (h *API) Join(ctx context.Context, r *connect.Request[apipb.JoinRequest]) (*connect.Response[apipb.JoinResponse], error) {
 	if m := h.current(); m != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("node %s is already in cluster %s", h.Opt.Name, m.ID.ClusterID))
+		return nil, rpcerr.Refusedf("node %s is already in cluster %s", h.Opt.Name, m.ID.ClusterID)
 	}
 	if err := h.Node.Join(ctx, r.Msg); err != nil {
 		return nil, err

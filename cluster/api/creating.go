@@ -9,14 +9,13 @@ import (
 	"os"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/vacate"
 	"quorate/cluster/validate"
 	"quorate/disk/san"
+	"quorate/internal/rpcerr"
 	"quorate/quorum"
 )
 
@@ -44,13 +43,13 @@ func (h *API) unfinishedCreation(name string) (*member.Member, error) {
 	if string(id) == m.ID.ClusterID && have == name {
 		return m, nil
 	}
-	return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("node %s is already in cluster %s: add other nodes with `clusterctl node add`", h.Opt.Name, have))
+	return nil, rpcerr.Refusedf("node %s is already in cluster %s: add other nodes with `clusterctl node add`", h.Opt.Name, have)
 }
 
 // checkWitness refuses an unsuitable witness before the cluster is created.
 func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others []*member.Enrollee) error {
 	invalid := func(format string, a ...any) error {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))
+		return rpcerr.Invalidf(format, a...)
 	}
 	onDisk := r.Quorum != "" && quorum.Mode(r.Quorum).OnDisk()
 	switch none := len(r.Portals) == 0 && !san.OfKernel(r.Witness) && !h.SAN.HasKernelLUNs(ctx); {
@@ -81,8 +80,8 @@ func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others [
 		err = o.Guarded(lun)
 	}
 	if err == nil && !o.Free() {
-		err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"%s cannot be the witness: %s. If that is no longer needed, repeat the command with --force, which removes it, or name another LUN with --witness", chosen.LUN.Url, o))
+		err = rpcerr.Refusedf(
+			"%s cannot be the witness: %s. If that is no longer needed, repeat the command with --force, which removes it, or name another LUN with --witness", chosen.LUN.Url, o)
 	}
 	return err
 }
@@ -102,13 +101,13 @@ func chosenWitness(luns []validate.Shown, nodes int, r *apipb.CreateRequest) (*v
 	case r.Witness != "" && id == "" && strings.HasPrefix(strings.ToLower(r.Witness), "cluster disk "):
 		return nil, nil // a name that the disk gets when the cluster exists
 	case r.Witness != "" && id == "":
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("this node sees no LUN %q; it sees %s", r.Witness, strings.Join(seen, ", ")))
+		return nil, rpcerr.NotFoundf("this node sees no LUN %q; it sees %s", r.Witness, strings.Join(seen, ", "))
 	case r.Witness == "" && r.Quorum == "":
 		id = quorum.Choose(nodes, all).Witness
 	case r.Witness == "":
 		best, rejected := quorum.PickWitness(nodes, all)
 		if best == nil {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("no LUN is suitable as witness: %w", errors.Join(rejected, errors.New("create one on the SAN, or choose another --quorum"))))
+			return nil, rpcerr.Refusedf("no LUN is suitable as witness: %w", errors.Join(rejected, errors.New("create one on the SAN, or choose another --quorum")))
 		}
 		id = best.ID
 	}

@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/rpcerr"
 )
 
 // CsvEnable implements the service.
@@ -71,7 +72,7 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 		}
 	}
 	if s.Volumes[name] != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a volume %s", name))
+		return nil, rpcerr.Refusedf("there is already a volume %s", name)
 	}
 	if err := checkAddable(s, d, name, m.ID.NodeID); err != nil {
 		return nil, err
@@ -119,7 +120,7 @@ func volumeDisk(s *pb.State, name string) (*pb.Disk, error) {
 	if name != "" {
 		d, err := member.DiskNamed(s, name)
 		if err == nil && d.Role != pb.DiskRole_DISK_ROLE_AVAILABLE {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is already in use, as %s", d.Name, cluster.RoleOf(d.Role)))
+			err = rpcerr.Refusedf("%s is already in use, as %s", d.Name, cluster.RoleOf(d.Role))
 		}
 		return d, err
 	}
@@ -151,9 +152,9 @@ func (h *API) CsvCheck(ctx context.Context, r *connect.Request[apipb.CsvCheckReq
 	})
 	switch {
 	case dir != "":
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is in %s: check that file system with its own tools", r.Msg.Volume, dir))
+		return nil, rpcerr.Refusedf("%s is in %s: check that file system with its own tools", r.Msg.Volume, dir)
 	case at == 0:
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no volume %q: see `clusterctl csv list`", r.Msg.Volume))
+		return nil, rpcerr.NotFoundf("there is no volume %q: see `clusterctl csv list`", r.Msg.Volume)
 	case at == m.ID.NodeID:
 		return h.CheckVolume(ctx, r)
 	}

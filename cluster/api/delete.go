@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/internal/trash"
 )
@@ -56,7 +57,7 @@ func toDelete(ctx context.Context, m *member.Member, r *connect.Request[apipb.Vm
 	if mc, err := m.Host.Lookup(ctx, name); err != nil {
 		return nil, err
 	} else if mc != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s still has a process on %s: try again when it has exited", name, m.Server.Opt.Name))
+		return nil, rpcerr.Refusedf("%s still has a process on %s: try again when it has exited", name, m.Server.Opt.Name)
 	}
 	if res, err = m.ToDelete(name, m.Folder(volume, name)); err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/quorum"
 )
 
@@ -91,7 +92,7 @@ func (h *API) removeAndWait(ctx context.Context, m *member.Member, n *pb.Node) e
 		}
 		select {
 		case <-ctx.Done():
-			return wrong("%s was removed, but has not noticed it after %v: restart clusterd there, and repeat the command", n.Name, departureTimeout)
+			return rpcerr.Refusedf("%s was removed, but has not noticed it after %v: restart clusterd there, and repeat the command", n.Name, departureTimeout)
 		case <-time.After(departureTimeout / 100):
 		}
 	}
@@ -102,7 +103,7 @@ func (h *API) removeAndWait(ctx context.Context, m *member.Member, n *pb.Node) e
 // nodes that are down.
 func checkDestroyable(s *pb.State, name string) error {
 	if !strings.EqualFold(name, s.Cluster.Name) {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("this is cluster %s, not %q: nothing was done", s.Cluster.Name, name))
+		return rpcerr.Invalidf("this is cluster %s, not %q: nothing was done", s.Cluster.Name, name)
 	}
 	var runs, down []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
@@ -118,9 +119,9 @@ func checkDestroyable(s *pb.State, name string) error {
 	}
 	switch {
 	case len(runs) > 0:
-		return wrong("these VMs and groups are not off: %s. Stop them first", strings.Join(runs, ", "))
+		return rpcerr.Refusedf("these VMs and groups are not off: %s. Stop them first", strings.Join(runs, ", "))
 	case len(down) > 0:
-		return wrong("these nodes are not up, and could not be notified: %s. Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", "))
+		return rpcerr.Refusedf("these nodes are not up, and could not be notified: %s. Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", "))
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 
 	"connectrpc.com/connect"
@@ -10,6 +9,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	"quorate/csv/directory"
+	"quorate/internal/rpcerr"
 )
 
 // AnswerDirectory implements the service.
@@ -20,7 +20,7 @@ func (h *API) AnswerDirectory(ctx context.Context, r *connect.Request[apipb.Answ
 	}
 	q := r.Msg
 	if !filepath.IsAbs(q.Path) || q.Test == "" || filepath.Base(q.Test) != q.Test {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%q in %q is not a valid directory test", q.Test, q.Path))
+		return nil, rpcerr.Invalidf("%q in %q is not a valid directory test", q.Test, q.Path)
 	}
 	ctx, cancel := context.WithTimeout(ctx, agent.OpenTimeout)
 	defer cancel()

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 )
 
 // NodeDrain implements the service.
@@ -24,7 +24,7 @@ func (h *API) NodeDrain(ctx context.Context, r *connect.Request[apipb.NodeDrainR
 	}
 	force, known := answer.DrainForces[r.Msg.Force]
 	if !known && r.Msg.Force != "" {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("--force cannot be %q: choose stop, save or wait", r.Msg.Force))
+		return nil, rpcerr.Invalidf("--force cannot be %q: choose stop, save or wait", r.Msg.Force)
 	}
 	s := m.DB.Clone()
 	res := &apipb.NodeDrainResponse{Node: cluster.NodeName(s, id)}
@@ -36,8 +36,8 @@ func (h *API) NodeDrain(ctx context.Context, r *connect.Request[apipb.NodeDrainR
 		return connect.NewResponse(res), nil
 	}
 	if stuck := unmovable(res.Plan); r.Msg.Force == "" && len(stuck) > 0 {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"not all VMs and groups can move from %s, so nothing was changed: %s. With --force stop or --force save they are stopped or saved; with --force wait the drain begins and waits for them", res.Node, strings.Join(stuck, "; ")))
+		return nil, rpcerr.Refusedf(
+			"not all VMs and groups can move from %s, so nothing was changed: %s. With --force stop or --force save they are stopped or saved; with --force wait the drain begins and waits for them", res.Node, strings.Join(stuck, "; "))
 	}
 	cmd := &pb.NodeDrain{Node: id, Force: force, Shutdown: r.Msg.Shutdown, Why: r.Msg.Why}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeDrain{NodeDrain: cmd}}); err != nil {

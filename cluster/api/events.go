@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"unicode/utf8"
 
@@ -14,6 +13,7 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 )
 
 // Events implements the service.
@@ -70,11 +70,11 @@ func (h *API) EventAdd(ctx context.Context, r *connect.Request[apipb.EventAddReq
 	}
 	text := r.Msg.Text
 	if text == "" || len(text) > maxNote || !utf8.ValidString(text) {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("a note must have 1 to %d bytes of text, but this one has %d", maxNote, len(text)))
+		return nil, rpcerr.Invalidf("a note must have 1 to %d bytes of text, but this one has %d", maxNote, len(text))
 	}
 	level := cmp.Or(r.Msg.Level, cluster.Info)
 	if !slices.Contains([]string{cluster.Info, cluster.Warning, cluster.Error}, level) {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the level of a note is %s, %s or %s, not %q", cluster.Info, cluster.Warning, cluster.Error, level))
+		return nil, rpcerr.Invalidf("the level of a note is %s, %s or %s, not %q", cluster.Info, cluster.Warning, cluster.Error, level)
 	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: "note", Subject: "administrator", Text: text}}}); err != nil {
 		return nil, err

@@ -2,13 +2,13 @@ package api
 
 import (
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 )
 
 // FailoverList implements the service.
@@ -29,7 +29,7 @@ func (h *API) FailoverList(ctx context.Context, r *connect.Request[apipb.Failove
 		}
 	})
 	if r.Msg.Id != 0 && len(res.Failovers) == 0 {
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no failover %d: see `clusterctl failover list` for the latest ones, and `clusterctl events` for older ones", r.Msg.Id))
+		return nil, rpcerr.NotFoundf("there is no failover %d: see `clusterctl failover list` for the latest ones, and `clusterctl events` for older ones", r.Msg.Id)
 	}
 	return connect.NewResponse(res), nil
 }

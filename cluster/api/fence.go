@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/fence/power"
+	"quorate/internal/rpcerr"
 )
 
 const (
@@ -107,7 +107,7 @@ func checkFenceOptions(ctx context.Context, p *pb.PowerSwitch) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Options)) {
 		if !slices.Contains(known, name) {
-			return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s has no option %q; it has %s", p.Agent, name, strings.Join(known, ", ")))
+			return rpcerr.Invalidf("%s has no option %q; it has %s", p.Agent, name, strings.Join(known, ", "))
 		}
 	}
 	return nil
@@ -127,7 +127,7 @@ func (h *API) FenceTest(ctx context.Context, r *connect.Request[apipb.FenceTestR
 			return nil, err
 		}
 		if s.Nodes[id].Power == nil {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("no fence agent is set for %s: see `clusterctl fence set`", name))
+			return nil, rpcerr.Refusedf("no fence agent is set for %s: see `clusterctl fence set`", name)
 		}
 		req.Nodes = append(req.Nodes, id)
 	}
@@ -169,7 +169,7 @@ func (h *API) TestPower(ctx context.Context, r *connect.Request[apipb.TestPowerR
 	for i, id := range r.Msg.Nodes {
 		n := s.Nodes[id]
 		if n.GetPower() == nil {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("no fence agent is set for node %d here", id))
+			return nil, rpcerr.Refusedf("no fence agent is set for node %d here", id)
 		}
 		wg.Go(func() {
 			began := time.Now()
@@ -192,7 +192,7 @@ func (h *API) FenceNow(ctx context.Context, r *connect.Request[apipb.FenceNowReq
 	}
 	res := &apipb.FenceNowResponse{Node: r.Msg.Node}
 	if slices.Contains(m.Standing().Fatal(), id) {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("without %s the cluster would have no quorum: see `clusterctl quorum show`", r.Msg.Node))
+		return nil, rpcerr.Refusedf("without %s the cluster would have no quorum: see `clusterctl quorum show`", r.Msg.Node)
 	}
 	cut := &pb.PowerCut{Node: id, Reason: "an administrator fenced it"}
 	m.DB.View(func(s *pb.State) { res.Agent, cut.Epoch = s.Nodes[id].GetPower().GetAgent(), s.Nodes[id].GetEpoch() })

@@ -3,13 +3,13 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/rpcerr"
 )
 
 // QuorumForce implements the service.
@@ -27,14 +27,14 @@ func (h *API) QuorumForce(ctx context.Context, r *connect.Request[apipb.QuorumFo
 	}
 	reached, newer := m.Survivors(ctx)
 	if newer != "" {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is reachable and has a newer copy of the database than this node: force quorum there", newer))
+		return nil, rpcerr.Refusedf("%s is reachable and has a newer copy of the database than this node: force quorum there", newer)
 	}
 	res := &apipb.QuorumForceResponse{ClusterName: s.Cluster.Name, Warnings: cluster.ForceWarnings(s, m.ID.NodeID, reached)}
 	if r.Msg.ClusterName == "" {
 		return connect.NewResponse(res), nil
 	}
 	if !strings.EqualFold(r.Msg.ClusterName, s.Cluster.Name) {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("this is cluster %s, not %q: nothing was done", s.Cluster.Name, r.Msg.ClusterName))
+		return nil, rpcerr.Invalidf("this is cluster %s, not %q: nothing was done", s.Cluster.Name, r.Msg.ClusterName)
 	}
 	if err := h.Force(m); err != nil {
 		return nil, err

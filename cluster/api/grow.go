@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/rpcerr"
 )
 
 // growTimeout limits growing a volume, which takes a READ CAPACITY on each node and a few writes.
@@ -21,7 +21,7 @@ const growTimeout = 30 * time.Second
 
 // noVolume returns the error for an unknown volume.
 func noVolume(name string) error {
-	return connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no volume %q: see `clusterctl csv list`", name))
+	return rpcerr.NotFoundf("there is no volume %q: see `clusterctl csv list`", name)
 }
 
 // CsvGrow implements the service. Every node rescans the LUN first, because a node that still sees the old
@@ -42,7 +42,7 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 		return nil, noVolume(r.Msg.Volume)
 	}
 	if v.Directory != "" {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is in %s: enlarge that file system with its own tools; Quorate then notices it", v.Name, v.Directory))
+		return nil, rpcerr.Refusedf("%s is in %s: enlarge that file system with its own tools; Quorate then notices it", v.Name, v.Directory)
 	}
 	if err := m.DB.Allowed(&pb.Command{Kind: &pb.Command_VolumeGrown{VolumeGrown: &pb.VolumeGrown{Name: v.Name}}}); err != nil {
 		return nil, err
@@ -64,8 +64,8 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 		if err != nil {
 			res.Unasked = append(res.Unasked, n.Name)
 		} else if seen.LunSize < lun.LunSize {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s sees %d bytes of the LUN of %s, but %s sees %d: first make the SAN present the full size to every node",
-				n.Name, seen.LunSize, v.Name, cluster.NodeName(s, v.Coordinator), lun.LunSize))
+			return nil, rpcerr.Refusedf("%s sees %d bytes of the LUN of %s, but %s sees %d: first make the SAN present the full size to every node",
+				n.Name, seen.LunSize, v.Name, cluster.NodeName(s, v.Coordinator), lun.LunSize)
 		}
 	}
 	grown, err := h.growVolume(ctx, v.Coordinator, &apipb.GrowVolumeRequest{Volume: v.Name})

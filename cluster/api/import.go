@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/names"
 	"quorate/cluster/names/namespb"
 	"quorate/internal/choice"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/vm"
@@ -157,7 +158,7 @@ func volumeOf(m *member.Member, name string) (v *pb.Volume) {
 func placeFor(m *member.Member, s *vm.Settings, r *apipb.VmImportRequest) (on string, err error) {
 	s.Name = cmp.Or(r.Name, names.Clean(s.Name))
 	if err := vm.CheckName(s.Name); err != nil {
-		return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%w. Choose another one with --name", err))
+		return "", rpcerr.Invalidf("%w. Choose another one with --name", err)
 	}
 	m.DB.View(func(st *pb.State) {
 		if on, err = member.VolumeFor(st, r.Volume); err != nil {
@@ -171,7 +172,7 @@ func placeFor(m *member.Member, s *vm.Settings, r *apipb.VmImportRequest) (on st
 			return
 		}
 		if same, bad := names.Find(st, namespb.Kind_GROUP, s.Name); bad != nil || st.Groups[same] != nil {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a VM %s: choose another name with --name", same))
+			err = rpcerr.Refusedf("there is already a VM %s: choose another name with --name", same)
 		}
 	})
 	if err != nil {
@@ -188,7 +189,7 @@ func placeFor(m *member.Member, s *vm.Settings, r *apipb.VmImportRequest) (on st
 func connectCards(m *member.Member, s *vm.Settings, chosen []*apipb.ImportNetwork, res *apipb.VmImportResponse) error {
 	for _, c := range chosen {
 		if c.From != "" && !slices.ContainsFunc(s.Networks, func(n vm.Network) bool { return resources.SameLabel(n.Name, c.From) }) {
-			return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the VM has no NIC on %q", c.From))
+			return rpcerr.Invalidf("the VM has no NIC on %q", c.From)
 		}
 	}
 	for i := range s.Networks {

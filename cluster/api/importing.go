@@ -13,11 +13,11 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
 	"quorate/cluster/agent"
 	"quorate/internal/image"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources/vm"
 	"quorate/resources/vm/appliance"
@@ -51,15 +51,11 @@ func (i *importer) end() {
 	}
 }
 
-func wrong(format string, a ...any) error {
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, a...))
-}
-
 // read returns the VM that the files describe, with an image for each of its disks. Disks without a
 // description make a VM with no other settings.
 func (i *importer) read(files []string) (m appliance.Machine, images []vm.Image, err error) {
 	if len(files) == 0 || len(files) > maxImportFiles {
-		return m, nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("name the files of one VM: there are %d, and at most %d are allowed", len(files), maxImportFiles))
+		return m, nil, rpcerr.Invalidf("name the files of one VM: there are %d, and at most %d are allowed", len(files), maxImportFiles)
 	}
 	var from *inputFile
 	var disks []*inputFile
@@ -71,9 +67,9 @@ func (i *importer) read(files []string) (m appliance.Machine, images []vm.Image,
 		is, err := g.describe(&m)
 		switch {
 		case err != nil:
-			return m, nil, wrong("%s: %w", name, err)
+			return m, nil, rpcerr.Refusedf("%s: %w", name, err)
 		case is && from != nil:
-			return m, nil, wrong("%s and %s both describe a VM: import them one at a time", from.name, name)
+			return m, nil, rpcerr.Refusedf("%s and %s both describe a VM: import them one at a time", from.name, name)
 		case is:
 			from = g
 		default:
@@ -85,7 +81,7 @@ func (i *importer) read(files []string) (m appliance.Machine, images []vm.Image,
 	}
 	if from == nil {
 		if len(disks) == 0 {
-			return m, nil, wrong("%s names itself as its data file: it is damaged", files[0])
+			return m, nil, rpcerr.Refusedf("%s names itself as its data file: it is damaged", files[0])
 		}
 		for _, g := range disks {
 			m.Disks = append(m.Disks, appliance.Disk{File: g.name})
@@ -107,7 +103,7 @@ func (i *importer) read(files []string) (m appliance.Machine, images []vm.Image,
 		images = append(images, img)
 	}
 	if len(disks) > 0 {
-		return m, nil, wrong("%s is not a disk of the VM that %s describes: leave it out", disks[0].name, from.name)
+		return m, nil, rpcerr.Refusedf("%s is not a disk of the VM that %s describes: leave it out", disks[0].name, from.name)
 	}
 	return m, images, nil
 }
@@ -138,14 +134,14 @@ func (i *importer) open(name string) (*inputFile, error) {
 		return nil, err
 	}
 	if g.file, err = os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", named.Fd()), os.O_RDONLY|unix.O_NONBLOCK, 0); err != nil {
-		return nil, wrong("%s cannot be read: %w", name, errors.Unwrap(err))
+		return nil, rpcerr.Refusedf("%s cannot be read: %w", name, errors.Unwrap(err))
 	}
 	i.close = append(i.close, g.file)
 	if info, err := g.file.Stat(); err != nil || info.IsDir() {
-		return nil, cmp.Or(err, wrong("%s is a directory: name the files in it", name))
+		return nil, cmp.Or(err, rpcerr.Refusedf("%s is a directory: name the files in it", name))
 	}
 	if g.size, err = g.file.Seek(0, io.SeekEnd); err != nil { // works for devices too
-		return nil, wrong("%s is neither a file nor a disk", name)
+		return nil, rpcerr.Refusedf("%s is neither a file nor a disk", name)
 	}
 	if g.kind, err = image.Of(g.file, g.size); err == nil && g.kind == "tar" {
 		g.members, err = image.Members(g.file, g.size)
@@ -216,7 +212,7 @@ func (i *importer) image(g *inputFile) vm.Image {
 // directory. left holds the named disks that remain unmatched.
 func (i *importer) find(d appliance.Disk, from *inputFile, disks []*inputFile) (img vm.Image, left []*inputFile, err error) {
 	if d.Packed != "" {
-		return img, nil, wrong("the disk %s is compressed in %s (%s): export the VM again without compression", d.File, from.name, d.Packed)
+		return img, nil, rpcerr.Refusedf("the disk %s is compressed in %s (%s): export the VM again without compression", d.File, from.name, d.Packed)
 	}
 	names := []string{d.File}
 	if plain, err := url.PathUnescape(d.File); err == nil && plain != d.File { // DSP0243, 7.1: it is a URI
@@ -235,7 +231,7 @@ func (i *importer) find(d appliance.Disk, from *inputFile, disks []*inputFile) (
 		}
 	}
 	if from.members != nil {
-		return img, nil, wrong("%s is incomplete: it lacks the disk %s", from.name, d.File)
+		return img, nil, rpcerr.Refusedf("%s is incomplete: it lacks the disk %s", from.name, d.File)
 	}
 	open := i.siblingOpener(from.path)
 	for _, name := range slices.Concat(names, []string{appliance.Base(d.File)}) {
@@ -246,13 +242,13 @@ func (i *importer) find(d appliance.Disk, from *inputFile, disks []*inputFile) (
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
-			return img, nil, wrong("the disk %s of %s: %w", d.File, from.name, err)
+			return img, nil, rpcerr.Refusedf("the disk %s of %s: %w", d.File, from.name, err)
 		}
 		i.close = append(i.close, f)
 		path := filepath.Join(filepath.Dir(from.path), name)
 		return vm.Image{Name: path, File: f, Beside: i.siblingOpener(path)}, disks, nil
 	}
-	return img, nil, wrong("the disk %s is not in the directory of %s: copy it there, or name it too, as in `clusterctl vm import %s %s`", d.File, from.name, shell.Quote(from.name), shell.Quote(d.File))
+	return img, nil, rpcerr.Refusedf("the disk %s is not in the directory of %s: copy it there, or name it too, as in `clusterctl vm import %s %s`", d.File, from.name, shell.Quote(from.name), shell.Quote(d.File))
 }
 
 // siblingOpener returns a function that opens files in the directory of path. Neither names nor symlinks can

@@ -11,6 +11,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/rpcerr"
 )
 
 // keeperFault returns why this server's noded could not serve a cluster, as far as that can be checked
@@ -34,5 +35,5 @@ func checkNoded(d *apipb.NodeDescription) error {
 	if d.KeeperFault == "" || d.Joined {
 		return nil
 	}
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("server %s cannot be a node, and nothing was changed: %s", d.Name, d.KeeperFault))
+	return rpcerr.Refusedf("server %s cannot be a node, and nothing was changed: %s", d.Name, d.KeeperFault)
 }

@@ -11,6 +11,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 )
 
 // VmMedium implements the service. The VM's node makes the change.
@@ -40,7 +41,7 @@ func (h *API) VmMedium(ctx context.Context, r *connect.Request[apipb.VmMediumReq
 		iso, err = m.MediumFor(r.Msg.Iso, root)
 		code := connect.CodeOf(err)
 		if err != nil && (code == connect.CodeUnknown || code == connect.CodeNotFound && filepath.IsAbs(r.Msg.Iso)) {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be used as an ISO image on %s, the node of %s: %w", r.Msg.Iso, m.Server.Opt.Name, name, err))
+			err = rpcerr.Refusedf("%s cannot be used as an ISO image on %s, the node of %s: %w", r.Msg.Iso, m.Server.Opt.Name, name, err)
 		}
 		if err != nil {
 			return nil, err

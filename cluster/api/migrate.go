@@ -2,12 +2,12 @@ package api
 
 import (
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 )
 
@@ -21,7 +21,7 @@ func (h *API) LiveMigrate(ctx context.Context, r *connect.Request[apipb.LiveMigr
 		return err
 	}
 	if m.IsRole(r.Msg.Vm) {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is a group of resources: move it with `clusterctl group move %s`", r.Msg.Vm, shell.Quote(r.Msg.Vm)))
+		return rpcerr.Refusedf("%s is a group of resources: move it with `clusterctl group move %s`", r.Msg.Vm, shell.Quote(r.Msg.Vm))
 	}
 	to, from, err := m.MoveTarget(r.Msg.Vm, r.Msg.To)
 	if err != nil {

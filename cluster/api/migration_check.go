@@ -10,6 +10,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/migration"
 )
 
@@ -52,7 +53,7 @@ func (h *API) CheckMove(ctx context.Context, r *connect.Request[apipb.MigrationC
 	}
 	mc := m.Machine(r.Msg.Vm)
 	if mc == nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not running on %s", r.Msg.Vm, m.Server.Opt.Name))
+		return nil, rpcerr.Refusedf("%s is not running on %s", r.Msg.Vm, m.Server.Opt.Name)
 	}
 	res := &apipb.MigrationCheckResponse{Vm: r.Msg.Vm, From: m.Server.Opt.Name, To: r.Msg.To, ExpectedMs: -1}
 	if to == m.ID.NodeID {

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -16,13 +15,14 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/notifier"
 	"quorate/cluster/notify"
+	"quorate/internal/rpcerr"
 )
 
 // notifyTestTimeout is how long a node may take to send a test message.
 const notifyTestTimeout = 45 * time.Second
 
 func noTarget(name string) error {
-	return connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no target %q: see `clusterctl notify list`", name))
+	return rpcerr.NotFoundf("there is no target %q: see `clusterctl notify list`", name)
 }
 
 // NotifyList implements the service.

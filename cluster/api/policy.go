@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -11,6 +10,7 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 )
 
 // GroupSet implements the service.
@@ -47,7 +47,7 @@ func (h *API) RuleSet(ctx context.Context, r *connect.Request[apipb.RuleSetReque
 	case "together":
 		a.Kind = pb.AffinityKind_AFFINITY_KIND_TOGETHER
 	default:
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("a rule cannot be %q: choose apart or together", rule.GetKind()))
+		return nil, rpcerr.Invalidf("a rule cannot be %q: choose apart or together", rule.GetKind())
 	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: a}}}); err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (h *API) Explain(ctx context.Context, r *connect.Request[apipb.ExplainReque
 	s := m.DB.Clone()
 	g := s.Groups[r.Msg.Group]
 	if g == nil {
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is not a highly available VM: see `clusterctl vm list`", r.Msg.Group))
+		return nil, rpcerr.NotFoundf("%q is not a highly available VM: see `clusterctl vm list`", r.Msg.Group)
 	}
 	p := cluster.ExplainGroup(s, g, time.Now())
 	res := &apipb.ExplainResponse{Group: answer.Group(s, g), Best: p.Name, Why: p.Why, Notes: cluster.Notes(s, g, time.Now())}

@@ -11,6 +11,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
 
@@ -47,7 +48,7 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 	if !r.Add && r.Type == "" {
 		have := m.ResourcesOf(r.Group, r.Name)
 		if len(have) == 0 {
-			return connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no resource %q", r.Group, r.Name))
+			return rpcerr.NotFoundf("%s has no resource %q", r.Group, r.Name)
 		}
 		r.Type = have[0].Type
 	}

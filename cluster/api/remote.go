@@ -10,6 +10,7 @@ import (
 
 	"quorate/cluster/peer"
 	"quorate/cluster/trust"
+	"quorate/internal/rpcerr"
 )
 
 // openEnrolment opens the enrolment of a new node, with its enrolment line or, given only a name or address,
@@ -27,8 +28,8 @@ func (h *API) openEnrolment(ctx context.Context, spec string) (*peer.Node, error
 			return nil, err
 		}
 		if key == nil {
-			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(
-				"%q is a host name, and there is no shared key in %s: use the line that `clusterctl node enroll` prints on that node", spec, h.Opt.EnrollKeyPath()))
+			return nil, rpcerr.Invalidf(
+				"%q is a host name, and there is no shared key in %s: use the line that `clusterctl node enroll` prints on that node", spec, h.Opt.EnrollKeyPath())
 		}
 		line.Secret = key
 		if _, _, err := net.SplitHostPort(spec); err != nil {

@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/protect"
 	"quorate/cluster/replica"
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
 
@@ -30,7 +31,7 @@ func (h *API) VmRename(ctx context.Context, r *connect.Request[apipb.VmRenameReq
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if name == next {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the VM is already named %s", name))
+		return nil, rpcerr.Invalidf("the VM is already named %s", name)
 	}
 	// Check before the claim too, because the claim interrupts a backup.
 	if err := m.Claims.Refusal(ctx, pb.Operation_OPERATION_RENAME, name); err != nil {

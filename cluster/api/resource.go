@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
 	"quorate/cluster/site"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/name"
@@ -60,7 +61,7 @@ func (h *API) GroupMove(ctx context.Context, r *connect.Request[apipb.GroupMoveR
 		return nil, err
 	}
 	if !m.IsRole(r.Msg.Name) {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is a VM: move it with `clusterctl live-migrate %s`", r.Msg.Name, shell.Quote(r.Msg.Name)))
+		return nil, rpcerr.Refusedf("%s is a VM: move it with `clusterctl live-migrate %s`", r.Msg.Name, shell.Quote(r.Msg.Name))
 	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: r.Msg.Name, To: to}}}); err != nil {
 		return nil, err
@@ -69,7 +70,7 @@ func (h *API) GroupMove(ctx context.Context, r *connect.Request[apipb.GroupMoveR
 		g := s.Groups[r.Msg.Name]
 		switch {
 		case g == nil:
-			return false, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s was removed in the meantime", r.Msg.Name))
+			return false, rpcerr.NotFoundf("%s was removed in the meantime", r.Msg.Name)
 		case g.Migration != nil:
 			return false, nil
 		case g.Owner != to:
@@ -103,21 +104,21 @@ func (h *API) ResourceSet(ctx context.Context, r *connect.Request[apipb.Resource
 		return nil, err
 	}
 	if err := m.ReadResource(r.Msg); err != nil {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s: %w", r.Msg.Name, err))
+		return nil, rpcerr.Invalidf("%s: %w", r.Msg.Name, err)
 	}
 	if err := m.ForAHost(r.Msg.Settings["ip"]); err != nil {
 		return nil, err
 	}
 	set := resourceSet(r.Msg)
 	if _, _, _, err := name.ParseKey(r.Msg.Settings["key"]); err != nil && r.Msg.Type == resources.TypeName {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s: %w", r.Msg.Name, err))
+		return nil, rpcerr.Invalidf("%s: %w", r.Msg.Name, err)
 	}
 	if err := m.CheckAgent(ctx, set); err != nil {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s: %w", r.Msg.Name, err))
+		return nil, rpcerr.Invalidf("%s: %w", r.Msg.Name, err)
 	}
 	notes, err := m.CheckUnit(ctx, set)
 	if err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s: %w", r.Msg.Name, err))
+		return nil, rpcerr.Refusedf("%s: %w", r.Msg.Name, err)
 	}
 	if size, err := resources.DiskSize(r.Msg.Settings["size"]); err == nil {
 		m.DB.View(func(s *pb.State) { err = member.Fits(s.Volumes[r.Msg.Settings["volume"]], size) })

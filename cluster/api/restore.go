@@ -17,6 +17,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
 
@@ -69,7 +70,7 @@ func (h *API) ClusterRestore(ctx context.Context, r *connect.Request[apipb.Clust
 	}
 	end := fmt.Sprintf("everything in the backup of %s is restored", b.Made.Format("2006-01-02 15:04 MST"))
 	if restore.failed > 0 {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%d steps failed, as shown above: solve the problems, and repeat the command, which restores only what is missing", restore.failed))
+		return rpcerr.Refusedf("%d steps failed, as shown above: solve the problems, and repeat the command, which restores only what is missing", restore.failed)
 	}
 	return tell(&apipb.Progress{Step: "done", Detail: end, Done: true})
 }

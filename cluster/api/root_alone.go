@@ -2,15 +2,13 @@ package api
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
-	"connectrpc.com/connect"
-
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/internal/trash"
 )
 
@@ -20,7 +18,7 @@ var ownEntries = []string{"lost+found", ".snapshot", ".quorate", trash.Dir}
 // emptyDirectory refuses a directory that contains files, because as a volume it would expose them to VMs.
 func (h *API) emptyDirectory(dir string) error {
 	if _, err := h.SharedKind(dir); err != nil {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be a volume: %w", dir, err))
+		return rpcerr.Refusedf("%s cannot be a volume: %w", dir, err)
 	}
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -9,6 +9,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 )
 
 // VmSave implements the service.
@@ -40,7 +41,7 @@ func saveFinished(s *pb.State, name string, id uint64) (bool, error) {
 	case g.GetSaved().GetId() == id:
 		return g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE, nil
 	case g.GetNotSaved() != "":
-		return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s was not saved, and continues to run: %s", name, g.NotSaved))
+		return false, rpcerr.Refusedf("%s was not saved, and continues to run: %s", name, g.NotSaved)
 	}
 	return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was saved, but its state was already restored or discarded: see `clusterctl events`", name))
 }

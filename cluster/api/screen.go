@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 
@@ -10,6 +9,7 @@ import (
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/qmp"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources/vm"
 )
@@ -36,7 +36,7 @@ func onItsNode[T any](ctx context.Context, h *API, name string, here func(*vm.Ma
 		return nil, err
 	}
 	if mc == nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not running: start it with `clusterctl vm start %s`", name, shell.Quote(name)))
+		return nil, rpcerr.Refusedf("%s is not running: start it with `clusterctl vm start %s`", name, shell.Quote(name))
 	}
 	res, err := here(mc)
 	if err != nil {
@@ -61,7 +61,7 @@ const maxCombinations = 100
 // VmSendKeys implements the service.
 func (h *API) VmSendKeys(ctx context.Context, r *connect.Request[apipb.VmSendKeysRequest]) (*connect.Response[apipb.VmSendKeysResponse], error) {
 	if n := len(r.Msg.Keys); n == 0 || n > maxCombinations {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%d key combinations were given; between 1 and %d are allowed at once", n, maxCombinations))
+		return nil, rpcerr.Invalidf("%d key combinations were given; between 1 and %d are allowed at once", n, maxCombinations)
 	}
 	var all [][]string
 	for _, text := range r.Msg.Keys {

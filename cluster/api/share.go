@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"strings"
 
@@ -10,12 +9,13 @@ import (
 
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/rpcerr"
 )
 
 // ProbeShare implements the service.
 func (h *API) ProbeShare(ctx context.Context, r *connect.Request[apipb.ProbeShareRequest]) (*connect.Response[apipb.ProbeShareResponse], error) {
 	if !strings.HasPrefix(filepath.Base(r.Msg.Folder), "quorate-witness-") {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%q is not the directory of a witness", r.Msg.Folder))
+		return nil, rpcerr.Invalidf("%q is not the directory of a witness", r.Msg.Folder)
 	}
 	ctx, cancel := context.WithTimeout(ctx, agent.OpenTimeout)
 	defer cancel()

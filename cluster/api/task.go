@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
 
@@ -114,7 +115,7 @@ func findTask(m *member.Member, id uint64) (info *apipb.TaskInfo, op pb.Operatio
 		}
 	})
 	if info == nil {
-		return nil, 0, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no task %d: see `clusterctl task list`", id))
+		return nil, 0, rpcerr.NotFoundf("there is no task %d: see `clusterctl task list`", id)
 	}
 	return info, op, nil
 }

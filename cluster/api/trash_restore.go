@@ -23,6 +23,7 @@ import (
 	"quorate/cluster/names"
 	"quorate/cluster/protect"
 	"quorate/internal/durable"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/internal/trash"
 	"quorate/resources/vm"
@@ -35,10 +36,6 @@ type trashRestore struct {
 	req   *apipb.TrashRestoreRequest
 	entry member.Trashed
 	out   *apipb.TrashRestoreResponse
-}
-
-func notRestored(format string, args ...any) error {
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, args...))
 }
 
 // TrashRestore implements the service.
@@ -56,9 +53,9 @@ func (h *API) TrashRestore(ctx context.Context, r *connect.Request[apipb.TrashRe
 		case entry.Kind == trash.Deleted, entry.Kind == trash.Replaced:
 			err = t.machine(ctx)
 		case entry.Kind != trash.Disk && entry.Kind != trash.Reverted:
-			err = notRestored("the description of the entry %s cannot be read: take what you need from %s", entry.ID, t.content())
+			err = rpcerr.Refusedf("the description of the entry %s cannot be read: take what you need from %s", entry.ID, t.content())
 		case r.Msg.NewName != "":
-			err = connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s is %s, not a whole VM: leave out --as", entry.ID, entry.Entry))
+			err = rpcerr.Invalidf("%s is %s, not a whole VM: leave out --as", entry.ID, entry.Entry)
 		case entry.Kind == trash.Disk:
 			var there *apipb.TrashRestoreResponse
 			if there, err = t.disk(ctx); there != nil {
@@ -95,7 +92,7 @@ func (t trashRestore) owner() (place vm.Place, found bool) {
 }
 
 func (t trashRestore) errNoOwner() error {
-	return notRestored("%s belongs to a VM that no longer exists (UUID %s): restore the VM first, see `clusterctl trash list`",
+	return rpcerr.Refusedf("%s belongs to a VM that no longer exists (UUID %s): restore the VM first, see `clusterctl trash list`",
 		t.entry.Entry, t.entry.UUID)
 }
 
@@ -158,7 +155,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	if errors.Is(err, unix.EXDEV) { // the VM has moved to another volume
 		putBack, err = func() error { return t.removeCopy(to) }, vm.CopyDiskInto(ctx, t.content(), place.Folder, file)
 	}
-	noSpace := notRestored("%s has no space for the %d MiB of the disk, which stays in the trash: free some space there",
+	noSpace := rpcerr.Refusedf("%s has no space for the %d MiB of the disk, which stays in the trash: free some space there",
 		filepath.Base(filepath.Dir(place.Folder)), max((t.entry.Bytes+1<<20-1)>>20, 1))
 	if durable.IsFull(err) {
 		return noSpace
@@ -267,10 +264,10 @@ func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
 	same := present.UUID != "" && strings.EqualFold(present.UUID, t.entry.UUID)
 	switch t.out.Replaces = absent == nil; {
 	case elsewhere != volume, g != nil && len(overlays) > 0: // the database would not adopt the checkpoints
-		return r, notRestored("there is already a VM %s: restore under another name with --as NAME, or move it to the trash first with `clusterctl vm delete %s`",
+		return r, rpcerr.Refusedf("there is already a VM %s: restore under another name with --as NAME, or move it to the trash first with `clusterctl vm delete %s`",
 			name, shell.Quote(name))
 	case t.out.Replaces && !t.req.Replace && (!same || t.entry.Kind != trash.Replaced || t.req.NewName != ""):
-		return r, notRestored("there is already a VM %s: restore under another name with --as NAME, or move it to the trash with --replace", name)
+		return r, rpcerr.Refusedf("there is already a VM %s: restore under another name with --as NAME, or move it to the trash with --replace", name)
 	case g != nil:
 		if err := protect.CheckReplacement(ctx, s, name, volume); err != nil {
 			return r, err
@@ -278,12 +275,12 @@ func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
 	}
 	if t.out.Replaces {
 		if path, user := t.m.UsedByOthers(name, r.Folder); path != "" {
-			return r, notRestored("%s uses %s, which would go to the trash with %s: give it a file of its own first", user, path, name)
+			return r, rpcerr.Refusedf("%s uses %s, which would go to the trash with %s: give it a file of its own first", user, path, name)
 		}
 		r.Discard = func(folder string) (string, error) {
 			movedTo, err := t.m.ReplaceVia(volume, name, &t.out.Trash)(folder)
 			if movedTo == "" && err == nil {
-				err = notRestored("the trash of %s cannot accept the current %s: delete that with `clusterctl vm delete` first", volume, name)
+				err = rpcerr.Refusedf("the trash of %s cannot accept the current %s: delete that with `clusterctl vm delete` first", volume, name)
 			}
 			return movedTo, err
 		}
@@ -292,11 +289,11 @@ func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
 	if err != nil && name == r.Name {
 		return r, nil // the VM is restored as it was deleted, with invalid settings
 	} else if err != nil {
-		return r, notRestored("%s cannot be renamed: %w", t.entry.Entry, err)
+		return r, rpcerr.Refusedf("%s cannot be renamed: %w", t.entry.Entry, err)
 	}
 	other, shared := t.m.SharedWithOthers(vm.Place{Settings: settings, Folder: r.Folder}, name)
 	if other != "" && (t.req.NewName == "" || name == r.Name) {
-		return r, notRestored("%s has %s, which %s has now: with --as NAME it gets a UUID and addresses of its own", t.entry.Entry, shared, other)
+		return r, rpcerr.Refusedf("%s has %s, which %s has now: with --as NAME it gets a UUID and addresses of its own", t.entry.Entry, shared, other)
 	}
 	r.Renew, t.out.NewIdentity = other != "", other != ""
 	return r, nil

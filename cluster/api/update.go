@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 
@@ -11,6 +10,7 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 )
 
 // UpdateRun implements the service.
@@ -26,7 +26,7 @@ func (h *API) UpdateRun(ctx context.Context, r *connect.Request[apipb.UpdateRunR
 	if !r.Msg.Resume {
 		force, known := answer.DrainForces[cmp.Or(r.Msg.Force, "wait")]
 		if !known {
-			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("--force cannot be %q: choose stop, save or wait", r.Msg.Force))
+			return nil, rpcerr.Invalidf("--force cannot be %q: choose stop, save or wait", r.Msg.Force)
 		}
 		u := &pb.Update{
 			Command: r.Msg.Command, Force: force, Restarts: r.Msg.Restarts, LimitMs: cmp.Or(r.Msg.LimitMs, cluster.DefaultUpdateLimit.Milliseconds()),

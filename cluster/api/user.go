@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/trust"
 	"quorate/internal/choice"
+	"quorate/internal/rpcerr"
 )
 
 // callerRoles maps the user roles in the database to access roles. A user with a role from a later version
@@ -46,7 +47,7 @@ func certifiedUser(m *member.Member, cert *x509.Certificate, user string, refuse
 func (h *API) UserAdd(ctx context.Context, r *connect.Request[apipb.UserAddRequest]) (*connect.Response[apipb.ConfigExportResponse], error) {
 	word, err := choice.Of(r.Msg.Role, cluster.UserRoles)
 	if err != nil {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the role %w", err))
+		return nil, rpcerr.Invalidf("the role %w", err)
 	}
 	return h.accessFile(ctx, r.Msg.User, pb.UserRole(slices.Index(cluster.UserRoles, word)))
 }
@@ -59,7 +60,7 @@ func (h *API) UserRenew(ctx context.Context, r *connect.Request[apipb.UserRenewR
 	}
 	by := access.CallerOf(ctx)
 	if from := trust.RenewableFrom(by.Certificate); time.Now().Before(from) {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the certificate of %s can be renewed from %s on", by.User, from.UTC().Format(time.DateOnly)))
+		return nil, rpcerr.Refusedf("the certificate of %s can be renewed from %s on", by.User, from.UTC().Format(time.DateOnly))
 	}
 	cert, err := m.RenewUser(ctx, r.Msg.SigningRequest, by.User, by.Certificate)
 	if err != nil {

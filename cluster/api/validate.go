@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/peer"
 	"quorate/cluster/validate"
+	"quorate/internal/rpcerr"
 )
 
 // Validate implements the service. Named nodes are enrolled for the validation without consuming their
@@ -64,15 +64,15 @@ func (h *API) readDisks(texts []string) ([]string, error) {
 		name := strings.TrimSpace(text)
 		switch {
 		case !strings.HasPrefix(name, "/dev/"):
-			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%.100q is not a kernel LUN: write it as in /dev/disk/by-id/wwn-0x5000c500a1b2c3d4", text))
+			return nil, rpcerr.Invalidf("%.100q is not a kernel LUN: write it as in /dev/disk/by-id/wwn-0x5000c500a1b2c3d4", text)
 		case h.current() != nil:
-			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be tested from a node of a cluster: test kernel LUNs before you create the cluster", name))
+			return nil, rpcerr.Refusedf("%s cannot be tested from a node of a cluster: test kernel LUNs before you create the cluster", name)
 		case !slices.Contains(out, name):
 			out = append(out, name)
 		}
 	}
 	if len(out) > validate.MaxDisks {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%d LUNs were given, but at most %d are allowed at once", len(out), validate.MaxDisks))
+		return nil, rpcerr.Invalidf("%d LUNs were given, but at most %d are allowed at once", len(out), validate.MaxDisks)
 	}
 	return out, nil
 }

@@ -21,6 +21,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/seed"
 	"quorate/cluster/site"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/internal/socket"
 	"quorate/migration"
@@ -60,7 +61,7 @@ func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request
 			err = cmp.Or(agent.NotDirect(on, s.Volumes[on].Status[m.ID.NodeID].GetState()), member.Fits(s.Volumes[on], r.Msg.DiskSize))
 		}
 		if err == nil && s.Groups[r.Msg.Name] != nil {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("there is already a VM %s", r.Msg.Name))
+			err = rpcerr.Refusedf("there is already a VM %s", r.Msg.Name)
 		}
 	})
 	if err != nil {
@@ -123,7 +124,7 @@ func addVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmAdd
 	if mc, err := m.Host.Lookup(ctx, r.Msg.Name); err != nil {
 		return nil, err
 	} else if mc != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is running: a VM must be off when it is made highly available", r.Msg.Name))
+		return nil, rpcerr.Refusedf("%s is running: a VM must be off when it is made highly available", r.Msg.Name)
 	}
 	if r.Msg.NewIdentity { // before the settings are changed
 		if err := site.CheckName(ctx, m, r.Msg.Name, ""); err != nil {
@@ -229,9 +230,9 @@ func (h *API) VmStart(ctx context.Context, r *connect.Request[apipb.VmStartReque
 			g := s.Groups[r.Msg.Name]
 			switch {
 			case g == nil:
-				return false, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s was removed in the meantime", r.Msg.Name))
+				return false, rpcerr.NotFoundf("%s was removed in the meantime", r.Msg.Name)
 			case g.Saved.GetFault() != "":
-				return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is saved, but its state cannot be restored: %s. The state is kept. To start the VM from its disk, run `clusterctl vm discard-state %s` first", g.Name, g.Saved.Fault, shell.Quote(g.Name)))
+				return false, rpcerr.Refusedf("%s is saved, but its state cannot be restored: %s. The state is kept. To start the VM from its disk, run `clusterctl vm discard-state %s` first", g.Name, g.Saved.Fault, shell.Quote(g.Name))
 			case g.Desire != pb.Desire_DESIRE_STARTED:
 				return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was stopped in the meantime", g.Name))
 			}
@@ -336,7 +337,7 @@ func (h *API) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb
 		var owner uint64
 		m.DB.View(func(s *pb.State) { owner = s.Groups[first.Name].GetOwner() })
 		if owner == 0 || owner == m.ID.NodeID || askedByNode(ctx) {
-			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%q is not running", first.Name))
+			return rpcerr.Refusedf("%q is not running", first.Name)
 		}
 		return m.PipeThrough(ctx, s, owner, first, there)
 	}

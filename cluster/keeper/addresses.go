@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/rpcerr"
 	"quorate/resources/address"
 )
 
@@ -102,7 +103,7 @@ func (k *Keeper) needLeaseOf(epoch uint64) error {
 	now := k.conf.NodeEpoch // conf is not nil, because there is a lease
 	k.mu.Unlock()
 	if epoch != 0 && epoch != now {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("epoch %d of the node is over: the node is at epoch %d", epoch, now))
+		return rpcerr.Refusedf("epoch %d of the node is over: the node is at epoch %d", epoch, now)
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
 	"quorate/cluster/keeper/keeperpb"
@@ -19,6 +18,7 @@ import (
 	"quorate/csv/handover"
 	"quorate/csv/mount"
 	"quorate/disk"
+	"quorate/internal/rpcerr"
 )
 
 // attached is a volume that this node uses.
@@ -271,7 +271,7 @@ func (k *Keeper) releaseCoordination(ctx context.Context, a *attached, epoch uin
 	have := a.epoch
 	a.mu.Unlock()
 	if epoch != 0 && have > epoch {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("volume %q is coordinated here in epoch %d: epoch %d is over", a.name, have, epoch))
+		return rpcerr.Refusedf("volume %q is coordinated here in epoch %d: epoch %d is over", a.name, have, epoch)
 	}
 	if err := a.leave(ctx); err != nil {
 		return err

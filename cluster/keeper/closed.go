@@ -11,6 +11,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv/volume"
 	"quorate/disk"
+	"quorate/internal/rpcerr"
 )
 
 // This file handles volumes that are offline on all nodes. They have no coordinator, and this node reads and
@@ -27,7 +28,7 @@ func (k *Keeper) check(ctx context.Context, m *keeperpb.CheckRequest) (volume.Ch
 	}
 	c := a.coordinating()
 	if c == nil {
-		return volume.Checked{}, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("volume %q is coordinated by another node: run the check there", a.name))
+		return volume.Checked{}, rpcerr.Refusedf("volume %q is coordinated by another node: run the check there", a.name)
 	}
 	found, err := c.Check(ctx, m.Repair)
 	if err != nil {
@@ -57,11 +58,11 @@ func (k *Keeper) checkClosed(ctx context.Context, m *keeperpb.CheckRequest) (fou
 		return v.Check(ctx, false)
 	}
 	if m.Key == 0 || m.Epoch == 0 {
-		return found, invalid("check volume %q: a repair needs key and epoch", m.Volume)
+		return found, rpcerr.Invalidf("check volume %q: a repair needs key and epoch", m.Volume)
 	}
 	err = k.writeClosed(ctx, m.Volume, m.Lun, disk.Key(m.Key), func(g *gate) error {
 		if id := g.Info().ID; m.Id != "" && id != m.Id {
-			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("check volume %q: %s is the LUN %q, not %q", m.Volume, m.Lun.Url, id, m.Id))
+			return rpcerr.Refusedf("check volume %q: %s is the LUN %q, not %q", m.Volume, m.Lun.Url, id, m.Id)
 		}
 		v, err := volume.Open(ctx, g, m.Epoch)
 		if err != nil {
@@ -80,17 +81,17 @@ func (k *Keeper) checkClosed(ctx context.Context, m *keeperpb.CheckRequest) (fou
 // so the volume stays detached.
 func (k *Keeper) openClosed(ctx context.Context, name string, at *keeperpb.Lun) (disk.LUN, error) {
 	if at == nil || at.Url == "" {
-		return nil, invalid("volume %q: the request does not name its LUN", name)
+		return nil, rpcerr.Invalidf("volume %q: the request does not name its LUN", name)
 	}
 	if _, err := k.volume(name); err == nil && name != "" {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("volume %q is in use on this node", name))
+		return nil, rpcerr.Refusedf("volume %q is in use on this node", name)
 	}
 	lun, err := k.o.OpenLUN(ctx, at, volumePurpose)
 	if err != nil {
 		return nil, fmt.Errorf("volume %q: %w", name, err)
 	}
 	if _, err := readLabel(ctx, lun); errors.Is(err, volume.ErrNotVolume) {
-		return nil, errors.Join(connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s: %w", at.Url, err)), lun.Close())
+		return nil, errors.Join(rpcerr.Refusedf("%s: %w", at.Url, err), lun.Close())
 	}
 	return lun, nil
 }
@@ -138,7 +139,7 @@ func (k *Keeper) writeClosed(ctx context.Context, name string, at *keeperpb.Lun,
 // adopt adds an existing volume on a LUN to this cluster.
 func (k *Keeper) adopt(ctx context.Context, m *keeperpb.AdoptRequest) (*keeperpb.AdoptResponse, error) {
 	if m.Lun == nil || m.Key == 0 || m.ClusterId == "" {
-		return nil, invalid("adopt: lun, key and cluster_id are required")
+		return nil, rpcerr.Invalidf("adopt: lun, key and cluster_id are required")
 	}
 	res := &keeperpb.AdoptResponse{}
 	lun, err := k.o.OpenLUN(ctx, m.Lun, volumePurpose)
@@ -150,7 +151,7 @@ func (k *Keeper) adopt(ctx context.Context, m *keeperpb.AdoptRequest) (*keeperpb
 		err = k.ensureUnused(ctx, lun, disk.Key(m.Key), m.Force)
 	}
 	if err = errors.Join(err, lun.Close()); err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("add the existing volume on %s: %w", m.Lun.Url, err))
+		return nil, rpcerr.Refusedf("add the existing volume on %s: %w", m.Lun.Url, err)
 	}
 	res.Cluster, res.Volume = old.Cluster, m.Volume
 	if res.Volume == "" {

@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv"
 	"quorate/csv/directory"
+	"quorate/internal/rpcerr"
 )
 
 // directoryVolume is a volume that is a directory of a shared file system. It is bind-mounted at the volume's
@@ -50,11 +51,11 @@ func (k *Keeper) attachDirectory(ctx context.Context, m *keeperpb.AttachRequest,
 		return have.path, nil
 	}
 	if !filepath.IsAbs(m.Directory) || m.Id == "" {
-		return "", invalid("attach volume %q: the directory %q must be an absolute path, with its id", m.Volume, m.Directory)
+		return "", rpcerr.Invalidf("attach volume %q: the directory %q must be an absolute path, with its id", m.Volume, m.Directory)
 	}
 	s := &directoryVolume{name: m.Volume, path: path, dir: m.Directory, id: m.Id, epoch: m.Epoch, d: directory.New(m.Directory)}
 	if err := k.probeDirectory(ctx, s); err != nil {
-		return "", connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("attach volume %q: %w", m.Volume, err))
+		return "", rpcerr.Refusedf("attach volume %q: %w", m.Volume, err)
 	}
 	if err := os.MkdirAll(path, 0o755); err != nil {
 		return "", fmt.Errorf("attach volume %q: %w", m.Volume, err)
@@ -129,7 +130,7 @@ func (k *Keeper) detachDirectory(name string) (found bool, err error) {
 		return false, nil
 	}
 	if err := unix.Unmount(s.path, 0); err != nil && !errors.Is(err, unix.EINVAL) {
-		return true, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("detach volume %q: unmount %s: %w", name, s.path, err))
+		return true, rpcerr.Refusedf("detach volume %q: unmount %s: %w", name, s.path, err)
 	}
 	k.mu.Lock()
 	delete(k.shared, name)

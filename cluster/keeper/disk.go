@@ -20,6 +20,7 @@ import (
 	"quorate/csv/mount"
 	"quorate/disk"
 	"quorate/disk/san"
+	"quorate/internal/rpcerr"
 	"quorate/resources/filesystem"
 )
 
@@ -115,7 +116,7 @@ func (k *Keeper) groupDisk(name string) *groupDisk {
 // attachDisk opens a LUN as a group's disk.
 func (k *Keeper) attachDisk(ctx context.Context, m *keeperpb.AttachDiskRequest) (string, error) {
 	if m.Name == "" || strings.ContainsAny(m.Name, "/\x00") || m.Name[0] == '.' || m.Lun.GetUrl() == "" || m.Id == "" || m.Key == 0 || m.NodeEpoch == 0 {
-		return "", invalid("attach disk %q: name, id, lun, key and node_epoch are required", m.Name)
+		return "", rpcerr.Invalidf("attach disk %q: name, id, lun, key and node_epoch are required", m.Name)
 	}
 	if err := k.needLeaseOf(m.NodeEpoch); err != nil {
 		return "", err
@@ -164,7 +165,7 @@ func (k *Keeper) openDisk(ctx context.Context, m *keeperpb.AttachDiskRequest, in
 	}
 	var guard *disk.Guard
 	if id := l.Info().ID; id != m.Id {
-		err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is now the LUN %q, not %q: find out where that LUN is", m.Lun.Url, id, m.Id))
+		err = rpcerr.Refusedf("%s is now the LUN %q, not %q: find out where that LUN is", m.Lun.Url, id, m.Id)
 	} else if in != nil {
 		err = settlePreviousWrites(ctx, l, d.key)
 	} else {
@@ -204,7 +205,7 @@ func checkContents(ctx context.Context, l disk.LUN, m *keeperpb.AttachDiskReques
 	case err != nil || m.Force:
 		return err
 	case holds == "" && !m.Empty:
-		return connect.NewError(connect.CodeNotFound, fmt.Errorf("the LUN %s is empty", l.Info().URL))
+		return rpcerr.NotFoundf("the LUN %s is empty", l.Info().URL)
 	case holds != "" && (m.Empty || holds != disk.Ext && holds != disk.XFS):
 		return connect.NewError(connect.CodeAlreadyExists, fmt.Errorf("the LUN %s contains %s", l.Info().URL, holds))
 	}
@@ -221,8 +222,7 @@ func checkNoForeignKeys(ctx context.Context, l disk.LUN, own disk.Key) error {
 	})
 	other := slices.IndexFunc(r.Keys, func(k disk.Key) bool { return k>>32 != own>>32 && uint64(k)>>32 != san.ProbeKeys>>32 })
 	if err == nil && other >= 0 {
-		return connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("key %s is registered on %s: another cluster uses that LUN. If the cluster no longer exists, clear its keys on the SAN", r.Keys[other], l.Info().URL))
+		return rpcerr.Refusedf("key %s is registered on %s: another cluster uses that LUN. If the cluster no longer exists, clear its keys on the SAN", r.Keys[other], l.Info().URL)
 	}
 	return err
 }
@@ -280,7 +280,7 @@ func (k *Keeper) closeDisk(ctx context.Context, d *groupDisk) error {
 		}
 	}
 	if err != nil {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("detach disk %s: %w", d.name, err))
+		return rpcerr.Refusedf("detach disk %s: %w", d.name, err)
 	}
 	k.endDisk(ctx, d)
 	return nil

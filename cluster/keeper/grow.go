@@ -9,6 +9,7 @@ import (
 
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv/volume"
+	"quorate/internal/rpcerr"
 )
 
 // grow reads the size of a volume's LUN again, and extends the volume if this node coordinates it.
@@ -29,7 +30,7 @@ func (k *Keeper) grow(ctx context.Context, m *keeperpb.GrowRequest) (*keeperpb.G
 	defer a.admin.Unlock()
 	c := a.coordinating()
 	if c == nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("volume %q is coordinated by another node: extend it there", a.name))
+		return nil, rpcerr.Refusedf("volume %q is coordinated by another node: extend it there", a.name)
 	}
 	res.From, res.To, err = c.Extend(ctx)
 	switch {

@@ -33,7 +33,7 @@ var _ keeperpbconnect.KeeperServiceHandler = service{}
 func (s service) Configure(_ context.Context, r *connect.Request[keeperpb.ConfigureRequest]) (*connect.Response[keeperpb.ConfigureResponse], error) {
 	c, err := configOf(r.Msg)
 	if err != nil {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("configure noded: %w", err))
+		return nil, rpcerr.Invalidf("configure noded: %w", err)
 	}
 	if err := s.k.configure(c); err != nil {
 		return nil, err
@@ -53,21 +53,19 @@ func (k *Keeper) configure(c config) error {
 		}
 	}
 	if k.id != nil && (k.id.ClusterID != c.ClusterID || k.id.NodeID != c.NodeID) {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("this node's certificate is for node %d in cluster %s, not for node %d in %s",
-			k.id.NodeID, k.id.ClusterID, c.NodeID, c.ClusterID))
+		return rpcerr.Refusedf("this node's certificate is for node %d in cluster %s, not for node %d in %s",
+			k.id.NodeID, k.id.ClusterID, c.NodeID, c.ClusterID)
 	}
 	old := k.conf
 	same := old != nil && old.ClusterID == c.ClusterID && old.NodeID == c.NodeID
 	if same {
 		c.FencedEpoch, c.LUNs, c.Released, c.Members = old.FencedEpoch, old.LUNs, old.Released, old.Members
 		if c.NodeEpoch < old.NodeEpoch {
-			return connect.NewError(connect.CodeFailedPrecondition,
-				fmt.Errorf("epoch %d of this node is over: it is at epoch %d", c.NodeEpoch, old.NodeEpoch))
+			return rpcerr.Refusedf("epoch %d of this node is over: it is at epoch %d", c.NodeEpoch, old.NodeEpoch)
 		}
 	}
 	if same && c.NodeEpoch > old.NodeEpoch && len(k.volumes)+len(k.shared) > 0 {
-		return connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("epoch %d cannot begin while volumes are attached in epoch %d: release them first", c.NodeEpoch, old.NodeEpoch))
+		return rpcerr.Refusedf("epoch %d cannot begin while volumes are attached in epoch %d: release them first", c.NodeEpoch, old.NodeEpoch)
 	}
 	if err := c.save(k.o.StateDir); err != nil {
 		return fmt.Errorf("configure noded: %w", err)
@@ -116,8 +114,7 @@ func (s service) Coordinate(ctx context.Context, r *connect.Request[keeperpb.Coo
 	defer a.admin.Unlock()
 	var evicted []csv.NodeID
 	if let := s.k.released(a.name); let >= r.Msg.Epoch {
-		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("this node has released volume %q at epoch %d, and can coordinate it only with a later epoch", a.name, let))
+		return nil, rpcerr.Refusedf("this node has released volume %q at epoch %d, and can coordinate it only with a later epoch", a.name, let)
 	}
 	for _, n := range r.Msg.Evicted {
 		evicted = append(evicted, csv.NodeID(n))

@@ -18,15 +18,12 @@ import (
 	"quorate/csv/mount"
 	"quorate/csv/volume"
 	"quorate/disk"
+	"quorate/internal/rpcerr"
 )
 
 // volumePurpose is the purpose of the session in which a node uses a volume. It is the same on every node, so
 // that one node can take over another's session.
 const volumePurpose = "volume"
-
-func invalid(format string, a ...any) error {
-	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))
-}
 
 // volume finds an attached volume.
 func (k *Keeper) volume(name string) (*attached, error) {
@@ -35,19 +32,19 @@ func (k *Keeper) volume(name string) (*attached, error) {
 	if a := k.volumes[name]; a != nil {
 		return a, nil
 	}
-	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("volume %q is not attached on this node: attach it first", name))
+	return nil, rpcerr.NotFoundf("volume %q is not attached on this node: attach it first", name)
 }
 
 // attach opens the LUN, registers the key, starts the client and mounts the volume.
 func (k *Keeper) attach(ctx context.Context, m *keeperpb.AttachRequest) (string, error) {
 	if m.Volume == "" || strings.ContainsAny(m.Volume, "/\x00") || m.Volume[0] == '.' {
-		return "", invalid("volume: %q is not a valid name", m.Volume)
+		return "", rpcerr.Invalidf("volume: %q is not a valid name", m.Volume)
 	}
 	if m.Directory != "" {
 		return k.attachDirectoryVolume(ctx, m)
 	}
 	if m.Lun == nil || m.Lun.Url == "" || m.Key == 0 || m.Coordinator == nil || m.Epoch == 0 {
-		return "", invalid("attach volume %q: lun, key, coordinator and epoch are required", m.Volume)
+		return "", rpcerr.Invalidf("attach volume %q: lun, key, coordinator and epoch are required", m.Volume)
 	}
 	if err := k.needLease(); err != nil {
 		return "", err
@@ -60,8 +57,7 @@ func (k *Keeper) attach(ctx context.Context, m *keeperpb.AttachRequest) (string,
 	k.clearLostMounts()
 	if a, err := k.volume(m.Volume); err == nil {
 		if a.key != disk.Key(m.Key) {
-			return "", connect.NewError(connect.CodeFailedPrecondition,
-				fmt.Errorf("volume %q is attached with key %s, not %s: detach it first", m.Volume, a.key, disk.Key(m.Key)))
+			return "", rpcerr.Refusedf("volume %q is attached with key %s, not %s: detach it first", m.Volume, a.key, disk.Key(m.Key))
 		}
 		k.setCoordinator(a, coordinatorName(m.Coordinator), m.Epoch)
 		if err := k.giveToHolder(a, false); err != nil {
@@ -211,16 +207,14 @@ func (k *Keeper) mountVolume(a *attached, m *keeperpb.AttachRequest, in *inherit
 // check makes sure that the LUN is the expected one.
 func (a *attached) check(ctx context.Context, lun disk.LUN, m *keeperpb.AttachRequest) error {
 	if id := lun.Info().ID; m.Id != "" && id != m.Id {
-		return connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("attach volume %q: %s is now the LUN %q, not %q: find out where that LUN is", m.Volume, m.Lun.Url, id, m.Id))
+		return rpcerr.Refusedf("attach volume %q: %s is now the LUN %q, not %q: find out where that LUN is", m.Volume, m.Lun.Url, id, m.Id)
 	}
 	l, err := readLabel(ctx, lun)
 	if err != nil {
 		return fmt.Errorf("attach volume %q: %w", m.Volume, err)
 	}
 	if l.Name != m.Volume {
-		return connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("attach volume %q: %s contains the volume %q", m.Volume, m.Lun.Url, l.Name))
+		return rpcerr.Refusedf("attach volume %q: %s contains the volume %q", m.Volume, m.Lun.Url, l.Name)
 	}
 	return nil
 }
@@ -285,7 +279,7 @@ func reserve(ctx context.Context, lun disk.LUN, out disk.ReserveOut) error {
 // format creates a volume on a LUN.
 func (k *Keeper) format(ctx context.Context, m *keeperpb.FormatRequest) (volume.Label, error) {
 	if m.Lun == nil || m.Lun.Url == "" || m.Volume == "" {
-		return volume.Label{}, invalid("format: lun and volume are required")
+		return volume.Label{}, rpcerr.Invalidf("format: lun and volume are required")
 	}
 	lun, err := k.o.OpenLUN(ctx, m.Lun, "format")
 	if err != nil {
@@ -336,7 +330,7 @@ func (k *Keeper) detach(ctx context.Context, m *keeperpb.DetachRequest) error {
 	a.admin.Lock()
 	defer a.admin.Unlock()
 	if err := a.close(ctx, m.KeepKey); err != nil {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("detach volume %q: %w", name, err))
+		return rpcerr.Refusedf("detach volume %q: %w", name, err)
 	}
 	k.mu.Lock()
 	if k.volumes[name] == a {
@@ -378,7 +372,7 @@ func (k *Keeper) abandon(name string) error {
 // disown forgets commands that may be in progress on a volume that the cluster no longer has.
 func (k *Keeper) disown(name string) error {
 	if _, err := k.volume(name); err == nil {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("volume %q is attached on this node: detach it first", name))
+		return rpcerr.Refusedf("volume %q is attached on this node: detach it first", name)
 	}
 	k.mu.Lock()
 	delete(k.unclean, name)

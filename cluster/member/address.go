@@ -2,14 +2,12 @@ package member
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 )
 
 // heldTimeout is the timeout for the cluster address to come online.
@@ -22,7 +20,7 @@ func (m *Member) ForAHost(text string) (err error) {
 	m.DB.View(func(s *pb.State) {
 		for _, n := range s.Networks {
 			if why := Reserved(n.Subnet, ip); bad == nil && why != "" {
-				err = connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("ip=%s is %s: choose another address there", ip, why))
+				err = rpcerr.Invalidf("ip=%s is %s: choose another address there", ip, why)
 			}
 		}
 	})
@@ -60,7 +58,7 @@ func (m *Member) AddressIsHeld(ctx context.Context) error {
 		case g == nil || g.Status.GetEpoch() != g.Epoch:
 			return false, nil
 		case g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED:
-			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s; Quorate will retry", g.Status.Detail))
+			return false, rpcerr.Refusedf("%s; Quorate will retry", g.Status.Detail)
 		}
 		return g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE, nil
 	})

@@ -16,6 +16,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
 	"quorate/cluster/trust"
+	"quorate/internal/rpcerr"
 )
 
 // Sign signs a certificate requested by the member by, if this node has the key of the newest CA.
@@ -63,14 +64,14 @@ func nodeOr(node, by uint64) uint64 {
 func (m *Member) certifiableNode(r *apipb.CertifyRequest, by uint64) (name string, err error) {
 	key, err := trust.RequestedKeyHash(r.SigningRequest)
 	if err != nil {
-		return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the signing request: %w", err))
+		return "", rpcerr.Invalidf("the signing request: %w", err)
 	}
 	id := nodeOr(r.Node, by)
 	m.DB.View(func(s *pb.State) {
 		n := s.Nodes[id]
 		switch {
 		case n == nil:
-			err = connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no node %d", id))
+			err = rpcerr.NotFoundf("there is no node %d", id)
 		case id != by && n.Fence.GetReason() != cluster.ReasonJoining:
 			err = connect.NewError(connect.CodePermissionDenied, fmt.Errorf("node %s must request its own certificates", n.Name))
 		default:
@@ -119,8 +120,8 @@ func (m *Member) KeyStays(ctx context.Context, node uint64) error {
 	if connect.CodeOf(err) != connect.CodeDeadlineExceeded {
 		return err
 	}
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("only node %s has the key that signs certificates, and no other node can get it: `clusterctl trust show` has the reason. "+
-		"To remove the node anyway, stop clusterd there first, and run `clusterctl trust rotate` afterwards", name))
+	return rpcerr.Refusedf("only node %s has the key that signs certificates, and no other node can get it: `clusterctl trust show` has the reason. "+
+		"To remove the node anyway, stop clusterd there first, and run `clusterctl trust rotate` afterwards", name)
 }
 
 // SecretFor returns a key for the member by, if that member is entitled to it. A node that has a key has also
@@ -131,7 +132,7 @@ func (m *Member) SecretFor(by uint64, r *apipb.SecretRequest) ([]byte, error) {
 		key := m.ID.Gossip()
 		if hash := sha256.Sum256(key); t.GetGossip() != r.Gossip || !bytes.Equal(hash[:], t.GetGossipHash()) {
 			if key = m.Keys.MadeGossip(t.GetGossipHash()); key == nil || t.GetGossip() != r.Gossip {
-				return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("node %s does not have the gossip key of generation %d", m.ID.NodeName, r.Gossip))
+				return nil, rpcerr.NotFoundf("node %s does not have the gossip key of generation %d", m.ID.NodeName, r.Gossip)
 			}
 		}
 		return key, nil
@@ -154,7 +155,7 @@ func (m *Member) SecretFor(by uint64, r *apipb.SecretRequest) ([]byte, error) {
 			return key, err
 		}
 	}
-	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("node %s does not have the key of CA %d", m.ID.NodeName, r.Authority))
+	return nil, rpcerr.NotFoundf("node %s does not have the key of CA %d", m.ID.NodeName, r.Authority)
 }
 
 // MayBeUser returns an error if name is not a valid user name.

@@ -15,6 +15,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/vm"
@@ -115,7 +116,7 @@ func (m *Member) errBusy(ctx context.Context, name string) error {
 		why = fmt.Sprintf("its node is still working on its process, which may be unresponsive. Check `clusterctl vm show %s`, and retry the command",
 			shell.Quote(name))
 	}
-	return refusal("%s cannot be changed now: %s", name, why)
+	return rpcerr.Refusedf("%s cannot be changed now: %s", name, why)
 }
 
 // mayChange refuses new settings that older nodes could not read, and NICs with the MAC address of another
@@ -135,11 +136,11 @@ func (m *Member) mayChange(name, folder string, was, next vm.Settings) (err erro
 	}
 	for other, place := range m.Machines() {
 		if both := (vm.Place{Settings: next, Folder: folder}).Shares(place); other != name && both != "" && (vm.Place{Settings: was, Folder: folder}).Shares(place) == "" {
-			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s already has %s: choose another address, or leave it out for a new one (`clusterctl vm show %s`)", other, both, shell.Quote(other)))
+			return rpcerr.Refusedf("%s already has %s: choose another address, or leave it out for a new one (`clusterctl vm show %s`)", other, both, shell.Quote(other))
 		}
 	}
 	if other, shared := m.RunsWithIdentityOf(name, next); other != "" {
-		return refusal("%s still runs with %s: stop and start it first, or choose another address", other, shared)
+		return rpcerr.Refusedf("%s still runs with %s: stop and start it first, or choose another address", other, shared)
 	}
 	return nil
 }

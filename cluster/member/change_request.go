@@ -2,7 +2,6 @@ package member
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -11,6 +10,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/csv/volume"
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm/changes"
 )
 
@@ -83,5 +83,5 @@ func Fits(v *pb.Volume, size int64) error {
 	if v == nil || v.Directory != "" || size <= volume.MaxFileSize {
 		return nil
 	}
-	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("a disk of %d bytes is too large for %s, whose files can have at most %d bytes (8 TiB): use several disks", size, v.Name, int64(volume.MaxFileSize)))
+	return rpcerr.Invalidf("a disk of %d bytes is too large for %s, whose files can have at most %d bytes (8 TiB): use several disks", size, v.Name, int64(volume.MaxFileSize))
 }

@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/vm"
@@ -58,9 +59,9 @@ func (m *Member) machineNamed(name string) (g *pb.Group, err error) {
 	m.DB.View(func(s *pb.State) { g = proto.CloneOf(s.Groups[name]) })
 	switch {
 	case g == nil:
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no highly available VM %q: see `clusterctl vm list`, and add it with `clusterctl vm add`", name))
+		return nil, rpcerr.NotFoundf("there is no highly available VM %q: see `clusterctl vm list`, and add it with `clusterctl vm add`", name)
 	case g.Type != cluster.TypeVM:
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not a VM: only VMs have checkpoints", name))
+		return nil, rpcerr.Refusedf("%s is not a VM: only VMs have checkpoints", name)
 	}
 	return g, nil
 }
@@ -74,9 +75,9 @@ func checkpointNamed(g *pb.Group, name string) (*pb.Checkpoint, error) {
 		}
 	}
 	if len(usable) == 0 {
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no checkpoints: create one with `clusterctl checkpoint create %s`", g.Name, shell.Quote(g.Name)))
+		return nil, rpcerr.NotFoundf("%s has no checkpoints: create one with `clusterctl checkpoint create %s`", g.Name, shell.Quote(g.Name))
 	}
-	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no checkpoint %q: see `clusterctl checkpoint list %s`", g.Name, name, shell.Quote(g.Name)))
+	return nil, rpcerr.NotFoundf("%s has no checkpoint %q: see `clusterctl checkpoint list %s`", g.Name, name, shell.Quote(g.Name))
 }
 
 // ListCheckpoints returns the checkpoints of a VM. Sizes are missing if its directory is unreachable, and
@@ -141,7 +142,7 @@ func (m *Member) requestOfOwner(ctx context.Context, name string, cmd *pb.Comman
 			if cmd.GetCheckpointRevert() != nil {
 				what = name + " was not reverted to the checkpoint, and is off"
 			}
-			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s: %s", what, cp.FailedWhy))
+			return false, rpcerr.Refusedf("%s: %s", what, cp.FailedWhy)
 		}
 		// The work that executed the request must have ended too, unless more work follows immediately.
 		_, merges := cluster.NextMerge(cp)
@@ -181,7 +182,7 @@ func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, rev
 	err = m.Until(ctx, agent.StateTimeout, name+" runs again", func(s *pb.State) (bool, error) {
 		g := s.Groups[name]
 		if g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0 {
-			return false, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s was reverted to the checkpoint %s, but did not start: %s", name, to.Name, g.Status.Detail))
+			return false, rpcerr.Refusedf("%s was reverted to the checkpoint %s, but did not start: %s", name, to.Name, g.Status.Detail)
 		}
 		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE || cluster.StartHeld(s, g) != "", nil
 	})
@@ -230,7 +231,7 @@ func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name stri
 	if name == "" {
 		cp, err := m.Checkpoints.Folders.Index(ctx, c.From)
 		if g, _ := m.machineNamed(machine); g != nil && cluster.CheckpointsUnsettled(g) {
-			return refusal("the list of checkpoints of %s is not yet written to its directory: see `clusterctl task list %s`, and retry the command",
+			return rpcerr.Refusedf("the list of checkpoints of %s is not yet written to its directory: see `clusterctl task list %s`, and retry the command",
 				machine, shell.Quote(machine))
 		}
 		if len(cp.GetList()) > 0 {

@@ -2,14 +2,13 @@ package member
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 
-	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 )
 
 // Claim gives this node the exclusive right to prepare a disk, and must precede the first write. The command
@@ -17,7 +16,7 @@ import (
 // not used. If the database format has no claims yet, id is 0.
 func (m *Member) Claim(ctx context.Context, d *pb.Disk, purpose string) (id uint64, end func(used bool), err error) {
 	if !m.claiming.Begin(d.Id) {
-		return 0, nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("this node is preparing %s: wait until it has finished", d.Name))
+		return 0, nil, rpcerr.Refusedf("this node is preparing %s: wait until it has finished", d.Name)
 	}
 	id = rand.Uint64() | 1
 	cmd := &pb.DiskClaim{Disk: d.Id, Claim: &pb.Claim{Id: id, Node: m.ID.NodeID, Purpose: purpose}}

@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/rpcerr"
 )
 
 // closeMargin is the extra time that closing a volume may take after its VMs' shutdown timeout.
@@ -96,7 +97,7 @@ func (m *Member) CheckClosed(ctx context.Context, v *pb.Volume, repair bool) (*k
 	}
 	lane := cluster.CloseVolume{Volume: v.Name}.Lane()
 	if !m.Busy.Begin(lane) {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is being opened or closed on this node: try again in a moment", v.Name))
+		return nil, rpcerr.Refusedf("%s is being opened or closed on this node: try again in a moment", v.Name)
 	}
 	defer func() { m.Busy.End(lane); m.Poke() }() // the agent then reports the volume as closed again
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{

@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/consensus"
 	"quorate/cluster/peer"
 	"quorate/cluster/trust"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 )
 
@@ -94,7 +95,7 @@ func (m *Member) setFirstAddress(ctx context.Context, ip string, tell Teller) er
 func (m *Member) Stays(id uint64) (err error) {
 	m.DB.View(func(s *pb.State) {
 		if n := s.Nodes[id]; n.GetLeaving() {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("node %s is leaving the cluster: run the command again when `clusterctl node list` no longer shows it", n.Name))
+			err = rpcerr.Refusedf("node %s is leaving the cluster: run the command again when `clusterctl node list` no longer shows it", n.Name)
 		}
 	})
 	return err
@@ -156,7 +157,7 @@ func (m *Member) Admit(ctx context.Context, others []*Enrollee, tell Teller) err
 // AdmitOne adds a server as a node. If the node is not up within limit, it is removed again.
 func (m *Member) AdmitOne(ctx context.Context, o *Enrollee, limit time.Duration) error {
 	if o.About.Joined {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("it is already in cluster %s", o.About.ClusterName))
+		return rpcerr.Refusedf("it is already in cluster %s", o.About.ClusterName)
 	}
 	node := &pb.Node{Name: o.Name, Facts: agent.FactsBefore(o.About), ApiPort: uint64(o.About.ApiPort), KeeperPort: uint64(o.About.KeeperPort), GossipPort: uint64(o.About.GossipPort)}
 	for _, a := range o.About.Addresses {
@@ -216,7 +217,7 @@ func (m *Member) Issue(ctx context.Context, o *Enrollee, req *apipb.JoinRequest)
 	if len(o.About.SigningRequest) == 0 { // this old version signs its own certificate, as do all nodes of such a cluster
 		signer := m.ID.Signer()
 		if signer == nil {
-			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("its version %s is too old for this cluster: upgrade it first", o.About.Version))
+			return rpcerr.Refusedf("its version %s is too old for this cluster: upgrade it first", o.About.Version)
 		}
 		var err error
 		req.CaCert, req.CaKey, err = signer.PEM()
@@ -249,7 +250,7 @@ func (m *Member) AllCameUp(ctx context.Context, limit time.Duration) error {
 		return missing == "", nil
 	})
 	if err != nil && missing != "" {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("node %s was added, but is not up: check that clusterd and noded run there, or remove it with `clusterctl node evict %s`", missing, shell.Quote(missing)))
+		return rpcerr.Refusedf("node %s was added, but is not up: check that clusterd and noded run there, or remove it with `clusterctl node evict %s`", missing, shell.Quote(missing))
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/vacate"
 	"quorate/csv/volume"
+	"quorate/internal/rpcerr"
 )
 
 // volumeTimeout is the timeout for a new volume to be mounted on every node.
@@ -25,7 +26,7 @@ func (m *Member) Format(ctx context.Context, d *pb.Disk, name string, force bool
 		return fmt.Errorf("%s cannot be a volume: %w", d.Name, err)
 	}
 	if err := m.vacate(ctx, d, force, vacate.LoseContent); connect.CodeOf(err) == connect.CodeFailedPrecondition {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%w. To add the volume that is on it, use --keep", agent.Plain(err)))
+		return rpcerr.Refusedf("%w. To add the volume that is on it, use --keep", agent.Plain(err))
 	} else if err != nil {
 		return err
 	}
@@ -35,7 +36,7 @@ func (m *Member) Format(ctx context.Context, d *pb.Disk, name string, force bool
 		Lun: m.Lun(cluster.DiskURL(d, m.ID.NodeID)), Volume: name, ClusterId: m.ID.ClusterID, Force: force,
 	}))
 	if connect.CodeOf(err) == connect.CodeAlreadyExists {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%w. To add the volume that is on it, use --keep", agent.Plain(err)))
+		return rpcerr.Refusedf("%w. To add the volume that is on it, use --keep", agent.Plain(err))
 	}
 	return err
 }

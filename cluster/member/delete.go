@@ -2,17 +2,15 @@ package member
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
 
-	"connectrpc.com/connect"
-
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
 
@@ -26,7 +24,7 @@ func (m *Member) FindOnly(name, volume string) (string, error) {
 	m.DB.View(func(s *pb.State) { others = slices.Sorted(maps.Keys(s.Volumes)) })
 	for _, other := range others {
 		if _, err := m.Find(name, other); err == nil && other != found {
-			return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("there is a VM %q on %s and on %s: name the volume with --volume", name, found, other))
+			return "", rpcerr.Invalidf("there is a VM %q on %s and on %s: name the volume with --volume", name, found, other)
 		}
 	}
 	return found, nil
@@ -49,7 +47,7 @@ func (m *Member) UsedByOthers(name, folder string) (path, user string) {
 // uses.
 func (m *Member) ToDelete(name, folder string) (*apipb.VmDeleteResponse, error) {
 	if path, user := m.UsedByOthers(name, folder); path != "" {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s uses %s, which would be deleted with %s: give it a file of its own first", user, path, name))
+		return nil, rpcerr.Refusedf("%s uses %s, which would be deleted with %s: give it a file of its own first", user, path, name)
 	}
 	place := vm.Place{Folder: folder}
 	settings, err := vm.Load(folder)

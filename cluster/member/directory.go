@@ -18,6 +18,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/csv/directory"
+	"quorate/internal/rpcerr"
 )
 
 // directoryTimeout limits the test of a directory by all nodes.
@@ -30,13 +31,13 @@ func (m *Member) AdoptDirectory(ctx context.Context, dir string) (id string, end
 		return "", nil, err
 	}
 	if !filepath.IsAbs(dir) || filepath.Clean(dir) != dir {
-		return "", nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("use the path at which all nodes have the directory mounted: %q is not an absolute path, or is too long", dir))
+		return "", nil, rpcerr.Invalidf("use the path at which all nodes have the directory mounted: %q is not an absolute path, or is too long", dir)
 	}
 	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
 	defer cancel()
 	d := directory.New(dir)
 	if err := m.testDirectory(ctx, d, dir); err != nil {
-		return "", nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be a volume: %w", dir, err))
+		return "", nil, rpcerr.Refusedf("%s cannot be a volume: %w", dir, err)
 	}
 	id = uuid.NewString()
 	if err := d.Mark(ctx, id); err != nil {

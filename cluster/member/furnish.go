@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/replica"
 	"quorate/cluster/vacate"
 	"quorate/internal/choice"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/quorum"
 )
@@ -64,7 +65,7 @@ func DiskNamed(s *pb.State, name string) (*pb.Disk, error) {
 			return d, nil
 		}
 	}
-	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no disk %q in the cluster: see `clusterctl disk list`, and `clusterctl disk add`", name))
+	return nil, rpcerr.NotFoundf("there is no disk %q in the cluster: see `clusterctl disk list`, and `clusterctl disk add`", name)
 }
 
 // AddDisks adds one or all of the LUNs that every node sees to the cluster.
@@ -80,7 +81,7 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 		}
 	})
 	if down != "" {
-		return nil, nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not up, and every node must see a disk: start %s first, or remove it with `clusterctl node evict %s`", down, down, shell.Quote(down)))
+		return nil, nil, rpcerr.Refusedf("%s is not up, and every node must see a disk: start %s first, or remove it with `clusterctl node evict %s`", down, down, shell.Quote(down))
 	}
 	device := ""
 	if strings.HasPrefix(which, "/dev/") {
@@ -119,7 +120,7 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 		added = append(added, d)
 	}
 	if which != "" && len(added) == 0 {
-		return nil, skipped, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no LUN %q that every node sees: log in to its portal on every node with `clusterctl san login`", which))
+		return nil, skipped, rpcerr.NotFoundf("there is no LUN %q that every node sees: log in to its portal on every node with `clusterctl san login`", which)
 	}
 	return added, skipped, nil
 }
@@ -273,10 +274,10 @@ func (m *Member) prepareWitness(ctx context.Context, w WitnessWish, cmd *pb.Quor
 	}
 	// Checked before any write: a disk in use cannot become the witness, even with force.
 	if d.Role != pb.DiskRole_DISK_ROLE_AVAILABLE {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is already in use, as %s: choose an available disk", d.Name, cluster.RoleOf(d.Role)))
+		return nil, rpcerr.Refusedf("%s is already in use, as %s: choose an available disk", d.Name, cluster.RoleOf(d.Role))
 	}
 	if d.Size < quorum.MinWitnessSize {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s has %d MiB, a witness needs %d MiB", d.Name, d.Size>>20, quorum.MinWitnessSize>>20))
+		return nil, rpcerr.Refusedf("%s has %d MiB, a witness needs %d MiB", d.Name, d.Size>>20, quorum.MinWitnessSize>>20)
 	}
 	if cmd.Claim, end, err = m.Claim(ctx, d, "witness"); err != nil {
 		return nil, err
@@ -306,7 +307,7 @@ func (m *Member) witnessDisk(name string) (d *pb.Disk, present string, err error
 		}
 		best, rejected := quorum.PickWitness(len(s.Nodes), witnessCandidates(s))
 		if best == nil {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("no disk is suitable as witness: %w", errors.Join(rejected, errors.New("add one with `clusterctl disk add`"))))
+			err = rpcerr.Refusedf("no disk is suitable as witness: %w", errors.Join(rejected, errors.New("add one with `clusterctl disk add`")))
 			return
 		}
 		d = s.Disks[best.ID]
@@ -353,7 +354,7 @@ func (m *Member) NodeNamed(name string) (uint64, error) {
 		}
 	})
 	if found == 0 {
-		return 0, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no node %q: see `clusterctl node list`", name))
+		return 0, rpcerr.NotFoundf("there is no node %q: see `clusterctl node list`", name)
 	}
 	return found, nil
 }

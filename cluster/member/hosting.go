@@ -15,6 +15,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/validate"
 	"quorate/disk"
+	"quorate/internal/rpcerr"
 	"quorate/quorum/witness"
 )
 
@@ -92,7 +93,7 @@ func (m *Member) testWitness(ctx context.Context, d *pb.Disk) error {
 		return nil
 	}
 	if err := validate.Reservations(ctx, members, uuid.NewString(), d.Id); err != nil {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be the witness: %w. Choose another LUN, and check it with `clusterctl validate`", d.Name, err))
+		return rpcerr.Refusedf("%s cannot be the witness: %w. Choose another LUN, and check it with `clusterctl validate`", d.Name, err)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strconv"
 
@@ -13,6 +12,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
 	"quorate/cluster/reach"
+	"quorate/internal/rpcerr"
 )
 
 // Joinable checks, before a server is added, that its clusterd and this node's can reach each other.
@@ -26,8 +26,8 @@ func (m *Member) Joinable(ctx context.Context, o *Enrollee) error {
 		theirs = append(theirs, a.Host)
 	}
 	unreached := func(from, to string, port uint64, err error) error {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"%s cannot reach clusterd of %s on port %d, so %s was not added: check the firewalls, and that clusterd listens on the addresses of the cluster's networks: %w", from, to, port, o.Name, err))
+		return rpcerr.Refusedf(
+			"%s cannot reach clusterd of %s on port %d, so %s was not added: check the firewalls, and that clusterd listens on the addresses of the cluster's networks: %w", from, to, port, o.Name, err)
 	}
 	var results []*apipb.Reached
 	for _, a := range endpoints(theirs, uint64(o.About.ApiPort)) {

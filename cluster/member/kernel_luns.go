@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/disk/san"
+	"quorate/internal/rpcerr"
 )
 
 // A server's kernel may see LUNs that it never asked for, and that are meant for something else. A non-empty
@@ -102,8 +103,8 @@ func (h distinctHosts) add(l *apipb.Lun, node string) error {
 	}
 	key := [2]string{l.Id, l.HostId}
 	if other := h[key]; other != "" {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"%s and %s reach %s with the same NVMe host ID %s, so neither could be fenced: write a new one to /etc/nvme/hostid on one of them, and connect again", other, node, l.Url, l.HostId))
+		return rpcerr.Refusedf(
+			"%s and %s reach %s with the same NVMe host ID %s, so neither could be fenced: write a new one to /etc/nvme/hostid on one of them, and connect again", other, node, l.Url, l.HostId)
 	}
 	h[key] = node
 	return nil

@@ -2,7 +2,6 @@ package member
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 
@@ -11,6 +10,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/resources/media"
 )
 
@@ -20,7 +20,7 @@ func MediaError(err error) error {
 	case errors.Is(err, media.ErrBadName):
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	case errors.Is(err, media.ErrExists):
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%w: use --replace, or another --name", err))
+		return rpcerr.Refusedf("%w: use --replace, or another --name", err)
 	case errors.Is(err, media.ErrInUse), errors.Is(err, media.ErrNoRoom):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}

@@ -2,11 +2,11 @@ package member
 
 import (
 	"context"
-	"fmt"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
 
@@ -30,7 +30,7 @@ func (m *Member) ChangeMedium(ctx context.Context, name, folder, iso string, for
 		return false, nil
 	}
 	if err := mc.ChangeMedium(ctx, iso, force); err != nil {
-		return true, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the change takes effect only at the next start of %s: %w", name, err))
+		return true, rpcerr.Refusedf("the change takes effect only at the next start of %s: %w", name, err)
 	}
 	m.Log.Info("ISO image changed", zap.String("machine", name), zap.String("medium", iso))
 	return true, nil

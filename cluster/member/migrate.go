@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/rpcerr"
 	"quorate/resources"
 )
 
@@ -31,7 +32,7 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 	s := m.DB.Clone()
 	g := s.Groups[name]
 	if g == nil {
-		return 0, 0, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is not a highly available VM: see `clusterctl vm list`", name))
+		return 0, 0, rpcerr.NotFoundf("%q is not a highly available VM: see `clusterctl vm list`", name)
 	}
 	if node != "" {
 		for id, n := range s.Nodes {
@@ -39,7 +40,7 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 				return id, g.Owner, nil
 			}
 		}
-		return 0, 0, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no node %q: see `clusterctl node list`", node))
+		return 0, 0, rpcerr.NotFoundf("there is no node %q: see `clusterctl node list`", node)
 	}
 	candidates := cluster.Candidates(s)
 	for i := range candidates {
@@ -56,7 +57,7 @@ func (m *Member) MoveTarget(name, node string) (to, from uint64, err error) {
 	cluster.Wish(s, g, candidates, time.Now())
 	p := resources.Place(cluster.NeedOf(g), candidates)
 	if p.Node == 0 {
-		return 0, 0, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot be moved: %s", name, p.Explain()))
+		return 0, 0, rpcerr.Refusedf("%s cannot be moved: %s", name, p.Explain())
 	}
 	return p.Node, g.Owner, nil
 }

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
+	"quorate/internal/rpcerr"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/shell"
@@ -46,7 +47,7 @@ func resourceRuns(s *pb.State, group, name string, epoch uint64, now time.Time) 
 	r, st := ResourceOf(g, name), StatusOf(g, name)
 	switch {
 	case r == nil:
-		return false, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s of %s was removed in the meantime", name, group))
+		return false, rpcerr.NotFoundf("%s of %s was removed in the meantime", name, group)
 	case g.Desire != pb.Desire_DESIRE_STARTED:
 		return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was stopped in the meantime; %s is one of its resources", group, name))
 	case g.Status.GetEpoch() < epoch:

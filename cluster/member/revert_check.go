@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources/vm"
 	"quorate/resources/vm/overlay"
@@ -25,10 +26,6 @@ import (
 // revertSpace is the free space that a revert needs for each new overlay, and for the index, in bytes. An
 // empty overlay has 192 KiB and 16 KiB for each TiB of its disk, and a volume allocates in units of up to 1 MiB.
 const revertSpace = 2 << 20
-
-func refusal(format string, args ...any) error {
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, args...))
-}
 
 // CheckRevert refuses what RevertCheckpoint would refuse, and reports what would be lost.
 func (m *Member) CheckRevert(ctx context.Context, r *apipb.CheckpointRevertRequest) (*apipb.CheckpointRevertCheckResponse, error) {
@@ -70,7 +67,7 @@ func (m *Member) checkRevert(ctx context.Context, g *pb.Group, to *pb.Checkpoint
 		remedy += ". Solve that, or stop the VM first"
 	}
 	if len(problems) > 0 {
-		return refusal("%s could not run after a revert to the checkpoint %s: %s. %s", g.Name, to.Name, strings.Join(problems, "; "), remedy)
+		return rpcerr.Refusedf("%s could not run after a revert to the checkpoint %s: %s. %s", g.Name, to.Name, strings.Join(problems, "; "), remedy)
 	}
 	return err
 }
@@ -82,14 +79,14 @@ func (m *Member) checkRevertFiles(g *pb.Group, to *pb.Checkpoint, folder string)
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			// A merge may just have removed the file.
 			if now, _ := m.machineNamed(g.Name); now.GetCheckpoints().GetRevision() == g.Checkpoints.Revision {
-				return refusal("the checkpoint %s of %s needs %s, which does not exist. Nothing was changed: put the file back, "+
+				return rpcerr.Refusedf("the checkpoint %s of %s needs %s, which does not exist. Nothing was changed: put the file back, "+
 					"or restore the machine from a backup", to.Name, g.Name, path)
 			}
 		}
 	}
 	need := int64(len(disks.All)+1) * revertSpace
 	if free, err := m.Bin(g.Volume).AvailableFor(need); err == nil && free < need {
-		return refusal("%s is full: a revert of %s needs %d MiB for new overlays before it can discard the old ones, and %d KiB are free. "+
+		return rpcerr.Refusedf("%s is full: a revert of %s needs %d MiB for new overlays before it can discard the old ones, and %d KiB are free. "+
 			"Nothing was changed: free that much, or make the LUN larger and run `clusterctl csv grow %s`",
 			g.Volume, g.Name, need>>20, free>>10, shell.Quote(g.Volume))
 	}

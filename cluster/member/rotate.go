@@ -16,6 +16,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/cluster/trust"
+	"quorate/internal/rpcerr"
 )
 
 // checkNewestCATrusted refuses to issue certificates while some node would not accept them.
@@ -24,7 +25,7 @@ func checkNewestCATrusted(s *pb.State) error {
 	if step == nil || step.Retire || len(waits) == 0 {
 		return nil
 	}
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the CA is being replaced, and %s: continue with `clusterctl trust rotate`, and then retry", waits[0]))
+	return rpcerr.Refusedf("the CA is being replaced, and %s: continue with `clusterctl trust rotate`, and then retry", waits[0])
 }
 
 // CertificatesCount waits until all nodes accept certificates of the newest CA. Most CA changes take only
@@ -104,7 +105,7 @@ func (m *Member) beginRotation(ctx context.Context, tell Teller) error {
 		tell.Say("authority", "a new CA exists from an earlier run, which continues now")
 		return nil
 	case len(down) > 0:
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("every node gets a new certificate, and must be up for that. These are not up: %s. Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", ")))
+		return rpcerr.Refusedf("every node gets a new certificate, and must be up for that. These are not up: %s. Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", "))
 	}
 	a, err := trust.NewAuthority(m.ID.ClusterID)
 	if err != nil {

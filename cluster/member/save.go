@@ -15,6 +15,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources"
 	"quorate/resources/vm"
@@ -116,8 +117,8 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 		}
 		p := resources.Place(cluster.NeedOf(g), candidates)
 		if id = p.Node; id == 0 {
-			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-				"%s is saved, and no node can restore its state now: %s. The state is kept: solve the problem, and start the VM again. If that is impossible, discard the state with `clusterctl vm discard-state %s`: the contents of the VM's memory are then lost", name, strings.Join(why, "; "), shell.Quote(name)))
+			return rpcerr.Refusedf(
+				"%s is saved, and no node can restore its state now: %s. The state is kept: solve the problem, and start the VM again. If that is impossible, discard the state with `clusterctl vm discard-state %s`: the contents of the VM's memory are then lost", name, strings.Join(why, "; "), shell.Quote(name))
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/quorum"
 	"quorate/quorum/witness"
 )
@@ -34,14 +35,14 @@ func (m *Member) prepareShare(ctx context.Context, dir string, cmd *pb.QuorumSet
 		cmd.WitnessShare = present
 		return func(bool) {}, nil
 	case !filepath.IsAbs(dir):
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("with --share, use the path at which all nodes have the share mounted: %q is not an absolute path", dir))
+		return nil, rpcerr.Invalidf("with --share, use the path at which all nodes have the share mounted: %q is not an absolute path", dir)
 	}
 	ctx, cancel := context.WithTimeout(ctx, formatTimeout)
 	defer cancel()
 	cmd.WitnessShare = witness.NewFolder(dir, m.ID.ClusterID, uuid.NewString()[:8])
 	share := m.Server.Share(cmd.WitnessShare, m.ID.ClusterID)
 	if err := share.Format(ctx, m.Incarnation); err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("create the witness on the share: %w", err))
+		return nil, rpcerr.Refusedf("create the witness on the share: %w", err)
 	}
 	end = func(used bool) {
 		if used {
@@ -55,7 +56,7 @@ func (m *Member) prepareShare(ctx context.Context, dir string, cmd *pb.QuorumSet
 	}
 	if err := m.testShare(ctx, share, cmd.WitnessShare); err != nil {
 		end(false)
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot hold the witness: %w", dir, err))
+		return nil, rpcerr.Refusedf("%s cannot hold the witness: %w", dir, err)
 	}
 	return end, nil
 }

@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -12,6 +11,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/rpcerr"
 )
 
 // CancelStorage cancels a VM's storage move, and reports its progress until it has ended.
@@ -21,7 +21,7 @@ func (m *Member) CancelStorage(ctx context.Context, name string, out *connect.Se
 		return connect.NewError(connect.CodeNotFound, err)
 	}
 	if g.StorageMove.GetStep() != pb.StorageStep_STORAGE_STEP_COPYING {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is not being moved to another volume", name))
+		return rpcerr.Refusedf("%s is not being moved to another volume", name)
 	}
 	if _, err := m.Propose(ctx, cluster.StorageFailed(name, g.StorageMove.Id, "an administrator cancelled it")); err != nil {
 		return err
@@ -72,7 +72,7 @@ func (m *Member) storageUpdate(ctx context.Context, name string, move uint64) (u
 		g := s.Groups[name]
 		mv := g.GetStorageMove()
 		if mv.GetId() != move {
-			err = connect.NewError(connect.CodeNotFound, fmt.Errorf("%s was removed, or is now being moved to another volume: see `clusterctl events`", name))
+			err = rpcerr.NotFoundf("%s was removed, or is now being moved to another volume: see `clusterctl events`", name)
 			return
 		}
 		owner = g.Owner

@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/internal/trash"
 	"quorate/resources"
 	"quorate/resources/vm"
@@ -96,8 +97,7 @@ func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed
 	for _, t := range found {
 		choices = append(choices, fmt.Sprintf("%s (%s, on %s)", t.ID, t.Entry, t.Volume))
 	}
-	return Trashed{}, connect.NewError(connect.CodeInvalidArgument,
-		fmt.Errorf("the trash has several entries for %q: name one by its ID. They are, the oldest first: %s", named, strings.Join(choices, ", ")))
+	return Trashed{}, rpcerr.Invalidf("the trash has several entries for %q: name one by its ID. They are, the oldest first: %s", named, strings.Join(choices, ", "))
 }
 
 // NoTrashEntry is the error for an entry that ListTrash did not find.
@@ -167,7 +167,7 @@ func (m *Member) TrashDisk(volume string, c changes.Change) (_ changes.Change, e
 	d := &diskDiscarder{m: m, volume: volume}
 	if k, is := c.(changes.RemoveDisk); is && k.Delete {
 		if err := m.PrepareTrash(volume); err != nil {
-			return nil, nil, refusal("%w", err)
+			return nil, nil, rpcerr.Refusedf("%w", err)
 		}
 		k.Trash = d
 		c = k
@@ -230,7 +230,7 @@ func (m *Member) RestoreReverted(ctx context.Context, t Trashed, name string, ch
 	}
 	base := checkpoint.BaseOf(g.Checkpoints, t.Entry)
 	if base == nil {
-		return "", "", refusal("%s is based on the checkpoint %s, which %s no longer has", t.Entry, t.Checkpoint.Name, name)
+		return "", "", rpcerr.Refusedf("%s is based on the checkpoint %s, which %s no longer has", t.Entry, t.Checkpoint.Name, name)
 	}
 	m.DB.View(func(s *pb.State) { notKept = cluster.RevertNotKept(s, g.Checkpoints) })
 	revert := &pb.CheckpointRevert{Group: name, Id: base.Id, WithoutMemory: true, Trash: t.Volume + "/" + t.ID}

@@ -1,15 +1,13 @@
 package member
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-
-	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/quantity"
+	"quorate/internal/rpcerr"
 )
 
 // VirtualNetworkChange translates a request into the command that creates or changes a virtual network.
@@ -28,7 +26,7 @@ func (m *Member) VirtualNetworkChange(r *apipb.VirtualNetworkSetRequest) (*pb.Vi
 	if r.GetTrunk() != "" {
 		var err error
 		if set.Trunk.Ids, err = quantity.VLANs(r.GetTrunk()); err != nil {
-			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("trunk: %w", err))
+			return nil, rpcerr.Invalidf("trunk: %w", err)
 		}
 	}
 	return set, nil

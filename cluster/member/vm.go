@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/resources"
 	"quorate/resources/vm"
 )
@@ -28,7 +29,7 @@ import (
 func VolumeFor(s *pb.State, name string) (string, error) {
 	if name != "" {
 		if s.Volumes[name] == nil {
-			return "", connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no volume %q: see `clusterctl csv list`", name))
+			return "", rpcerr.NotFoundf("there is no volume %q: see `clusterctl csv list`", name)
 		}
 		return name, nil
 	}
@@ -38,7 +39,7 @@ func VolumeFor(s *pb.State, name string) (string, error) {
 	case 1:
 		return names[0], nil
 	default:
-		return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("there are several volumes: %s. Name one with --volume", strings.Join(names, ", ")))
+		return "", rpcerr.Invalidf("there are several volumes: %s. Name one with --volume", strings.Join(names, ", "))
 	}
 }
 
@@ -71,7 +72,7 @@ func (m *Member) Find(name, volume string) (string, error) {
 			return "", fmt.Errorf("look for %s on %s: %w", name, v, err)
 		}
 	}
-	return "", connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no VM %q on the volumes: %s. Create it with `clusterctl vm create`", name, strings.Join(volumes, ", ")))
+	return "", rpcerr.NotFoundf("there is no VM %q on the volumes: %s. Create it with `clusterctl vm create`", name, strings.Join(volumes, ", "))
 }
 
 // OwnerOfNew returns the owner for a new VM: this node, unless it is drained, quarantined or lacks KVM.
@@ -94,7 +95,7 @@ func (m *Member) OwnerOfNew(volume string) (owner uint64) {
 func (m *Member) GroupInfo(name string) (*apipb.GroupInfo, error) {
 	s := m.DB.Clone()
 	if s.Groups[name] == nil {
-		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is not a highly available VM: see `clusterctl vm list`, and `clusterctl vm add`", name))
+		return nil, rpcerr.NotFoundf("%q is not a highly available VM: see `clusterctl vm list`, and `clusterctl vm add`", name)
 	}
 	return answer.Group(s, s.Groups[name]), nil
 }
@@ -122,7 +123,7 @@ func (m *Member) BarredEverywhere(name string) (err error) {
 			return
 		}
 		if p := cluster.ExplainGroup(s, g, time.Now()); p.Node == 0 {
-			err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s cannot start: %s", name, p.Explain()))
+			err = rpcerr.Refusedf("%s cannot start: %s", name, p.Explain())
 		}
 	})
 	return err

@@ -8,13 +8,12 @@ import (
 	"net/http"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"quorate/cluster"
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
+	"quorate/internal/rpcerr"
 )
 
 // HTTPTo is the way to a member, over any of its addresses.
@@ -28,7 +27,7 @@ func (m *part) HTTPTo(id uint64) (*http.Client, string, error) {
 		}
 	})
 	if len(addrs) == 0 {
-		return nil, "", connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no node %d", id))
+		return nil, "", rpcerr.NotFoundf("there is no node %d", id)
 	}
 	t := &http.Transport{
 		ForceAttemptHTTP2: true,

@@ -17,6 +17,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/peer"
+	"quorate/internal/rpcerr"
 )
 
 // resolveInterval is how often the names of nodes are resolved that are not heard at their
@@ -210,10 +211,10 @@ func addressOn(own []*pb.NodeAddress, addr string) *pb.NodeAddress {
 // The other learns by it where this one is.
 func (m *part) Locate(ctx context.Context, id uint64, name, address string) error {
 	invalid := func() error {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%q is not an address: write it as 192.168.100.12 or 192.168.100.12:7400", address))
+		return rpcerr.Invalidf("%q is not an address: write it as 192.168.100.12 or 192.168.100.12:7400", address)
 	}
 	if id == m.id.NodeID {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("%s is the node that was asked, and knows its addresses: name another", name))
+		return rpcerr.Invalidf("%s is the node that was asked, and knows its addresses: name another", name)
 	}
 	var port uint64
 	m.db.View(func(s *pb.State) { port = s.Nodes[id].GetApiPort() })

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/trust"
+	"quorate/internal/rpcerr"
 )
 
 // Bounds of enrolment.
@@ -77,7 +77,7 @@ func (e *Enrolment) Line(name, address string) (string, error) {
 // Challenge implements the service.
 func (e *Enrolment) Challenge(_ context.Context, r *connect.Request[apipb.ChallengeRequest]) (*connect.Response[apipb.ChallengeResponse], error) {
 	if len(r.Msg.CreatorNonce) != trust.SecretSize {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the creator's nonce has %d bytes, want %d", len(r.Msg.CreatorNonce), trust.SecretSize))
+		return nil, rpcerr.Invalidf("the creator's nonce has %d bytes, want %d", len(r.Msg.CreatorNonce), trust.SecretSize)
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()

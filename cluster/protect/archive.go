@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/protection"
 	"quorate/protection/store"
 )
@@ -30,7 +31,7 @@ func setArchive(ctx context.Context, t *pb.BackupTarget, a *apipb.BackupArchive)
 		AccessKey: strings.TrimSpace(a.AccessKey), SecretKey: strings.TrimSpace(a.SecretKey),
 	}
 	if err := backupjob.ArchiveOf(t).Validate(); err != nil {
-		return invalid("%w", err)
+		return rpcerr.Invalidf("%w", err)
 	}
 	_, err := archived(ctx, t, "quorate-test") // it has no such machine, and says so only to a valid key
 	return err
@@ -42,7 +43,7 @@ func archived(ctx context.Context, t *pb.BackupTarget, machine string) ([]string
 	defer cancel()
 	ids, err := backupjob.ArchiveOf(t).Indexes(ctx, machine)
 	if err != nil {
-		return nil, refused("%s cannot be read: %w", t.Archive.Url, err)
+		return nil, rpcerr.Refusedf("%s cannot be read: %w", t.Archive.Url, err)
 	}
 	slices.Sort(ids)
 	return ids, nil
@@ -54,7 +55,7 @@ func archivedUnder(ctx context.Context, t *pb.BackupTarget, machine string) (ids
 	defer cancel()
 	others, err := store.ArchivedDirectories(listing, backupjob.ArchiveOf(t), machine)
 	if err != nil {
-		return nil, nil, refused("%s cannot be read: %w", t.Archive.Url, err)
+		return nil, nil, rpcerr.Refusedf("%s cannot be read: %w", t.Archive.Url, err)
 	}
 	directories = map[string]string{}
 	for _, directory := range append([]string{machine}, others...) {
@@ -81,10 +82,10 @@ func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.Bac
 		return nil, err
 	}
 	if t.Archive == nil {
-		return nil, refused("%s has no archive: give it one with `clusterctl backup target set --archive`", t.Name)
+		return nil, rpcerr.Refusedf("%s has no archive: give it one with `clusterctl backup target set --archive`", t.Name)
 	}
 	if err := protection.CheckMachine(c.GetMachine()); err != nil {
-		return nil, invalid("%w", err)
+		return nil, rpcerr.Invalidf("%w", err)
 	}
 	res := &apipb.BackupFetchResponse{}
 	var directories map[string]string
@@ -96,7 +97,7 @@ func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.Bac
 		id = res.Archived[len(res.Archived)-1]
 	}
 	if !slices.Contains(res.Archived, id) {
-		return nil, notFound("%s has no such point of %q, in this spelling: see `clusterctl backup fetch --list`", t.Archive.Url, c.Machine)
+		return nil, rpcerr.NotFoundf("%s has no such point of %q, in this spelling: see `clusterctl backup fetch --list`", t.Archive.Url, c.Machine)
 	}
 	st, err := open(ctx, m, t)
 	if err != nil {
@@ -106,7 +107,7 @@ func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.Bac
 	if have, err := st.Inventory(ctx, directories[id]); err != nil {
 		return nil, coded(err)
 	} else if len(have) > 0 {
-		return nil, refused("%s has points of %s: add an empty directory as another target with the same --archive, and fetch there", t.Name, c.Machine)
+		return nil, rpcerr.Refusedf("%s has points of %s: add an empty directory as another target with the same --archive, and fetch there", t.Name, c.Machine)
 	}
 	if err := st.Fetch(ctx, directories[id], id, backupjob.ArchiveOf(t)); err != nil {
 		return nil, coded(err)

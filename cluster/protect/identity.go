@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/protection/store"
 	"quorate/resources/vm"
 )
@@ -100,7 +101,7 @@ func needsNewIdentity(ctx context.Context, point reading, p vm.FromPoint, name s
 		return isCopy, nil
 	}
 	if typed := req.Point.GetMachine(); req.NewName == "" && typed != name && point.m.Known(typed) {
-		return false, refused("the point %s is of the machine that is now named %s, not of the present %s: use that name, or restore with --as NAME",
+		return false, rpcerr.Refusedf("the point %s is of the machine that is now named %s, not of the present %s: use that name, or restore with --as NAME",
 			point.ID, name, typed)
 	}
 	restored, _, _, err := p.Settings()
@@ -111,7 +112,7 @@ func needsNewIdentity(ctx context.Context, point reading, p vm.FromPoint, name s
 	case present == restored.UUID:
 		return false, nil
 	case present != "" && name == point.Machine:
-		return false, refused("the point %s is of another machine that was named %s (UUID %s, not %s): restore it with --as NAME, or delete %s first",
+		return false, rpcerr.Refusedf("the point %s is of another machine that was named %s (UUID %s, not %s): restore it with --as NAME, or delete %s first",
 			point.ID, name, restored.UUID, present, name)
 	}
 	return isCopy, nil

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 )
 
 // progressTimeout is how long a node may take to say how far its backups are.
@@ -33,7 +34,7 @@ func (h *Handlers) BackupStatus(ctx context.Context, _ *connect.Request[apipb.Ba
 // BackupRun implements the service.
 func (h *Handlers) BackupRun(ctx context.Context, r *connect.Request[apipb.BackupRunRequest]) (*connect.Response[apipb.BackupJobsResponse], error) {
 	if r.Msg.All == (len(r.Msg.Machines) > 0) {
-		return nil, invalid("name the machines to back up, or use --all")
+		return nil, rpcerr.Invalidf("name the machines to back up, or use --all")
 	}
 	m, err := h.current(ctx)
 	if err != nil {
@@ -133,7 +134,7 @@ func (h *Handlers) BackupProgress(ctx context.Context, _ *connect.Request[apipb.
 // BackupCancel implements the service.
 func (h *Handlers) BackupCancel(ctx context.Context, r *connect.Request[apipb.BackupCancelRequest]) (*connect.Response[apipb.BackupCancelResponse], error) {
 	if r.Msg.All == (r.Msg.Machine != "" || r.Msg.Job != 0) {
-		return nil, invalid("name a machine, or use --job or --all")
+		return nil, rpcerr.Invalidf("name a machine, or use --job or --all")
 	}
 	m, err := h.member()
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/names"
 	"quorate/cluster/names/namespb"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/protection/store"
@@ -184,7 +185,7 @@ func meansLatest(point string) bool { return point == "" || strings.EqualFold(po
 // chosen finds the point that a request names. The latest one is not guessed while something cannot be read.
 func chosen(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (stored, error) {
 	if c.GetMachine() == "" {
-		return stored{}, invalid("name a machine: see `clusterctl backup list`")
+		return stored{}, rpcerr.Invalidf("name a machine: see `clusterctl backup list`")
 	}
 	targets, err := targetsNamed(m, c.Target)
 	if err != nil {
@@ -203,21 +204,21 @@ func chosen(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (store
 	points := meantBy(m, all, c.Machine)
 	switch {
 	case len(faults) > 0 && len(points) > 0:
-		return stored{}, refused("not all points of %s can be read (%w): name one in full, from `clusterctl backup list`", c.Machine, errors.Join(faults...))
+		return stored{}, rpcerr.Refusedf("not all points of %s can be read (%w): name one in full, from `clusterctl backup list`", c.Machine, errors.Join(faults...))
 	case len(faults) > 0:
 		return stored{}, coded(errors.Join(faults...))
 	case len(points) == 0:
-		return stored{}, notFound("there is no backup of %q: see `clusterctl backup list`", c.Machine)
+		return stored{}, rpcerr.NotFoundf("there is no backup of %q: see `clusterctl backup list`", c.Machine)
 	case meansLatest(id):
 		return latest(points)
 	}
 	switch points = slices.DeleteFunc(points, func(p stored) bool { return !strings.HasPrefix(p.ID, id) }); len(points) {
 	case 0:
-		return stored{}, notFound("%s has no point %q: see `clusterctl backup list`", c.Machine, id)
+		return stored{}, rpcerr.NotFoundf("%s has no point %q: see `clusterctl backup list`", c.Machine, id)
 	case 1:
 		return points[0], nil
 	}
-	return stored{}, invalid("%d points of %s begin with %q: name one in full, from `clusterctl backup list`", len(points), c.Machine, id)
+	return stored{}, rpcerr.Invalidf("%d points of %s begin with %q: name one in full, from `clusterctl backup list`", len(points), c.Machine, id)
 }
 
 // latest returns the last of the points of a name, unless the user may mean another one.
@@ -226,9 +227,9 @@ func latest(points []stored) (stored, error) {
 	list := "`clusterctl backup list " + shell.Quote(p.Machine) + "`"
 	switch {
 	case p.namesake:
-		return stored{}, notFound("there is no backup of %s, only of another machine that had its name: name a point in full, from %s", p.Machine, list)
+		return stored{}, rpcerr.NotFoundf("there is no backup of %s, only of another machine that had its name: name a point in full, from %s", p.Machine, list)
 	case p.foreign && slices.ContainsFunc(points, func(other stored) bool { return !other.foreign && !other.namesake && other.Labels != nil }):
-		return stored{}, refused("another cluster, %s, has made the latest point of %s: name a point in full, from %s", p.Labels[backupjob.LabelCluster], p.Machine, list)
+		return stored{}, rpcerr.Refusedf("another cluster, %s, has made the latest point of %s: name a point in full, from %s", p.Labels[backupjob.LabelCluster], p.Machine, list)
 	}
 	return p, nil
 }
@@ -249,7 +250,7 @@ func (h *Handlers) BackupShow(ctx context.Context, r *connect.Request[apipb.Back
 // BackupRemove implements the service.
 func (h *Handlers) BackupRemove(ctx context.Context, r *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
 	if strings.TrimSpace(r.Msg.Point.GetPoint()) == "" {
-		return nil, invalid("name the point to remove, as in MACHINE@POINT: see `clusterctl backup list`")
+		return nil, rpcerr.Invalidf("name the point to remove, as in MACHINE@POINT: see `clusterctl backup list`")
 	}
 	m, err := h.current(ctx)
 	if err != nil {

@@ -25,6 +25,7 @@ import (
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/protection/store"
 	"quorate/resources/vm"
 )
@@ -52,25 +53,13 @@ func (h *Handlers) current(ctx context.Context) (*member.Member, error) {
 	return m, m.Barrier(ctx)
 }
 
-func invalid(format string, a ...any) error {
-	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, a...))
-}
-
-func refused(format string, a ...any) error {
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, a...))
-}
-
-func notFound(format string, a ...any) error {
-	return connect.NewError(connect.CodeNotFound, fmt.Errorf(format, a...))
-}
-
 // coded gives an error of a store or of a machine's folder its code, and its remedy.
 func coded(err error) error {
 	switch {
 	case errors.Is(err, store.ErrNotFound):
 		return connect.NewError(connect.CodeNotFound, err)
 	case errors.Is(err, store.ErrNeedsKey):
-		return refused("%w: name the file with --key-file", err)
+		return rpcerr.Refusedf("%w: name the file with --key-file", err)
 	case errors.Is(err, store.ErrDamaged):
 		return fmt.Errorf("%w; `clusterctl backup list` shows the other points", err)
 	case errors.Is(err, store.ErrHeld), errors.Is(err, store.ErrNoStore), errors.Is(err, store.ErrBusy), errors.Is(err, store.ErrInUse),
@@ -93,9 +82,9 @@ func targetsNamed(m *member.Member, name string) (out []*pb.BackupTarget, err er
 	case len(out) > 0:
 		return out, nil
 	case name != "":
-		return nil, notFound("there is no backup target %q: see `clusterctl backup target list`", name)
+		return nil, rpcerr.NotFoundf("there is no backup target %q: see `clusterctl backup target list`", name)
 	}
-	return nil, refused("there is no backup target: add one with `clusterctl backup target add`")
+	return nil, rpcerr.Refusedf("there is no backup target: add one with `clusterctl backup target add`")
 }
 
 // targetNamed returns a target, or the only one if the name is empty.
@@ -109,7 +98,7 @@ func targetNamed(m *member.Member, name string) (*pb.BackupTarget, error) {
 		for _, t := range all {
 			names = append(names, t.Name)
 		}
-		return nil, invalid("there are several backup targets: %s. Name one with --target", strings.Join(names, ", "))
+		return nil, rpcerr.Invalidf("there are several backup targets: %s. Name one with --target", strings.Join(names, ", "))
 	}
 	return all[0], nil
 }

@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/internal/claim"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/protection/store"
@@ -114,7 +115,7 @@ func volumeFor(m *member.Member, named string, machines ...string) (volume strin
 			named = cmp.Or(named, s.Groups[name].GetVolume())
 		}
 		if named == "" && len(s.Volumes) > 1 {
-			err = invalid("there are several volumes: name one with --to, from `clusterctl csv list`")
+			err = rpcerr.Invalidf("there are several volumes: name one with --to, from `clusterctl csv list`")
 		} else if volume, err = member.VolumeFor(s, named); err == nil {
 			err = agent.NotDirect(volume, s.Volumes[volume].Status[m.ID.NodeID].GetState())
 		}
@@ -141,17 +142,17 @@ func CheckReplacement(ctx context.Context, s *pb.State, name, volume string) err
 	}
 	switch {
 	case g.Type != cluster.TypeVM:
-		return refused("%s is a group, not a machine: restore under another name with --as", g.Name)
+		return rpcerr.Refusedf("%s is a group, not a machine: restore under another name with --as", g.Name)
 	case conflict != nil:
-		return refused("%w", conflict)
+		return rpcerr.Refusedf("%w", conflict)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
-		return refused("%s is not off: stop it first with `clusterctl vm stop %s`, or restore under another name with --as", g.Name, shell.Quote(g.Name))
+		return rpcerr.Refusedf("%s is not off: stop it first with `clusterctl vm stop %s`, or restore under another name with --as", g.Name, shell.Quote(g.Name))
 	case g.Saved != nil:
-		return refused("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`", g.Name, shell.Quote(g.Name))
+		return rpcerr.Refusedf("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`", g.Name, shell.Quote(g.Name))
 	case len(g.Checkpoints.GetList()) > 0 || g.Checkpoints.GetRequest() != nil || g.Checkpoints.GetWork() != 0 || cluster.CheckpointsUnsettled(g):
-		return refused("%s has checkpoints, which do not fit other disks: delete them first (see `clusterctl checkpoint list %s`), or restore under another name with --as", g.Name, shell.Quote(g.Name))
+		return rpcerr.Refusedf("%s has checkpoints, which do not fit other disks: delete them first (see `clusterctl checkpoint list %s`), or restore under another name with --as", g.Name, shell.Quote(g.Name))
 	case g.Volume != volume:
-		return refused("%s is on %s, and is replaced there: leave --to out, and move it afterwards with `clusterctl vm move-storage`", g.Name, g.Volume)
+		return rpcerr.Refusedf("%s is on %s, and is replaced there: leave --to out, and move it afterwards with `clusterctl vm move-storage`", g.Name, g.Volume)
 	}
 	return nil
 }
@@ -161,7 +162,7 @@ func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*ap
 	m := r.m
 	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(), Name: cmp.Or(names.Clean(req.NewName), r.Machine)}
 	if err := vm.CheckName(to.Name); err != nil {
-		return nil, invalid("%w", err)
+		return nil, rpcerr.Invalidf("%w", err)
 	}
 	s := m.DB.Clone()
 	to.Name = m.MachineNamed(ctx, names.Among(slices.Collect(maps.Keys(s.Groups)), 0, to.Name))
@@ -174,14 +175,14 @@ func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*ap
 	g := s.Groups[to.Name]
 	switch to.Replaces = g != nil || missing == nil; {
 	case (to.Replaces || lies != "") && !req.Replace:
-		return nil, refused("there is already a machine %s: restore beside it with --as NAME, or delete its present disks with --replace", to.Name)
+		return nil, rpcerr.Refusedf("there is already a machine %s: restore beside it with --as NAME, or delete its present disks with --replace", to.Name)
 	case g != nil:
 		if assumesStop(req) { // s is a copy
 			g.Desire, g.Status = pb.Desire_DESIRE_STOPPED, &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Epoch: g.Epoch}
 		}
 		return to, CheckReplacement(ctx, s, g.Name, to.Volume)
 	case lies != "" && lies != to.Volume:
-		return nil, refused("%s is on %s, and is replaced there: leave --to out", to.Name, lies)
+		return nil, rpcerr.Refusedf("%s is on %s, and is replaced there: leave --to out", to.Name, lies)
 	}
 	return to, nil
 }
@@ -242,7 +243,7 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 		if now, err := place(ctx, r, req.Msg); err != nil {
 			return err
 		} else if now.Volume != to.Volume {
-			return refused("%s was moved to %s during the restore, and is unchanged: repeat the command", to.Name, now.Volume)
+			return rpcerr.Refusedf("%s was moved to %s during the restore, and is unchanged: repeat the command", to.Name, now.Volume)
 		}
 		_, err := r.m.Claims.Commit(ctx)
 		return err

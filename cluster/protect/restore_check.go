@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"quorate/cluster/api/apipb"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources/vm"
 )
@@ -36,19 +37,19 @@ func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.Bac
 		remedy = fmt.Sprintf("the present disks stay until the restore is complete. Free some space, restore to another volume with --as and --to, "+
 			"or delete the machine first with `clusterctl vm delete %s`", shell.Quote(to.Name))
 	}
-	return refused("the point %s of %s has %d MiB of data, and %s has %d MiB free, so nothing was changed: %s",
+	return rpcerr.Refusedf("the point %s of %s has %d MiB of data, and %s has %d MiB free, so nothing was changed: %s",
 		r.ID, r.Machine, (need+1<<20-1)>>20, to.Volume, free>>20, remedy)
 }
 
 func (r reading) checkReplacement(restored vm.Place, to *apipb.BackupUpdate) error {
 	if other, shared := r.m.SharedWithOthers(restored, to.Name); other != "" {
-		return refused("the point has %s, which %s has now: restore with --as NAME and without --keep-identity, or change %[2]s first", shared, other)
+		return rpcerr.Refusedf("the point has %s, which %s has now: restore with --as NAME and without --keep-identity, or change %[2]s first", shared, other)
 	}
 	if path, user := r.m.UsedByOthers(to.Name, restored.Folder); path != "" {
-		return refused("%s uses %s, which would be replaced with %s: give it a file of its own first", user, path, to.Name)
+		return rpcerr.Refusedf("%s uses %s, which would be replaced with %s: give it a file of its own first", user, path, to.Name)
 	}
 	if err := r.m.PrepareTrash(to.Volume); err != nil {
-		return refused("%w", err)
+		return rpcerr.Refusedf("%w", err)
 	}
 	to.TrashKeepMs = r.m.TrashKeep().Milliseconds()
 	present, _ := vm.Load(restored.Folder) // its directory may be lost

@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/rpcerr"
 	"quorate/protection/schedule"
 )
 
@@ -66,7 +67,7 @@ func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSched
 	name := cmp.Or(r.Name, defaultSchedule)
 	b := proto.CloneOf(s.BackupSchedules[name])
 	if b == nil && r.Every == nil {
-		return nil, invalid("there is no schedule %q yet: say how often it backs up, as in --every 1d", name)
+		return nil, rpcerr.Invalidf("there is no schedule %q yet: say how often it backs up, as in --every 1d", name)
 	} else if b == nil {
 		b = &pb.BackupSchedule{Name: name}
 		if backupjob.Zone(r.CallersTimeZone) != nil {
@@ -75,12 +76,12 @@ func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSched
 	}
 	for _, machine := range slices.Concat(r.Machines, r.Except) {
 		if s.Groups[machine].GetType() != cluster.TypeVM {
-			return nil, notFound("%q is no highly available machine: see `clusterctl vm list`", machine)
+			return nil, rpcerr.NotFoundf("%q is no highly available machine: see `clusterctl vm list`", machine)
 		}
 	}
 	switch {
 	case len(r.Machines) > 0 && (r.All || len(r.Except) > 0):
-		return nil, invalid("name the machines that are backed up, or use --all and --except, but not both")
+		return nil, rpcerr.Invalidf("name the machines that are backed up, or use --all and --except, but not both")
 	case len(r.Machines) > 0 || r.All || len(r.Except) > 0:
 		b.Machines, b.Except = slices.Compact(slices.Sorted(slices.Values(r.Machines))), slices.Compact(slices.Sorted(slices.Values(r.Except)))
 	}
@@ -88,7 +89,7 @@ func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSched
 		if b.Zone = strings.TrimSpace(*r.TimeZone); strings.EqualFold(b.Zone, "UTC") {
 			b.Zone = ""
 		} else if backupjob.Zone(b.Zone) == nil {
-			return nil, invalid("%q is not a time zone: write it as in Europe/Berlin or UTC (`timedatectl list-timezones` has all)", *r.TimeZone)
+			return nil, rpcerr.Invalidf("%q is not a time zone: write it as in Europe/Berlin or UTC (`timedatectl list-timezones` has all)", *r.TimeZone)
 		}
 	}
 	if err := readTimes(b, r); err != nil {

@@ -23,6 +23,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
+	"quorate/internal/rpcerr"
 	"quorate/protection/share"
 	"quorate/protection/store"
 )
@@ -80,12 +81,12 @@ func change(ctx context.Context, t *pb.BackupTarget, set *apipb.BackupTargetSett
 	}
 	if set.AtOnce != nil {
 		if t.AtOnce = *set.AtOnce; t.AtOnce < 1 || t.AtOnce > cluster.MaxBackupsAtOnce {
-			return invalid("a node backs up 1 to %d machines at once, not %d", cluster.MaxBackupsAtOnce, t.AtOnce)
+			return rpcerr.Invalidf("a node backs up 1 to %d machines at once, not %d", cluster.MaxBackupsAtOnce, t.AtOnce)
 		}
 	}
 	if set.HoldMs != nil {
 		if t.HoldMs = *set.HoldMs; t.HoldMs < 0 || t.HoldMs > maxHold.Milliseconds() {
-			return invalid("points can be held for up to 10 years: write the time as in 30d, or 0 for none")
+			return rpcerr.Invalidf("points can be held for up to 10 years: write the time as in 30d, or 0 for none")
 		}
 	}
 	if set.AppendOnly != nil {
@@ -100,7 +101,7 @@ func change(ctx context.Context, t *pb.BackupTarget, set *apipb.BackupTargetSett
 	case len(keys) == 1 && strings.EqualFold(keys[0], "none"):
 		t.Recipients = nil
 	case slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(strings.ToUpper(key), "AGE-SECRET-KEY-") }):
-		return invalid("that is a private key, which no node needs: give the public key, which begins with age1")
+		return rpcerr.Invalidf("that is a private key, which no node needs: give the public key, which begins with age1")
 	default:
 		if err := store.CheckRecipients(keys); err != nil {
 			return connect.NewError(connect.CodeInvalidArgument, err)
@@ -119,13 +120,13 @@ func locate(ctx context.Context, m *member.Member, typed string) (string, error)
 	case !isURL:
 		return filepath.Clean(typed), checkDirectory(ctx, m, typed)
 	case scheme == "s3":
-		return "", invalid("a bucket gets copies of the points of a target: add a directory or a share, with --archive %s", typed)
+		return "", rpcerr.Invalidf("a bucket gets copies of the points of a target: add a directory or a share, with --archive %s", typed)
 	case scheme != "nfs":
-		return "", invalid("a target is a directory or nfs://SERVER/PATH: mount other shares at the same path on every node, and name that path")
+		return "", rpcerr.Invalidf("a target is a directory or nfs://SERVER/PATH: mount other shares at the same path on every node, and name that path")
 	}
 	s, err := share.Parse(typed)
 	if err != nil {
-		return "", invalid("%w", err)
+		return "", rpcerr.Invalidf("%w", err)
 	}
 	return s.String(), nil
 }
@@ -134,16 +135,16 @@ func locate(ctx context.Context, m *member.Member, typed string) (string, error)
 // shared volumes and of the folder of media, and a backup should outlive the SAN.
 func checkDirectory(ctx context.Context, m *member.Member, dir string) error {
 	if !filepath.IsAbs(dir) {
-		return invalid("%q is not a whole path: name the directory as every node has it, as in /mnt/backup", dir)
+		return rpcerr.Invalidf("%q is not a whole path: name the directory as every node has it, as in /mnt/backup", dir)
 	}
 	_, err := agent.Awaited(ctx, func() (bool, error) {
 		lies, err := filepath.EvalSymlinks(dir)
 		if errors.Is(err, os.ErrNotExist) {
-			return false, notFound("there is no directory %s on %s: mount or create it on every node first", dir, m.ID.NodeName)
+			return false, rpcerr.NotFoundf("there is no directory %s on %s: mount or create it on every node first", dir, m.ID.NodeName)
 		}
 		for _, shared := range []string{m.Server.Opt.StorageDir, m.Server.Opt.MediaDir} {
 			if real, _ := filepath.EvalSymlinks(shared); shared != "" && agent.IsBelow(cmp.Or(real, shared), lies+"/") {
-				return false, refused("%s is in %s, whose files machines can have: choose a directory on other storage", dir, shared)
+				return false, rpcerr.Refusedf("%s is in %s, whose files machines can have: choose a directory on other storage", dir, shared)
 			}
 		}
 		return true, err
@@ -168,7 +169,7 @@ func (h *Handlers) BackupTargetAdd(ctx context.Context, r *connect.Request[apipb
 	t.Name = cmp.Or(r.Msg.Name, filepath.Base(t.Directory))
 	m.DB.View(func(s *pb.State) { err = cluster.CheckNewLabel(s, "backup target", t.Name, maps.Keys(s.BackupTargets)) })
 	if err != nil {
-		return nil, invalid("%w: choose a name with --name", err)
+		return nil, rpcerr.Invalidf("%w: choose a name with --name", err)
 	}
 	if err := change(ctx, t, r.Msg.Settings); err != nil {
 		return nil, err
@@ -179,7 +180,7 @@ func (h *Handlers) BackupTargetAdd(ctx context.Context, r *connect.Request[apipb
 		id, marked, err = st.Identify(ctx)
 	}
 	if err != nil {
-		return nil, refused("%s cannot be a backup target: %w", t.Directory, err)
+		return nil, rpcerr.Refusedf("%s cannot be a backup target: %w", t.Directory, err)
 	}
 	m.DB.View(func(s *pb.State) {
 		if cluster.FormatOf(s) >= cluster.IdentityFormat {
@@ -188,7 +189,7 @@ func (h *Handlers) BackupTargetAdd(ctx context.Context, r *connect.Request[apipb
 	})
 	unused := true
 	if err = reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Id: id}); err != nil {
-		err = refused("not every node has the same %s as %s: make it available there, and repeat the command (%w)", t.Directory, m.ID.NodeName, err)
+		err = rpcerr.Refusedf("not every node has the same %s as %s: make it available there, and repeat the command (%w)", t.Directory, m.ID.NodeName, err)
 	} else {
 		_, err = m.Propose(ctx, cmd)
 		unused = replica.IsRefused(err)

@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/member"
 	"quorate/internal/qga"
+	"quorate/internal/rpcerr"
 	"quorate/protection/store"
 	"quorate/resources/vm"
 )
@@ -38,7 +39,7 @@ var trying = make(chan struct{}, 1)
 // BackupVerify implements the service.
 func (h *Handlers) BackupVerify(ctx context.Context, req *connect.Request[apipb.BackupVerifyRequest], out *connect.ServerStream[apipb.BackupUpdate]) error {
 	if ms := req.Msg.BootMs; ms < 0 || ms > longestBoot.Milliseconds() {
-		return invalid("a machine can have up to %v to boot", longestBoot)
+		return rpcerr.Invalidf("a machine can have up to %v to boot", longestBoot)
 	}
 	r, err := h.read(ctx, req.Msg.Point, req.Msg.Key, out)
 	if err != nil {
@@ -109,7 +110,7 @@ func hasMemory(s vm.Settings) error {
 		return err
 	}
 	if free := int64(*info.MemAvailable >> 10); free < s.MemoryMiB {
-		return refused("the machine needs %d MiB of memory, and this node has %d MiB available: run the command on another node", s.MemoryMiB, free)
+		return rpcerr.Refusedf("the machine needs %d MiB of memory, and this node has %d MiB available: run the command on another node", s.MemoryMiB, free)
 	}
 	return nil
 }

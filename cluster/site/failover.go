@@ -16,6 +16,7 @@ import (
 	"quorate/cluster/protect"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/resources/vm"
@@ -64,7 +65,7 @@ func (h *Sites) ReplicaFailover(ctx context.Context, r *connect.Request[apipb.Re
 	done := &apipb.ReplicaUpdate{Machine: name}
 	if cluster.Sends(k.replica) && !k.replica.Conflict {
 		if k.m.Known(name) {
-			return refused("%s already belongs to this cluster: to fail it over to %s, run the command there", name, k.peer.Name)
+			return rpcerr.Refusedf("%s already belongs to this cluster: to fail it over to %s, run the command there", name, k.peer.Name)
 		}
 		return k.run(ctx, done, f.volume, !r.Msg.StayOff) // the failover was cut off
 	}
@@ -91,11 +92,11 @@ func (f *failover) refusal(theirs *pb.ReplicaStanding, silent error) error {
 	case f.req.Force:
 		return nil
 	case silent != nil:
-		return refused("%s. If that site is lost, make sure that %s does not run there, and run %s: what was not replicated is lost", plain(silent), f.name, force)
+		return rpcerr.Refusedf("%s. If that site is lost, make sure that %s does not run there, and run %s: what was not replicated is lost", plain(silent), f.name, force)
 	case f.replica.Conflict:
-		return refused("%s was failed over in both clusters: to keep the one here, run %s", f.name, force)
+		return rpcerr.Refusedf("%s was failed over in both clusters: to keep the one here, run %s", f.name, force)
 	case theirs == nil || theirs.Role == pb.ReplicaRole_REPLICA_ROLE_ENDED:
-		return refused("%s no longer replicates %s, and may still run it: to run its last point here too, run %s", f.peer.Name, f.name, force)
+		return rpcerr.Refusedf("%s no longer replicates %s, and may still run it: to run its last point here too, run %s", f.peer.Name, f.name, force)
 	}
 	return nil
 }
@@ -145,7 +146,7 @@ func (f *failover) replaceDisks(ctx context.Context, planned bool) (point protec
 func (f *failover) replaceable(ctx context.Context) (err error) {
 	f.m.DB.View(func(s *pb.State) { err = protect.CheckReplacement(ctx, s, f.name, f.volume) })
 	if err != nil {
-		return refused("this cluster's earlier copy of the machine cannot be replaced: %s", plain(err))
+		return rpcerr.Refusedf("this cluster's earlier copy of the machine cannot be replaced: %s", plain(err))
 	}
 	return nil
 }
@@ -154,7 +155,7 @@ func (f *failover) replaceable(ctx context.Context) (err error) {
 func (f *failover) ask(ctx context.Context, r *sitepb.Request) (protection.Point, error) {
 	a, err := sitelink.Ask(ctx, f.peer, r)
 	if err != nil {
-		return protection.Point{}, refused("%w; run the command again when that is solved", err)
+		return protection.Point{}, rpcerr.Refusedf("%w; run the command again when that is solved", err)
 	}
 	return f.store.Point(ctx, f.name, a.Point.GetId())
 }
@@ -165,11 +166,11 @@ func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.Fr
 	p.Discard = f.discardOldCopy
 	p.Replace, p.Check = true, func(s vm.Settings) error {
 		if old, err := vm.Load(f.folder); err == nil && old.UUID != s.UUID {
-			return refused("%s contains another machine of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it", f.folder, shell.Quote(f.name))
+			return rpcerr.Refusedf("%s contains another machine of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it", f.folder, shell.Quote(f.name))
 		}
 		for _, card := range s.Networks {
 			if _, err := f.m.NetworkFor(card.Name); err != nil {
-				return refused("%s needs the network %s: %s", f.name, card.Name, plain(err))
+				return rpcerr.Refusedf("%s needs the network %s: %s", f.name, card.Name, plain(err))
 			}
 		}
 		return nil

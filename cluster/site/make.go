@@ -17,6 +17,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/protection"
 	"quorate/protection/store"
@@ -74,9 +75,9 @@ func (k *making) point(ctx context.Context, id string) (protection.Point, error)
 	case len(points) == 0 && err != nil:
 		return protection.Point{}, err
 	case len(points) == 0:
-		return protection.Point{}, refused("no point of %s has arrived from %s yet: see `clusterctl replica list`", name, k.peer.Name)
+		return protection.Point{}, rpcerr.Refusedf("no point of %s has arrived from %s yet: see `clusterctl replica list`", name, k.peer.Name)
 	case id != "":
-		return protection.Point{}, connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no point %q: see `clusterctl replica points %s`", name, id, shell.Quote(name)))
+		return protection.Point{}, rpcerr.NotFoundf("%s has no point %q: see `clusterctl replica points %s`", name, id, shell.Quote(name))
 	}
 	return points[len(points)-1], nil
 }
@@ -151,7 +152,7 @@ func (k *making) patch(ctx context.Context, from, to protection.Point, paths map
 // coded gives an error of a machine's folder its code.
 func coded(err error) error {
 	if errors.Is(err, vm.ErrExists) || errors.Is(err, vm.ErrSpec) || errors.Is(err, vm.ErrLocked) {
-		return refused("%w", err)
+		return rpcerr.Refusedf("%w", err)
 	}
 	return err
 }
@@ -161,13 +162,13 @@ func (k *making) run(ctx context.Context, done *apipb.ReplicaUpdate, volume stri
 	name := done.Machine
 	if !k.m.Known(name) {
 		if _, err := k.machines.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume})); err != nil {
-			return refused("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`", name, volume, plain(err), shell.Quote(name))
+			return rpcerr.Refusedf("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`", name, volume, plain(err), shell.Quote(name))
 		}
 	}
 	if start {
 		k.say("Starting %s", name)
 		if _, err := k.machines.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true})); err != nil {
-			return refused("%s is in this cluster now, but has not started: %s", name, plain(err))
+			return rpcerr.Refusedf("%s is in this cluster now, but has not started: %s", name, plain(err))
 		}
 	}
 	var err error

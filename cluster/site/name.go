@@ -7,6 +7,7 @@ import (
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources"
 )
@@ -35,7 +36,7 @@ func CheckName(ctx context.Context, m *member.Member, name, uuid string) error {
 		}
 		st, err := storeOf(ctx, m, p)
 		if err != nil {
-			return refused("%s is the name of a replica from the cluster %s, which cannot be read now: %s", name, p.Name, plain(err))
+			return rpcerr.Refusedf("%s is the name of a replica from the cluster %s, which cannot be read now: %s", name, p.Name, plain(err))
 		}
 		// No point has arrived yet after a failover, and an earlier version did not record the UUID of the copy that it removed.
 		known := cmp.Or(storedUUID(ctx, st, name), r.RemovedUuid)
@@ -43,6 +44,6 @@ func CheckName(ctx context.Context, m *member.Member, name, uuid string) error {
 			return nil
 		}
 	}
-	return refused("the name %s is taken by the replica of a machine of the cluster %s: use another name, "+
+	return rpcerr.Refusedf("the name %s is taken by the replica of a machine of the cluster %s: use another name, "+
 		"or end that replication with `clusterctl replica disable %s`", taken, p.Name, shell.Quote(taken))
 }

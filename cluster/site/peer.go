@@ -19,6 +19,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/rpcerr"
 )
 
 // lineLife is how long an enrolment line can be used.
@@ -32,7 +33,7 @@ func ownSide(m *member.Member, asked []string, volume string) (addresses []strin
 	}
 	m.DB.View(func(s *pb.State) {
 		if err = cluster.Has(s, cluster.ProtectionFormat); err != nil {
-			err = refused("%w", err)
+			err = rpcerr.Refusedf("%w", err)
 			return
 		}
 		if volume == "" && len(s.Volumes) > 1 {
@@ -100,9 +101,9 @@ func (h *Sites) PeerAdd(ctx context.Context, r *connect.Request[apipb.PeerAddReq
 	defer cancel()
 	a, err := sitelink.Ask(asking, p, &sitepb.Request{Subject: &sitepb.Request_Join{Join: join}})
 	if refusal := new(sitelink.Refusal); errors.As(err, &refusal) {
-		return nil, refused("%w", err)
+		return nil, rpcerr.Refusedf("%w", err)
 	} else if err != nil {
-		return nil, refused("%w. A line works once, within an hour. This node must reach %s", err, strings.Join(p.Addresses, " or "))
+		return nil, rpcerr.Refusedf("%w. A line works once, within an hour. This node must reach %s", err, strings.Join(p.Addresses, " or "))
 	}
 	p.Name = a.Name
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_PeerAdd{PeerAdd: &pb.PeerAdd{Peer: p}}}); err != nil {

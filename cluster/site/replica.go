@@ -15,6 +15,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/protection"
 )
@@ -69,11 +70,11 @@ func (h *Sites) ReplicaEnable(ctx context.Context, r *connect.Request[apipb.Repl
 	if had == nil && m.Known(name) {
 		all, err := exchange(ctx, m, p.Name)
 		if err != nil {
-			return nil, refused("%s cannot be replicated now: %s", name, plain(err))
+			return nil, rpcerr.Refusedf("%s cannot be replicated now: %s", name, plain(err))
 		}
 		theirs := standingIn(all, name)
 		if theirs != nil && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY {
-			return nil, refused("%s belongs to the cluster %s: to replicate this one instead, run `clusterctl replica disable %s` there and delete its machine", name, p.Name, shell.Quote(name))
+			return nil, rpcerr.Refusedf("%s belongs to the cluster %s: to replicate this one instead, run `clusterctl replica disable %s` there and delete its machine", name, p.Name, shell.Quote(name))
 		}
 		enable.Generation = theirs.GetGeneration()
 	}
@@ -95,14 +96,14 @@ func (h *Sites) ReplicaDisable(ctx context.Context, r *connect.Request[apipb.Rep
 		return nil, err
 	}
 	if !cluster.Sends(had) && !had.Abandoned && !r.Msg.Force {
-		return nil, refused("%s is sent by the cluster %s: end the replication there first, or use --force if that cluster is gone", name, p.Name)
+		return nil, rpcerr.Refusedf("%s is sent by the cluster %s: end the replication there first, or use --force if that cluster is gone", name, p.Name)
 	}
 	info := replicaInfo(m, name)
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaDisable{ReplicaDisable: &pb.ReplicaDisable{Machine: name}}}); err != nil {
 		return nil, err
 	}
 	if err := h.removePoints(ctx, m, p, name); err != nil {
-		return nil, refused("%s is no longer replicated, but its points were not deleted from %s: %s", name, m.Folder(p.Volume, replicasFolder), plain(err))
+		return nil, rpcerr.Refusedf("%s is no longer replicated, but its points were not deleted from %s: %s", name, m.Folder(p.Volume, replicasFolder), plain(err))
 	}
 	return info, nil
 }

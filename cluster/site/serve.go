@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
+	"quorate/internal/rpcerr"
 )
 
 const (
@@ -149,11 +150,11 @@ func syncNow(ctx context.Context, m *member.Member, machine string) (point *pb.B
 	err = m.Until(ctx, longest, machine+" is replicated", func(s *pb.State) (bool, error) {
 		switch r := s.Replicas[machine]; {
 		case !cluster.Sends(r):
-			return false, refused("%s is no longer sent by %s", machine, s.Cluster.Name)
+			return false, rpcerr.Refusedf("%s is no longer sent by %s", machine, s.Cluster.Name)
 		case r.Job < res.Number:
 			return false, nil
 		case r.Fault != "":
-			return false, refused("%s was not replicated: %s", machine, r.Fault)
+			return false, rpcerr.Refusedf("%s was not replicated: %s", machine, r.Fault)
 		default:
 			point = proto.CloneOf(r.Point)
 			return true, nil

@@ -26,6 +26,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
 	"quorate/protection/store"
 )
 
@@ -85,10 +86,6 @@ func (h *Sites) use(ctx context.Context, machine string) (release func(), err er
 	}
 }
 
-func refused(format string, a ...any) error {
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, a...))
-}
-
 func invalid(err error) error { return connect.NewError(connect.CodeInvalidArgument, err) }
 
 // plain is the text of an error without the code of the API before it.
@@ -110,11 +107,11 @@ func peerNamed(m *member.Member, name string) (p *pb.Peer, err error) {
 		switch {
 		case p != nil:
 		case len(s.Peers) == 0:
-			err = refused("the cluster has no peer: run `clusterctl replica peer enroll` on the other cluster, and `clusterctl replica peer add` here")
+			err = rpcerr.Refusedf("the cluster has no peer: run `clusterctl replica peer enroll` on the other cluster, and `clusterctl replica peer add` here")
 		case name == "":
 			err = invalid(errors.New("the cluster has several peers: name one with --to, from `clusterctl replica peer list`"))
 		default:
-			err = connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no peer %q: see `clusterctl replica peer list`", name))
+			err = rpcerr.NotFoundf("there is no peer %q: see `clusterctl replica peer list`", name)
 		}
 	})
 	return p, err
@@ -127,7 +124,7 @@ func replicaOf(m *member.Member, machine string) (r *pb.Replica, p *pb.Peer, err
 		p = proto.CloneOf(s.Peers[r.GetPeer()])
 	})
 	if p == nil || r.Role == pb.ReplicaRole_REPLICA_ROLE_ENDED {
-		return nil, nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("%q is not replicated: see `clusterctl replica list`", machine))
+		return nil, nil, rpcerr.NotFoundf("%q is not replicated: see `clusterctl replica list`", machine)
 	}
 	return r, p, nil
 }

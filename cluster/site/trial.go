@@ -11,6 +11,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/names"
+	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
@@ -30,7 +31,7 @@ func (h *Sites) ReplicaTest(ctx context.Context, r *connect.Request[apipb.Replic
 	taken := false
 	k.m.DB.View(func(s *pb.State) { taken = s.Groups[name] != nil || s.Replicas[name] != nil })
 	if taken {
-		return refused("there is already a machine %s: delete it with `clusterctl vm delete %s`, or choose another name with --as", name, shell.Quote(name))
+		return rpcerr.Refusedf("there is already a machine %s: delete it with `clusterctl vm delete %s`, or choose another name with --as", name, shell.Quote(name))
 	}
 	if network != "" {
 		if network, err = k.m.NetworkFor(network); err != nil {

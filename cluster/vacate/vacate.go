@@ -13,12 +13,11 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"quorate/cluster"
 	"quorate/csv/volume"
 	"quorate/disk"
 	"quorate/disk/san"
+	"quorate/internal/rpcerr"
 	"quorate/quorum/witness"
 )
 
@@ -199,8 +198,8 @@ func Empty(ctx context.Context, lun disk.LUN, clusterID string, own disk.Key, fo
 	}
 	if !o.Free() {
 		if !force {
-			return "", connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-				"%s may be in use: %s. If that is no longer needed, repeat the command with --force, which removes it", lun.Info().URL, o))
+			return "", rpcerr.Refusedf(
+				"%s may be in use: %s. If that is no longer needed, repeat the command with --force, which removes it", lun.Info().URL, o)
 		}
 		removed = o.String()
 	}

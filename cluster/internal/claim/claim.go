@@ -10,7 +10,6 @@ package claim
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +20,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/internal/hold"
+	"quorate/internal/rpcerr"
 )
 
 // grantTimeout is how long a claim waits for other operations to end. An interrupted backup may need that long to clean up.
@@ -174,8 +174,7 @@ func (h *Holder) stillWaits(c *claim) (err error) {
 			err = connect.NewError(connect.CodeAborted, errors.New(over))
 		} else if !granted {
 			t := cluster.TaskByID(s, c.id)
-			err = connect.NewError(connect.CodeFailedPrecondition,
-				fmt.Errorf("%s did not begin within %v: %s", cluster.TaskTitle(t), grantTimeout, cluster.TaskWaits(s, t)))
+			err = rpcerr.Refusedf("%s did not begin within %v: %s", cluster.TaskTitle(t), grantTimeout, cluster.TaskWaits(s, t))
 		}
 	})
 	return err
