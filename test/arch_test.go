@@ -159,7 +159,7 @@ func TestNoClockInPurePackages(t *testing.T) {
 // those rooms that stand before it. noded's is alone.
 var rooms = []string{
 	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink", "cluster/listen",
-	"cluster/internal/claim", "cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/seed", "cluster/api", "cluster/node",
+	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/seed", "cluster/api", "cluster/node",
 }
 
 func TestRoomsOfClusterdAreInOrder(t *testing.T) {
@@ -254,6 +254,22 @@ func TestEveryPackageHasOneDoc(t *testing.T) {
 		}
 		if written > 0 && docs != 1 {
 			t.Errorf("%s has %d package docs, want 1", p.ImportPath, docs)
+		}
+	}
+}
+
+// handlerParameter matches a function that takes a request or a stream of the RPC server.
+var handlerParameter = regexp.MustCompile(`(?m)^func [^{]*\w \*connect\.(Request|ServerStream|ClientStream|BidiStream)\[`)
+
+func TestMemberHasNoHandlers(t *testing.T) {
+	for dir, want := range map[string]bool{"../cluster/api": true, "../cluster/member": false} {
+		files, _ := filepath.Glob(dir + "/*.go")
+		found := slices.DeleteFunc(files, func(file string) bool {
+			source, err := os.ReadFile(file)
+			return err == nil && !handlerParameter.Match(source) || strings.HasSuffix(file, "_test.go") || filepath.Base(file) == "deprecated.go"
+		})
+		if (len(found) > 0) != want {
+			t.Errorf("%s has RPC handlers in %v; they belong in cluster/api, and only there", dir, found)
 		}
 	}
 }

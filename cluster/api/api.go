@@ -2,7 +2,7 @@
 //
 // The rule for what belongs where: api has the RPC handlers, that is, everything that handles a connect
 // request, response or stream. cluster/member has the operations and queries that handlers share, and knows
-// no RPC envelope. cluster/answer converts the database's state into response messages.
+// no RPC envelope of a caller. cluster/answer converts the database's state into response messages.
 //
 // cluster/node serves this API on the node's TLS port and on a socket for root. The .proto states beside each
 // rpc which roles may call it, and package access enforces that. Checks that depend on the contents of a

@@ -31,5 +31,5 @@ func (h *API) LiveMigrate(ctx context.Context, r *connect.Request[apipb.LiveMigr
 	if err != nil {
 		return err
 	}
-	return m.FollowMove(ctx, res.Number, from, r.Msg.Vm, out)
+	return m.FollowMigration(ctx, res.Number, from, r.Msg.Vm, out.Send)
 }

@@ -16,7 +16,7 @@ func (h *API) VmMoveStorage(ctx context.Context, r *connect.Request[apipb.VmMove
 		return err
 	}
 	if r.Msg.Cancel {
-		return m.CancelStorage(ctx, r.Msg.Name, out)
+		return m.CancelStorageMove(ctx, r.Msg.Name, out.Send)
 	}
 	res, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_StorageMoveStart{StorageMoveStart: &pb.StorageMoveStart{
 		Group: r.Msg.Name, To: r.Msg.To, Bandwidth: r.Msg.Bandwidth,
@@ -24,5 +24,5 @@ func (h *API) VmMoveStorage(ctx context.Context, r *connect.Request[apipb.VmMove
 	if err != nil {
 		return err
 	}
-	return m.FollowStorage(ctx, r.Msg.Name, res.Number, out)
+	return m.FollowStorageMove(ctx, r.Msg.Name, res.Number, out.Send)
 }

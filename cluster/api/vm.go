@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/relay"
 	"quorate/cluster/member"
 	"quorate/cluster/seed"
 	"quorate/cluster/site"
@@ -339,7 +340,12 @@ func (h *API) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb
 		if owner == 0 || owner == m.ID.NodeID || askedByNode(ctx) {
 			return rpcerr.Refusedf("%q is not running", first.Name)
 		}
-		return m.PipeThrough(ctx, s, owner, first, there)
+		c, done, err := m.ClusterOf(owner)
+		if err != nil {
+			return err
+		}
+		defer done()
+		return relay.Console(ctx, s, first, func(ctx context.Context) *member.BidiClient { return there(c, ctx) })
 	}
 	// QEMU has one monitor, which the agent's handle of the VM uses.
 	if known, is := m.Machine(first.Name).(*vm.Machine); is && held(known, ctx) {

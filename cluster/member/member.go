@@ -3,7 +3,7 @@
 //
 // The rule for what belongs where: cluster/api has the RPC handlers, that is, everything that handles a
 // connect request, response or stream. member has the operations and queries that handlers share, and knows
-// no RPC envelope.
+// no RPC envelope of a caller.
 //
 // cluster/api and cluster/node call this package. It decides nothing that package cluster decides: the
 // database may refuse any command, and the steps done until then are undone or reported.

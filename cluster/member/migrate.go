@@ -93,8 +93,8 @@ func (m *Member) MovesOf(ctx context.Context, node, id uint64) (*apipb.Migration
 	return list[0], nil
 }
 
-// FollowMove sends the status of a migration until it has ended.
-func (m *Member) FollowMove(ctx context.Context, id, from uint64, name string, out *connect.ServerStream[apipb.MigrationUpdate]) error {
+// FollowMigration sends the status of a migration until it has ended.
+func (m *Member) FollowMigration(ctx context.Context, id, from uint64, name string, send func(*apipb.MigrationUpdate) error) error {
 	tick := time.NewTicker(agent.ProgressInterval)
 	defer tick.Stop()
 	unheard, since := 0, time.Time{}
@@ -106,7 +106,7 @@ func (m *Member) FollowMove(ctx context.Context, id, from uint64, name string, o
 		}
 		if err == nil {
 			unheard = 0
-			if err := out.Send(up); err != nil {
+			if err := send(up); err != nil {
 				return err
 			}
 			if up.Done {
@@ -117,7 +117,7 @@ func (m *Member) FollowMove(ctx context.Context, id, from uint64, name string, o
 				since = time.Now()
 			}
 			if time.Since(since) >= sourceSilenceLimit || unheard >= endedPollFailures && !m.migrationInProgress(id, name) {
-				return out.Send(m.unknownOutcome(id, name, err))
+				return send(m.unknownOutcome(id, name, err))
 			}
 		}
 		select {

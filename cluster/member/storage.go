@@ -14,8 +14,8 @@ import (
 	"quorate/internal/rpcerr"
 )
 
-// CancelStorage cancels a VM's storage move, and reports its progress until it has ended.
-func (m *Member) CancelStorage(ctx context.Context, name string, out *connect.ServerStream[apipb.StorageUpdate]) error {
+// CancelStorageMove cancels a VM's storage move, and reports its progress until it has ended.
+func (m *Member) CancelStorageMove(ctx context.Context, name string, send func(*apipb.StorageUpdate) error) error {
 	g, err := m.GroupNow(ctx, name)
 	if err != nil {
 		return connect.NewError(connect.CodeNotFound, err)
@@ -26,11 +26,11 @@ func (m *Member) CancelStorage(ctx context.Context, name string, out *connect.Se
 	if _, err := m.Propose(ctx, cluster.StorageFailed(name, g.StorageMove.Id, "an administrator cancelled it")); err != nil {
 		return err
 	}
-	return m.FollowStorage(ctx, name, g.StorageMove.Id, out)
+	return m.FollowStorageMove(ctx, name, g.StorageMove.Id, send)
 }
 
-// FollowStorage sends the status of a storage move until it has ended.
-func (m *Member) FollowStorage(ctx context.Context, name string, move uint64, out *connect.ServerStream[apipb.StorageUpdate]) error {
+// FollowStorageMove sends the status of a storage move until it has ended.
+func (m *Member) FollowStorageMove(ctx context.Context, name string, move uint64, send func(*apipb.StorageUpdate) error) error {
 	tick := time.NewTicker(agent.ProgressInterval)
 	defer tick.Stop()
 	var last *apipb.StorageUpdate
@@ -42,7 +42,7 @@ func (m *Member) FollowStorage(ctx context.Context, name string, move uint64, ou
 			}
 		}
 		last = up
-		if err := out.Send(up); err != nil || up.Done {
+		if err := send(up); err != nil || up.Done {
 			return err
 		}
 		select {

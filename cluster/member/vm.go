@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -150,40 +149,3 @@ func (m *Member) ClusterOf(id uint64) (apipbconnect.ClusterServiceClient, func()
 
 // BidiClient is a bidirectional stream to another node.
 type BidiClient = connect.BidiStreamForClient[apipb.Chunk, apipb.Chunk]
-
-// PipeThrough relays a console between a caller and the node that runs the VM.
-func (m *Member) PipeThrough(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb.Chunk], owner uint64, first *apipb.Chunk,
-	there func(apipbconnect.ClusterServiceClient, context.Context) *BidiClient,
-) error {
-	c, done, err := m.ClusterOf(owner)
-	if err != nil {
-		return err
-	}
-	defer done()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	far := there(c, ctx)
-	if err := far.Send(first); err != nil {
-		return err
-	}
-	go func() {
-		defer func() { _ = far.CloseRequest() }()
-		for {
-			chunk, err := s.Receive()
-			if err != nil || far.Send(chunk) != nil {
-				return
-			}
-		}
-	}()
-	for {
-		chunk, err := far.Receive()
-		if errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		if err := s.Send(chunk); err != nil {
-			return err
-		}
-	}
-}
