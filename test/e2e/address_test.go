@@ -58,6 +58,7 @@ func equip(s *stage.Stage) {
 
 // TestClusterAnswersAtItsAddress, from an administrator's machine, whoever dies.
 func TestClusterAnswersAtItsAddress(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
 	equip(s)
@@ -111,6 +112,7 @@ func TestClusterAnswersAtItsAddress(t *testing.T) {
 // TestAddressThatIsUsedIsRefused: at create, when it is set, and when it comes up;
 // the other's MAC is named, and the address is taken once it is free.
 func TestAddressThatIsUsedIsRefused(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	mac, _, _ := exec(s, lab.Admin, "cat", "/sys/class/net/eth0/address")
 	mac = strings.TrimSpace(mac)
@@ -168,6 +170,7 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 // TestAddressLeavesANodeWhoseCableIsCut: of three nodes, it is known which one the
 // clients' network has lost; it has its machines still, and the address goes.
 func TestAddressLeavesANodeWhoseCableIsCut(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Create()
 	equip(s)

@@ -41,6 +41,7 @@ func sameDisk(s *stage.Stage, machine, file string) {
 
 // TestBackupAndRestore does with backups what docs/backup.md says.
 func TestBackupAndRestore(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir() // which all nodes have
 	nas := filepath.Join(dir, "nas")
 	s := stage.Raise(t, 2)

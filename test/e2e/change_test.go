@@ -11,6 +11,7 @@ import (
 // TestMachineIsChangedWhileItRuns from any node. It keeps what it got when it moves, when clusterd is
 // killed, and when it starts again.
 func TestMachineIsChangedWhileItRuns(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
 	s.Furnish()

@@ -19,6 +19,7 @@ import (
 // TestWebConsole does in a browser what an administrator does with a new cluster, on an administrator's machine.
 // With the variable SHOTS, it writes pictures of every page into that folder.
 func TestWebConsole(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	b := browser.Start(t, browser.Options{Hosts: []string{s1Address, stage.Address}, Dial: s.Lab.Dial})
 	createdByThePage(s, b)

@@ -35,6 +35,7 @@ func reinstall(s *stage.Stage, node string) {
 // TestServersInstalledAnewTakeTheirLUNsBack: the old cluster's reservations are named, and
 // go with --force. A refused creation leaves the server in no cluster.
 func TestServersInstalledAnewTakeTheirLUNsBack(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
 	s.Must("s1", "csv", "enable")
@@ -73,6 +74,7 @@ func TestServersInstalledAnewTakeTheirLUNsBack(t *testing.T) {
 // TestCopiedServersAreToldApart: two servers of one image are refused, each with the remedy,
 // and are a cluster once that was followed.
 func TestCopiedServersAreToldApart(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Kill("s2")
 	one, two := s.Lab.NodeDir("s1"), s.Lab.NodeDir("s2")
@@ -111,6 +113,7 @@ func TestCopiedServersAreToldApart(t *testing.T) {
 // TestOneNetworkCardForEverything: the cluster's address lies on the only network, which
 // leads to the SAN too, and libvirt's bridge is no network.
 func TestOneNetworkCardForEverything(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	for _, node := range []string{"s1", "s2"} {
 		if out, code := s.Sh(node, "ip link set br0 down && ip link set eth2 down && ip link add virbr0 type bridge && "+

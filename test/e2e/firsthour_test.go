@@ -19,6 +19,7 @@ var (
 
 // TestFirstHourGoesAsTheManualSays runs the commands of docs/first-hour.md as they stand there.
 func TestFirstHourGoesAsTheManualSays(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../../docs/first-hour.md")
 	if err != nil {
 		t.Fatal(err)

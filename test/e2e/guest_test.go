@@ -14,6 +14,7 @@ import (
 // TestGuestGetsInNowhere: a machine on the bridge of its own node reaches the node's ports, as
 // every machine of that network does, and is refused at each.
 func TestGuestGetsInNowhere(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
 	s.Must("s1", "csv", "enable")

@@ -15,6 +15,7 @@ import (
 // does not listen, and then something else has its noded's port. Each time it is no node
 // afterwards, and the same command takes it in once the fault is gone.
 func TestServerThatCannotTakePartIsNotLeftBehind(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Must("s1", "create", "--name", "WS08R2-CL01", "--portal", "192.168.0.1:3260", "--node", "s1", "--node", "S2")
 	add := []string{"node", "add", "--node", "s3"}

@@ -28,6 +28,7 @@ func sh(s *stage.Stage, line string) {
 // TestMachineIsWhatItsSettingsSay: made of an image from elsewhere it boots, it counts with the memory that it
 // has, whoever changed its settings, and who stops it is told whether its guest shut down.
 func TestMachineIsWhatItsSettingsSay(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
 	s.Furnish()

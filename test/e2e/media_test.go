@@ -12,6 +12,7 @@ import (
 // TestMediaFromAnywhere: an administrator who is on no node brings a medium, a machine has it and
 // starts with it on the other node after its own was lost, and no file of a node's comes along.
 func TestMediaFromAnywhere(t *testing.T) {
+	t.Parallel()
 	const medium = "Драйверы 1.iso"
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -12,6 +12,7 @@ import (
 // told why; ejected while the machine runs, it is in nobody's way any more, also not after
 // clusterd was killed and at the next start.
 func TestMediumOnOneNodeAlone(t *testing.T) {
+	t.Parallel()
 	const own, shared = "/own.iso", "/ClusterStorage/Volume1/shared.iso"
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -15,6 +15,7 @@ import (
 // spaces, and are found whatever the case, as nodes are with their domain. The machine moves live,
 // is saved and starts again.
 func TestNamesAsPeopleTypeThem(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
 	cache, err := os.UserCacheDir()

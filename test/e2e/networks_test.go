@@ -52,6 +52,7 @@ const (
 // turn: nobody is taken for dead, nobody else leads, nothing changes hands; the
 // warning names node and network.
 func TestOneNetworkLostCostsAWarning(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
 	nets := networks(s, "s1")

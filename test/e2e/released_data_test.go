@@ -16,6 +16,7 @@ import (
 // of the cluster's settings. Today's daemons then read and continue each of them. The VM is never started, so the test
 // decides the content of its disk.
 func TestDataOfTheSecondReleaseIsUsable(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir() // all nodes see it
 	target, settings := filepath.Join(dir, "nas"), filepath.Join(dir, "settings.backup")
 	a := stage.RaiseWith(t, 1, release.Programs(t, release.Second))

@@ -82,6 +82,7 @@ func refusesHarmedStates(s *stage.Stage) {
 // without a boot and with nothing lost; a state that is torn or missing is named, refused
 // and kept.
 func TestSavedMachineGoesOn(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
 	s.Furnish()

@@ -12,6 +12,7 @@ import (
 // TestSensitivityChangesUnderway: a cluster that runs goes over to other timings and
 // back, and nobody is taken for dead; at fast a dead leader is replaced sooner.
 func TestSensitivityChangesUnderway(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Create()
 	for _, name := range []string{"wan", "fast", "normal", "fast"} {

@@ -11,6 +11,7 @@ import (
 // is refused where the file system cannot guard it, with the reason, and nothing changes
 // or is left there.
 func TestShareThatCannotGuardIsRefused(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
 	s.Must("s1", "csv", "enable")

@@ -57,6 +57,7 @@ func meet(s *stage.Stage, subnet string) {
 // TestNodesWithNewSubnetsMeetAgain: an administrator tells one where the other is; and where
 // the names stand for the new addresses, nobody has to.
 func TestNodesWithNewSubnetsMeetAgain(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Must("s1", "create", "--name", "c", "--node", "s1", "--node", "s2", "--node", "s3")
 	renumber(t, s, "192.168", "10.20")

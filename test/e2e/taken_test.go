@@ -23,6 +23,7 @@ func interfaceOf(s *stage.Stage, node, ip string) string {
 // TestAddressesThatAreTakenAwayComeBack, the cluster's own and a group's, and the events tell of it. In
 // the same group resources are added while it runs: one that does not start says why, and stays.
 func TestAddressesThatAreTakenAwayComeBack(t *testing.T) {
+	t.Parallel()
 	const ip = "192.168.100.60"
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -85,6 +85,7 @@ rm -rf ./* .media/*; clusterctl trash empty --yes || true`)
 
 // TestNothingIsDestroyedUnchecked has the cases that need a real QEMU or a volume that becomes full.
 func TestNothingIsDestroyedUnchecked(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 1)
 	s.Create("--quorum", "node-majority")
 	s.Must("s1", "csv", "enable")

@@ -18,6 +18,7 @@ import (
 // TestEnrolment: nodes are let in by their lines, once; what is wrong is refused
 // with the reason.
 func TestEnrolment(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	line := strings.TrimSpace(s.Must("s2", "node", "enroll"))
 	parts := strings.Split(line, ",")
@@ -95,6 +96,7 @@ const s1Address = "192.168.100.11"
 // TestWhoGetsIn: a stranger, a node that was removed, whoever has stolen the authority's key, and
 // administrators. Each gets what is his, and a node that joins gets no key of the authority.
 func TestWhoGetsIn(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Create()
 	s.Eventually("two nodes have the authority's key", func() error {

@@ -15,8 +15,10 @@ import (
 // TestRollingUpgrade upgrades a cluster from each release and from the previous commit to this one, node by node, while
 // a VM runs. In between, a VM that the newer version started migrates to the node with the older version and back.
 func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
 	for name, commit := range map[string]string{"first release": release.First, "second release": release.Second, "previous commit": "HEAD~1"} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			if commit == "HEAD~1" {
 				skip.Slow(t) // its programs are never cached
 			}

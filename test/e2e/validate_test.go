@@ -12,6 +12,7 @@ import (
 // with its disks in use; a probe guest moves there and back, and is deleted; a switch that drops
 // large packets is found; and what would keep the processors busy is refused at once.
 func TestValidate(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	out, errs, code := s.Ctl("s1", "validate", "--node", "s1", "--node", "s2", "--portal", lab.SANAddress)
 	for _, want := range []string{"a write of s2 is durable after", "finds the right address", "all nodes reserved the LUN at the same moment", "every node took the LUN over", "SYNCHRONIZE CACHE"} {

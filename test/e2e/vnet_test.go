@@ -27,6 +27,7 @@ const (
 // another on s2. As long as the cluster does not know that, it says what is lacking, and
 // moves nothing; then a machine moves, and a client that pings it goes on hearing it.
 func TestMachineMovesBetweenBridges(t *testing.T) {
+	t.Parallel()
 	s := stage.Raise(t, 2)
 	if out, code := s.Sh("s2", "ip link set br0 down && ip link set br0 name "+ownBridge+" && ip link set "+ownBridge+" up"); code != 0 {
 		t.Fatalf("rename s2's bridge: %s", out)
