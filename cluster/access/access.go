@@ -1,10 +1,10 @@
-// Package access says who may call which rpc of clusterd and noded. The table is in
-// their .proto files, as the option `allow` of each rpc.
+// Package access authorizes the RPCs of clusterd and noded. The rules are in their .proto files, as the
+// `allow` option of each RPC.
 //
-// The servers of these APIs call it. It decides only by the caller. What depends on
-// the content of a request is decided by its handler.
+// The API servers call it. It decides by the caller alone; checks that depend on the content of a request are
+// left to the handler.
 //
-// Traps: an rpc without an entry is for nobody, and the tests fail for it.
+// Caveats: an RPC without the option is denied to everyone, and fails the tests.
 package access
 
 import (
@@ -17,8 +17,8 @@ import (
 	"quorate/cluster/access/accesspb"
 )
 
-// callersOf returns who may call a procedure, such as /quorate.api.v1.ClusterService/Status;
-// known is false if there is no such procedure.
+// callersOf returns the allowed callers of a procedure, such as /quorate.api.v1.ClusterService/Status. known
+// is false if there is no such procedure.
 func callersOf(procedure string) (allowed *accesspb.Callers, known bool) {
 	name := strings.Replace(strings.TrimPrefix(procedure, "/"), "/", ".", 1)
 	d, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name))

@@ -11,7 +11,8 @@ import (
 	_ "quorate/cluster/keeper/keeperpb"
 )
 
-// TestEveryRPCSaysWhoMayCallIt: one that nobody has thought of would be for nobody.
+// TestEveryRPCSaysWhoMayCallIt checks that every RPC has an access rule, without which it would be denied to
+// everyone.
 func TestEveryRPCSaysWhoMayCallIt(t *testing.T) {
 	count := 0
 	protoregistry.GlobalFiles.RangeFiles(func(f protoreflect.FileDescriptor) bool {
@@ -24,7 +25,7 @@ func TestEveryRPCSaysWhoMayCallIt(t *testing.T) {
 				if !known {
 					t.Errorf("%s is not found", method.FullName())
 				}
-				user := (Caller{Role: Administrator}).among(allowed)
+				user := (Caller{Role: Administrator}).allowedBy(allowed)
 				if !user && !allowed.GetCreator() && !allowed.GetNode() && !allowed.GetRoot() {
 					t.Errorf("%s has no entry: say in %s who may call it, as in `option (allow) = { root: true }`", method.FullName(), f.Path())
 				}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// Role says as what somebody calls: as root, a node, an administrator and so on.
+// Role is the kind of a caller: root, a node, an administrator and so on.
 type Role int
 
 // The roles, as access.proto describes them.
@@ -24,18 +24,18 @@ const (
 // Caller is the sender of a request.
 type Caller struct {
 	Role Role
-	Node uint64 // the number of a Node, or of a FormerNode
+	Node uint64 // the ID of a Node or a FormerNode
 	User string // the name of a Reader, an Operator or an Administrator
-	// For is who asked a Node for what it passes on; empty: nobody.
+	// For is the user on whose behalf a Node forwards the request, or empty.
 	For string
-	// Certificate is what a Reader, an Operator or an Administrator has shown.
+	// Certificate is the certificate that a Reader, an Operator or an Administrator presented.
 	Certificate *x509.Certificate
 }
 
 func (c Caller) String() string {
 	switch c.Role {
 	case Creator:
-		return "whoever enrols this node"
+		return "the client that enrols this node"
 	case Node:
 		return fmt.Sprintf("node %d", c.Node)
 	case FormerNode:
@@ -52,8 +52,8 @@ func (c Caller) String() string {
 	return "strangers"
 }
 
-// AskedBy returns for whom a node does what a caller has asked it for: a user, or root on a node. It is
-// empty for what nodes do by themselves. node is the name of this node.
+// AskedBy returns the original requester: a user, or root on a node. It is empty for requests that nodes make
+// on their own. node is the name of this node.
 func (c Caller) AskedBy(node string) string {
 	switch c.Role {
 	case Root:

@@ -11,9 +11,8 @@ import (
 	"quorate/cluster/access/accesspb"
 )
 
-// Guard lets a request through to the services if the table allows it, and puts its sender into
-// the context. It decides before it reads the body. who identifies the sender; if it returns an
-// error, that is the answer.
+// Guard passes a request to services if the access rules allow it, with the caller in the context. It decides
+// before the body is read. who identifies the caller; an error from who is sent as the response.
 func Guard(services http.Handler, who func(*http.Request) (Caller, error)) http.Handler {
 	refusals := connect.NewErrorWriter()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -23,7 +22,7 @@ func Guard(services http.Handler, who func(*http.Request) (Caller, error)) http.
 			return
 		}
 		caller, err := who(r)
-		if err == nil && !caller.among(allowed) {
+		if err == nil && !caller.allowedBy(allowed) {
 			err = connect.NewError(connect.CodePermissionDenied, refusal(r.URL.Path, allowed, caller))
 		}
 		if err != nil {
@@ -40,7 +39,7 @@ func Guard(services http.Handler, who func(*http.Request) (Caller, error)) http.
 // LocalRoot identifies every caller as root: use it only for sockets that nobody else can open.
 func LocalRoot(*http.Request) (Caller, error) { return Caller{Role: Root}, nil }
 
-func (c Caller) among(allowed *accesspb.Callers) bool {
+func (c Caller) allowedBy(allowed *accesspb.Callers) bool {
 	switch c.Role {
 	case Creator:
 		return allowed.GetCreator() || allowed.GetAnyone()
@@ -65,17 +64,17 @@ func refusal(procedure string, allowed *accesspb.Callers, caller Caller) error {
 		return errors.New(text)
 	}
 	name := procedure[strings.LastIndex(procedure, "/")+1:]
-	if (caller.Role == Reader || caller.Role == Operator) && (Caller{Role: Administrator}).among(allowed) {
+	if (caller.Role == Reader || caller.Role == Operator) && (Caller{Role: Administrator}).allowedBy(allowed) {
 		needs := "operator or admin"
-		if !(Caller{Role: Operator}).among(allowed) {
+		if !(Caller{Role: Operator}).allowedBy(allowed) {
 			needs = "admin"
 		}
 		return fmt.Errorf("%s is not allowed for %s, only for users with the role %s: ask root on a node, who gives roles with `clusterctl user add`", name, caller, needs)
 	}
 	var may []string
 	for _, role := range []Role{Root, Node, Creator, Administrator} {
-		if (Caller{Role: role}).among(allowed) {
-			may = append(may, map[Role]string{Root: "root on the node", Node: "the other nodes", Creator: "whoever enrols the node", Administrator: "users from other computers"}[role])
+		if (Caller{Role: role}).allowedBy(allowed) {
+			may = append(may, map[Role]string{Root: "root on the node", Node: "the other nodes", Creator: "the client that enrols the node", Administrator: "users from other computers"}[role])
 		}
 	}
 	return fmt.Errorf("%s is not allowed for %s, only for %s", name, caller, strings.Join(may, ", "))

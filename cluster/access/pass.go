@@ -5,11 +5,12 @@ import (
 	"net/url"
 )
 
-// forHeader says in a request between nodes who asked for it, escaped as a part of a path (RFC 3986,
-// section 2.1): names may be in any script, and a header is in ASCII. Only nodes are believed.
+// forHeader carries the original requester in requests between nodes. It is escaped like a path segment (RFC
+// 3986, section 2.1), because names may be in any script and headers are ASCII. It is trusted only from
+// nodes.
 const forHeader = "Quorate-Asked-By"
 
-// PassOn is the transport of a node to another: its requests say who asked this node for them.
+// PassOn is the HTTP transport between nodes. It adds the original requester to each request.
 type PassOn struct {
 	*http.Transport
 	Node string // the name of this node

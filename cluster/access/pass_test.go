@@ -6,11 +6,12 @@ import (
 	"testing"
 )
 
-// TestWhoAskedIsPassedOn between nodes, in any script. Of anybody else, the header counts nothing.
-func TestWhoAskedIsPassedOn(t *testing.T) {
+// TestRequesterIsForwarded checks that nodes forward the requester's name in any script, and that the header is
+// ignored from other callers.
+func TestRequesterIsForwarded(t *testing.T) {
 	for _, c := range []struct {
-		first Caller // who asks the first node
-		next  Caller // as whom that node is known to the second
+		first Caller // the caller of the first node
+		next  Caller // how the second node identifies the first
 		want  string
 	}{
 		{Caller{Role: Operator, User: "Анна B%2F"}, Caller{Role: Node, Node: 1}, "Анна B%2F"},

@@ -1,5 +1,7 @@
-// Package backup keeps a cluster's settings in a file, and says by which commands a new cluster gets them.
-// What is on the shared volumes, such as the disks and settings of machines, is not in it.
+// Package backup is the backup of the cluster's settings; backups of VMs are in packages protection,
+// cluster/protect and cluster/backupjob. It saves the settings in a file, and derives the commands that
+// restore them in a new cluster. The file does not include data on the shared volumes, such as VM disks and
+// VM settings.
 package backup
 
 import (
@@ -19,18 +21,18 @@ import (
 	"quorate/internal/edited"
 )
 
-// MaxSize limits a backup, in bytes. 4,000 machines take about 4 MiB.
+// MaxSize limits a backup, in bytes. 4,000 VMs take about 4 MiB.
 const MaxSize = 256 << 20
 
-// Backup is what the file contains.
+// Backup is the content of a backup file.
 type Backup struct {
 	Version string    // of Quorate
 	Made    time.Time // by the clock of the node that made it
-	Secrets bool      // it has the passwords of fence agents and notifications
+	Secrets bool      // whether it includes the passwords of fence agents and notifications
 	State   *pb.State
 }
 
-// file is the text of a backup.
+// file is the JSON form of a backup.
 type file struct {
 	Quorate uint32          `json:"quorate_backup"` // the format of the database
 	Version string          `json:"version"`
@@ -39,9 +41,9 @@ type file struct {
 	State   json.RawMessage `json:"state"`
 }
 
-// Of returns the settings of a cluster, and nothing that the cluster finds out or changes by itself. Unless
-// secrets is set, it leaves out what contains passwords: the options of fence agents, and the URLs and
-// passwords of notifications, and the keys of archives.
+// Of returns the settings of a cluster, without state that the cluster discovers or changes itself. Unless
+// secrets is set, it omits the options of fence agents, the URLs and passwords of notifications, and the keys
+// of archives.
 func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	s = proto.CloneOf(s)
 	c, q := s.Cluster, s.Quorum
@@ -100,7 +102,8 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	return &Backup{Version: cluster.Version, Made: now.UTC().Truncate(time.Second), Secrets: secrets, State: out}
 }
 
-// onlyNames keeps who had access: the certificates end with the old cluster's authority.
+// onlyNames keeps only the names and roles of users, because their certificates are useless without the old
+// cluster's CA.
 func onlyNames(t *pb.Trust) *pb.Trust {
 	out := &pb.Trust{}
 	seen := map[string]bool{} // a user can have several certificates
@@ -142,7 +145,7 @@ func (b *Backup) Write(passphrase string) ([]byte, error) {
 // ageHeader begins a file that is encrypted (C2SP "age", "Header").
 const ageHeader = "age-encryption.org/"
 
-// ErrPassphrase means that a backup needs a passphrase, or another one.
+// ErrPassphrase means that a backup is encrypted and no passphrase was given.
 var ErrPassphrase = errors.New("the backup is encrypted: name the file with its passphrase with --passphrase-file")
 
 // Read reads a backup.

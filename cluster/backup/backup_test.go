@@ -14,7 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// settings are those of a cluster of two nodes.
+// settings returns the settings of a two-node cluster.
 func settings() *pb.State {
 	return &pb.State{
 		Cluster:  &pb.Cluster{Name: "ws08r2-cl01", Id: "1", CsvEnabled: true, Trust: &pb.Trust{Administrators: []*pb.Administrator{{User: "Анна", Certificate: []byte{1}}}}},
@@ -52,7 +52,7 @@ func TestBackupIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !proto.Equal(got.State, b.State) || !got.Made.Equal(now) || got.Secrets != (passphrase != "") {
-			t.Errorf("%v", got)
+			t.Errorf("Read = %v, want %v", got, b)
 		}
 		if has := got.State.Nodes[1].Power.Options["password"]; (has == "geheim") != got.Secrets {
 			t.Errorf("its password is %q", has)
@@ -65,7 +65,7 @@ func TestBackupIsRead(t *testing.T) {
 		}
 		for wrong, want := range map[string]string{"": "--passphrase-file", "wrong": "the passphrase is wrong"} {
 			if _, err := Read(text, wrong); err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("%q: %v", wrong, err)
+				t.Errorf("Read with passphrase %q = %v, want an error with %q", wrong, err, want)
 			}
 		}
 		if _, err := Read(text[:len(text)-10], passphrase); err == nil || !strings.Contains(err.Error(), "damaged") {
@@ -74,7 +74,7 @@ func TestBackupIsRead(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoBackupIsRefused(t *testing.T) {
+func TestInvalidBackupIsRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "not a backup", "{}": "not a backup", "\x00\x01": "not a backup", `{"quorate_backup":12`: "not a backup",
 		`{"quorate_backup":12,"state":{}}`:                                      "contains no cluster",
@@ -82,12 +82,13 @@ func TestWhatIsNoBackupIsRefused(t *testing.T) {
 		`{"quorate_backup":100,"version":"v9.0","state":{"from the future":1}}`: "v9.0",
 	} {
 		if _, err := Read([]byte(text), ""); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("Read(%q) = %v, want an error with %q", text, err, want)
 		}
 	}
 }
 
-// TestRestoreNamesNodesByTheirNewNumbers, and leaves out what is not there any more.
+// TestRestoreNamesNodesByTheirNewNumbers checks that a restore uses the new node IDs, and omits objects that
+// no longer exist.
 func TestRestoreNamesNodesByTheirNewNumbers(t *testing.T) {
 	saved := settings()
 	now := &pb.State{
@@ -102,21 +103,21 @@ func TestRestoreNamesNodesByTheirNewNumbers(t *testing.T) {
 		switch k := s.Command.Kind.(type) {
 		case *pb.Command_NodeSet:
 			if k.NodeSet.Node != 3 || k.NodeSet.Site != "A" {
-				t.Errorf("%v", k.NodeSet)
+				t.Errorf("NodeSet = %v, want node 3 at site A", k.NodeSet)
 			}
 		case *pb.Command_VirtualNetworkSet:
 			if got := k.VirtualNetworkSet.Nodes; len(got) != 1 || got[1] != "ext0" {
-				t.Errorf("%v", got)
+				t.Errorf("bridges by node = %v, want only ext0 on node 1", got)
 			}
 		case *pb.Command_GroupPolicySet:
 			p := k.GroupPolicySet.Policy
 			if k.GroupPolicySet.Name == "sql" && (len(p.Preferred) != 2 || p.Preferred[0] != 1 || p.Preferred[1] != 3) || k.GroupPolicySet.Name == "web" && (len(p.After) != 1 || p.After[0] != "sql") {
-				t.Errorf("%v", k.GroupPolicySet)
+				t.Errorf("GroupPolicySet = %v, want sql to prefer nodes 1 and 3, and web to start after sql", k.GroupPolicySet)
 			}
 		}
 	}
 	if got := strings.Join(said, ", "); got != "site of s1, fence agent of s1, network LAN, network External of machines, notifications to chat, notifications to mail, policy of sql, policy of web, rule apart" {
-		t.Error(got)
+		t.Errorf("restore steps = %q, want site, fence agent, networks, notifications, policies and rule", got)
 	}
 	now.Cluster.Trust = &pb.Trust{Administrators: []*pb.Administrator{{User: "Анна"}}}
 	if got := strings.Join(Of(saved, time.Time{}, false).Missing(now), "\n"); strings.Contains(got, "Анна") {
@@ -126,22 +127,24 @@ func TestRestoreNamesNodesByTheirNewNumbers(t *testing.T) {
 	b := Of(saved, time.Time{}, false)
 	delete(now.Nodes, 1)
 	if got := strings.Join(b.Missing(now), "\n"); !strings.Contains(got, "fence agent of s1") || !strings.Contains(got, "notifications to chat") || strings.Contains(got, "to mail") || !strings.Contains(got, "s2 is not in the cluster") || !strings.Contains(got, "Анна needs a new certificate") {
-		t.Error(got)
+		t.Errorf("Missing = %q, want the fence agent of s1, the chat target, node s2 and the user, but not the mail target", got)
 	}
 }
 
-// TestRestoreKeepsWhatWasChangedSince in a cluster that works.
+// TestRestoreKeepsWhatWasChangedSince checks that a restore into a working cluster keeps settings that were
+// changed after the backup.
 func TestRestoreKeepsWhatWasChangedSince(t *testing.T) {
 	saved, now := settings(), settings()
 	saved.Cluster.Placement, saved.Cluster.Sensitivity = &pb.PlacementSettings{Reserve: 1}, "fast"
 	now.Cluster.Placement, now.Cluster.Sensitivity = &pb.PlacementSettings{Reserve: 2}, "wan"
 	now.Nodes[1].Site, now.Groups["sql"].Policy = "B", &pb.GroupPolicy{Priority: pb.Priority_PRIORITY_HIGH}
 	if steps := append(Settings(now, saved, false), Policies(now, saved)...); len(steps) != 0 {
-		t.Errorf("%v", steps)
+		t.Errorf("restore steps = %v, want none", steps)
 	}
 }
 
-// TestDailyBackups are replaced when something was changed, and the oldest are removed.
+// TestDailyBackups checks that today's backup is replaced after a change, and that the oldest backups are
+// removed.
 func TestDailyBackups(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backups")
 	d, s := &Daily{Dir: dir}, settings()

@@ -20,10 +20,10 @@ import (
 	"quorate/internal/secret"
 )
 
-// Kept is how many daily backups of a cluster stay in their folder.
+// Kept is the number of daily backups that are retained per cluster.
 const Kept = 30
 
-// Daily is where a node writes a backup each day.
+// Daily writes a node's daily backups to a directory.
 type Daily struct {
 	Dir string
 	// Passphrase is a file whose first line encrypts the backups. Empty: they are not encrypted, and contain
@@ -31,12 +31,12 @@ type Daily struct {
 	Passphrase string
 
 	written *pb.State
-	// prefix began the name of the file that was written last.
+	// prefix is the name prefix of the most recently written file.
 	prefix string
 }
 
-// Write writes the backup of a day, or replaces it after a change, and removes those that are too old.
-// Several nodes may have the same folder.
+// Write writes today's backup, or replaces it after a change, and removes old backups. Several nodes may
+// share the directory.
 func (d *Daily) Write(s *pb.State, now time.Time) error {
 	passphrase, err := ReadPassphrase(d.Passphrase)
 	if err != nil {
@@ -53,8 +53,8 @@ func (d *Daily) Write(s *pb.State, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	// Names of clusters contain no characters that a file name cannot have (cluster.CheckName). Another cluster may have
-	// backups under the name, such as the lost one that this cluster is to replace.
+	// Cluster names are valid in file names (cluster.CheckName). Another cluster may have backups under the
+	// same name, such as a lost cluster that this one replaces.
 	suffix := fmt.Sprintf("-%.8s", s.Cluster.Id)
 	ours := map[string]bool{}
 	for prefix, names := range all {
@@ -72,14 +72,14 @@ func (d *Daily) Write(s *pb.State, now time.Time) error {
 		return err
 	}
 	d.written, d.prefix, ours[prefix] = b.State, prefix, true
-	return d.sweep(ours)
+	return d.removeOldest(ours)
 }
 
 func (d *Daily) path(prefix string, day time.Time) string {
 	return filepath.Join(d.Dir, prefix+"-"+day.UTC().Format(time.DateOnly)+".backup")
 }
 
-// dailyFile is the name of a backup, with its prefix and its date.
+// dailyFile matches the file name of a backup, and captures its prefix and date.
 var dailyFile = regexp.MustCompile(`^(.+)-(\d{4}-\d{2}-\d{2})\.backup$`)
 
 // filesByPrefix returns the names of all daily backups, the oldest of each prefix first.
@@ -96,13 +96,14 @@ func (d *Daily) filesByPrefix() (map[string][]string, error) {
 
 // isOf reports whether a file can be read, and is a backup of the cluster with an ID.
 func (d *Daily) isOf(clusterID, name, passphrase string) bool {
-	file, _ := bounded.ReadFile(filepath.Join(d.Dir, name), MaxSize) // Read refuses an empty one
+	file, _ := bounded.ReadFile(filepath.Join(d.Dir, name), MaxSize) // Read rejects an empty file
 	b, err := Read(file, passphrase)
 	return err == nil && b.State.Cluster.Id == clusterID
 }
 
-// sweep removes the oldest backups with some prefixes, and nothing else. A renamed cluster has several.
-func (d *Daily) sweep(prefixes map[string]bool) error {
+// removeOldest removes the oldest backups that have one of the prefixes, and no other files. A renamed cluster has
+// several prefixes.
+func (d *Daily) removeOldest(prefixes map[string]bool) error {
 	all, err := d.filesByPrefix()
 	if err != nil {
 		return err
@@ -124,7 +125,7 @@ func (d *Daily) sweep(prefixes map[string]bool) error {
 	return nil
 }
 
-// ReadPassphrase returns the first line of a file; no path: there is none.
+// ReadPassphrase returns the first line of a file, or "" if path is empty.
 func ReadPassphrase(path string) (string, error) {
 	if path == "" {
 		return "", nil

@@ -23,7 +23,7 @@ func TestTargetsAndSchedulesComeBack(t *testing.T) {
 	}
 	steps := Policies(&pb.State{}, b.State)
 	if len(steps) != 2 || steps[0].Command.GetBackupTargetSet().GetTarget().GetHoldMs() != 5 || steps[1].Command.GetBackupScheduleSet().GetSchedule().GetEveryMs() != 60_000 {
-		t.Errorf("%v", steps)
+		t.Errorf("Policies = %v, want a step for the target and one for the schedule", steps)
 	}
 	if missing := strings.Join(b.Missing(&pb.State{}), "\n"); bytes.Contains(file, []byte("hunter2")) || !strings.Contains(missing, "no key for s3://far") {
 		t.Errorf("a backup without secrets:\n%s\n%s", file, missing)

@@ -15,11 +15,11 @@ import (
 
 // A Step is one command of a restore.
 type Step struct {
-	What    string // in words
+	What    string // a description for the user
 	Command *pb.Command
 }
 
-// Nodes returns, by the numbers that the saved nodes had, those of the nodes that have their names now.
+// Nodes maps the IDs of the saved nodes to the IDs of the current nodes with the same names.
 func Nodes(now, saved *pb.State) map[uint64]uint64 {
 	out := map[uint64]uint64{}
 	for _, was := range saved.Nodes {
@@ -32,9 +32,9 @@ func Nodes(now, saved *pb.State) map[uint64]uint64 {
 	return out
 }
 
-// Settings returns the steps that give the cluster, its nodes and its networks what they had. They come
-// before the machines, some of which need them. anew: the cluster was created for this restore, and also
-// gets settings that it has already.
+// Settings returns the steps that restore the settings of the cluster, its nodes and its networks. They run
+// before VMs are restored, because some VMs need them. If anew is set, the cluster was created for this
+// restore, and its existing settings are overwritten too.
 func Settings(now, saved *pb.State, anew bool) (out []Step) {
 	add := func(wanted bool, what string, c *pb.Command) {
 		if wanted {
@@ -49,10 +49,10 @@ func Settings(now, saved *pb.State, anew bool) (out []Step) {
 	if was.CpuModel != "" && was.CpuModel != is.CpuModel && (anew || is.CpuModel == "") {
 		set.CpuModel = &was.CpuModel
 	}
-	add(proto.Size(set) > 0, "timings and processor model", &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: set}})
-	add(was.Migration != nil && is.Migration == nil, "limits of migrations", &pb.Command{Kind: &pb.Command_MigrationSet{MigrationSet: &pb.MigrationSet{Settings: was.Migration}}})
-	add(was.Placement != nil && is.Placement == nil, "limits of placement", &pb.Command{Kind: &pb.Command_PlacementSet{PlacementSet: &pb.PlacementSet{Settings: was.Placement, Fields: cluster.PlacementFields}}})
-	add(was.TrashKeepMs != nil && is.TrashKeepMs == nil, "time of the trash",
+	add(proto.Size(set) > 0, "timings and CPU model", &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: set}})
+	add(was.Migration != nil && is.Migration == nil, "migration limits", &pb.Command{Kind: &pb.Command_MigrationSet{MigrationSet: &pb.MigrationSet{Settings: was.Migration}}})
+	add(was.Placement != nil && is.Placement == nil, "placement limits", &pb.Command{Kind: &pb.Command_PlacementSet{PlacementSet: &pb.PlacementSet{Settings: was.Placement, Fields: cluster.PlacementFields}}})
+	add(was.TrashKeepMs != nil && is.TrashKeepMs == nil, "trash retention time",
 		&pb.Command{Kind: &pb.Command_TrashSet{TrashSet: &pb.TrashSet{KeepMs: was.GetTrashKeepMs()}}})
 	add(was.Balance != nil && is.Balance == nil, "balancing", &pb.Command{Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: was.Balance, Fields: cluster.BalanceFields}}})
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
@@ -64,22 +64,23 @@ func Settings(now, saved *pb.State, anew bool) (out []Step) {
 	return slices.Concat(out, networks(now, saved, nodes), notifications(now, saved))
 }
 
-// notifications returns the steps for the targets that are whole.
+// notifications returns the steps for the notification targets that were saved completely.
 func notifications(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.Notify)) {
-		if t := saved.Notify[name]; now.Notify[name] == nil && whole(t) {
+		if t := saved.Notify[name]; now.Notify[name] == nil && isComplete(t) {
 			out = append(out, Step{"notifications to " + name, &pb.Command{Kind: &pb.Command_NotifyAdd{NotifyAdd: &pb.NotifyAdd{Target: proto.CloneOf(t)}}}})
 		}
 	}
 	return out
 }
 
-// whole tells whether a backup has all of a target: one without secrets lacks URLs and passwords.
-func whole(t *pb.NotifyTarget) bool {
+// isComplete reports whether a notification target was saved completely. A backup without secrets lacks URLs and
+// passwords.
+func isComplete(t *pb.NotifyTarget) bool {
 	return t.Webhook != "" || t.Mail != nil && (t.Mail.User == "" || t.Secret != "")
 }
 
-// networks returns the steps for the cluster's networks and those of machines.
+// networks returns the steps for the cluster networks and the VM networks.
 func networks(now, saved *pb.State, nodes map[uint64]uint64) (out []Step) {
 	for _, subnet := range slices.Sorted(maps.Keys(saved.Networks)) {
 		n, is := saved.Networks[subnet], now.Networks[subnet]
@@ -116,7 +117,7 @@ func Policies(now, saved *pb.State) (out []Step) {
 			continue
 		}
 		p := proto.CloneOf(g.Policy)
-		p.Preferred, p.Possible = present(nodes, p.Preferred), present(nodes, p.Possible)
+		p.Preferred, p.Possible = mapNodeIDs(nodes, p.Preferred), mapNodeIDs(nodes, p.Possible)
 		p.After = slices.DeleteFunc(p.After, func(other string) bool { return now.Groups[other] == nil })
 		out = append(out, Step{"policy of " + name, &pb.Command{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: name, Policy: p, Fields: cluster.PolicyFields}}}})
 	}
@@ -130,8 +131,8 @@ func Policies(now, saved *pb.State) (out []Step) {
 	return slices.Concat(out, backupsOfMachines(now, saved), replicas(now, saved))
 }
 
-// replicas returns the steps for peers and replicated machines. They come before any machine starts, which
-// may belong to a peer by now. A peer without its key is restored too: its machines then wait for a person.
+// replicas returns the steps for peer clusters and replicated VMs. They run before any VM starts, because a
+// peer may have taken the VM over. A peer without its key is restored too; its VMs then wait for an operator.
 func replicas(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.Peers)) {
 		if now.Peers[name] == nil {
@@ -150,15 +151,15 @@ func replicas(now, saved *pb.State) (out []Step) {
 	return out
 }
 
-// backupsOfMachines returns the steps for targets and schedules. A target's directory is not checked: it may
-// be mounted later, and until then backups fail and say so.
+// backupsOfMachines returns the steps for backup targets and schedules. A target's directory is not checked:
+// it may be mounted later, and until then backups fail with an error.
 func backupsOfMachines(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.BackupTargets)) {
 		if now.BackupTargets[name] == nil {
 			set := &pb.BackupTargetSet{Add: true, Target: proto.CloneOf(saved.BackupTargets[name])}
 			if id := saved.Cluster.GetId(); cluster.FormatOf(now) < cluster.IdentityFormat {
 				set.Target.Id, set.Target.FormerClusters = "", nil
-			} else if id != now.Cluster.GetId() { // the schedules continue to expire the points of the lost cluster
+			} else if id != now.Cluster.GetId() { // the schedules continue to expire the restore points of the lost cluster
 				set.Target.FormerClusters = append(set.Target.FormerClusters, id, saved.Cluster.GetName())
 			}
 			if set.Target.Archive.GetSecretKey() == "" {
@@ -179,8 +180,8 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 	return out
 }
 
-// present are the new numbers of those of the nodes that are there.
-func present(nodes map[uint64]uint64, ids []uint64) (out []uint64) {
+// mapNodeIDs maps saved node IDs to current IDs, and drops nodes that no longer exist.
+func mapNodeIDs(nodes map[uint64]uint64, ids []uint64) (out []uint64) {
 	for _, id := range ids {
 		if to := nodes[id]; to != 0 {
 			out = append(out, to)
@@ -189,7 +190,7 @@ func present(nodes map[uint64]uint64, ids []uint64) (out []uint64) {
 	return out
 }
 
-// Missing says what a restore does not bring back, and what to do about it.
+// Missing lists the settings that a restore cannot bring back, each with a remedy.
 func (b *Backup) Missing(now *pb.State) (out []string) {
 	nodes := Nodes(now, b.State)
 	for _, id := range slices.Sorted(maps.Keys(b.State.Nodes)) {
@@ -201,7 +202,7 @@ func (b *Backup) Missing(now *pb.State) (out []string) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.State.Notify)) {
-		if now.Notify[name] == nil && !whole(b.State.Notify[name]) {
+		if now.Notify[name] == nil && !isComplete(b.State.Notify[name]) {
 			out = append(out, fmt.Sprintf("the backup has no URL or password for notifications to %s: add them with `clusterctl notify add`", name))
 		}
 	}

@@ -17,19 +17,19 @@ import (
 	"quorate/resources/vm"
 )
 
-// fileTimeout limits reading a machine's settings and opening its disks.
+// fileTimeout limits reading a VM's settings and opening its disks.
 const fileTimeout = time.Minute
 
-// Server is the Data of a server: its QEMUs, its volumes, and the directories of targets.
+// Server implements Data with a real server's QEMU processes, volumes and target directories.
 type Server struct {
 	Targets
 	Host *vm.Host
-	// Machine returns the process of a machine, or nil, and Home its folder.
+	// Machine returns the process of a VM, or nil. Home returns the VM's directory.
 	Machine func(name string) *vm.Machine
 	Home    func(name string) string
 }
 
-// Summary returns what the database keeps of a point.
+// Summary returns the database record of a restore point.
 func Summary(p protection.Point) *pb.BackupPoint {
 	return &pb.BackupPoint{Id: p.ID, AtMs: p.Time.UnixMilli(), Stored: p.Stored(), Full: !p.Incremental(), Note: p.Warning}
 }
@@ -43,7 +43,7 @@ func (s Server) Locate(ctx context.Context, job Job) (uuid, directory string, er
 	reading, cancel := context.WithTimeout(ctx, fileTimeout)
 	defer cancel()
 	folder := s.Home(job.Machine)
-	settings, err := awaited(reading, func() (vm.Settings, error) { return vm.Load(folder) }, nil)
+	settings, err := runCancellable(reading, func() (vm.Settings, error) { return vm.Load(folder) }, nil)
 	if err != nil {
 		return "", "", err
 	}
@@ -116,7 +116,7 @@ func (s Server) destination(ctx context.Context, job Job, r store.Request) (func
 	}, nil
 }
 
-// running is the source of a running machine, with the disks that it has now.
+// running returns the backup source for a running VM, with its current disks.
 func running(mc *vm.Machine, series string, small map[string][]byte) protection.Source {
 	return func(ctx context.Context, base protection.Base) (protection.Snapshot, error) {
 		now, err := mc.Now(ctx)
@@ -124,7 +124,7 @@ func running(mc *vm.Machine, series string, small map[string][]byte) protection.
 			return nil, err
 		}
 		o := capture.Options{Series: series, Files: func(ctx context.Context) (map[string][]byte, error) {
-			return awaited(ctx, func() (map[string][]byte, error) { return vm.WithTPMState(mc.Folder(), maps.Clone(small)) }, nil)
+			return runCancellable(ctx, func() (map[string][]byte, error) { return vm.WithTPMState(mc.Folder(), maps.Clone(small)) }, nil)
 		}}
 		for i, d := range now.Disks {
 			o.Disks = append(o.Disks, capture.Disk{Name: d.Path, Number: now.DiskNumber(i)})
@@ -133,14 +133,14 @@ func running(mc *vm.Machine, series string, small map[string][]byte) protection.
 	}
 }
 
-// opened are the files of a machine. It has disks only if the machine is off.
-type opened struct {
+// vmFiles holds the files of a VM. disks is set only if the VM is off.
+type vmFiles struct {
 	uuid  string
 	small map[string][]byte
 	disks []capture.OffDisk
 }
 
-func (o opened) close() {
+func (o vmFiles) close() {
 	for _, d := range o.disks {
 		for _, l := range d.Layers {
 			l.File.Close()
@@ -148,11 +148,11 @@ func (o opened) close() {
 	}
 }
 
-func (s Server) openFiles(ctx context.Context, job Job) (opened, error) {
+func (s Server) openFiles(ctx context.Context, job Job) (vmFiles, error) {
 	ctx, cancel := context.WithTimeout(ctx, fileTimeout)
 	defer cancel()
 	folder := s.Home(job.Machine)
-	return awaited(ctx, func() (o opened, err error) {
+	return runCancellable(ctx, func() (o vmFiles, err error) {
 		var settings vm.Settings
 		settings, o.small, err = s.Host.PointFiles(folder)
 		if o.uuid = settings.UUID; err != nil || !job.Off {
@@ -165,12 +165,12 @@ func (s Server) openFiles(ctx context.Context, job Job) (opened, error) {
 			files, formats, err := s.Host.OpenLayers(folder, d)
 			if err != nil {
 				o.close()
-				return opened{}, err
+				return vmFiles{}, err
 			}
 			o.disks = append(o.disks, offDisk(d.Path, files, formats))
 		}
 		return o, nil
-	}, opened.close)
+	}, vmFiles.close)
 }
 
 func offDisk(name string, files []*os.File, formats []string) capture.OffDisk {
@@ -181,8 +181,9 @@ func offDisk(name string, files []*os.File, formats []string) capture.OffDisk {
 	return d
 }
 
-// awaited does what may hang with a volume, and returns when ctx ends. late gets a result that comes after that.
-func awaited[T any](ctx context.Context, do func() (T, error), late func(T)) (T, error) {
+// runCancellable runs do, which may block on a hung volume, and returns early if ctx is cancelled. A result that
+// arrives afterwards is passed to late.
+func runCancellable[T any](ctx context.Context, do func() (T, error), late func(T)) (T, error) {
 	type answer struct {
 		value T
 		err   error
@@ -203,12 +204,12 @@ func awaited[T any](ctx context.Context, do func() (T, error), late func(T)) (T,
 		return a.value, a.err
 	case <-ctx.Done():
 		var none T
-		return none, fmt.Errorf("its volume does not answer: %w", ctx.Err())
+		return none, fmt.Errorf("the VM's volume does not respond: %w", ctx.Err())
 	}
 }
 
-// Clean implements Data. A scratch file that stays in the folder of a machine without a process holds
-// nothing up, and the next backup replaces it.
+// Clean implements Data. A scratch file left in the directory of a stopped VM is harmless, and the next
+// backup replaces it.
 func (s Server) Clean(ctx context.Context, machine string) error {
 	if mc := s.Machine(machine); mc != nil {
 		if err := capture.Clean(ctx, mc); !mc.Gone() {
@@ -233,7 +234,7 @@ func (s Server) Points(ctx context.Context, t *pb.BackupTarget, machine string) 
 	return points, err
 }
 
-// Remove implements Data. Points that are held or being read stay until a later call.
+// Remove implements Data. Restore points that are on hold or being read stay until a later call.
 func (s Server) Remove(ctx context.Context, t *pb.BackupTarget, machine string, points []string) error {
 	st, err := s.Open(ctx, t, 0)
 	if err == nil {

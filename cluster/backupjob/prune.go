@@ -18,29 +18,30 @@ import (
 	"quorate/protection"
 )
 
-// The labels of a point.
+// The labels of a restore point.
 const (
-	// LabelCluster is the name of the cluster that made it.
+	// LabelCluster is the name of the cluster that created the restore point.
 	LabelCluster = "cluster"
-	// LabelClusterID is the ID of that cluster. Old points lack it.
+	// LabelClusterID is the ID of the cluster that created the restore point. Old restore points lack it.
 	LabelClusterID = "cluster_id"
-	// LabelSchedule is the name of the schedule that made it. A point that somebody asked for has none.
+	// LabelSchedule is the name of the schedule that created the restore point. Manual backups lack it.
 	LabelSchedule = "schedule"
 )
 
-// MadeBy reports whether one of some clusters has made a point. They are given by their IDs and, for old points, their names.
+// MadeBy reports whether one of the clusters created a restore point. Clusters are given by ID and, for old
+// restore points, by name.
 func MadeBy(p protection.Point, clusters ...string) bool {
 	return slices.Contains(clusters, cmp.Or(p.Labels[LabelClusterID], p.Labels[LabelCluster]))
 }
 
 var zones sync.Map
 
-// Zone is cluster.Zones. It returns nil for a name that is none.
+// Zone implements cluster.Zones. It returns nil for an unknown time zone.
 func Zone(name string) *time.Location {
 	z, known := zones.Load(name)
 	if !known {
 		loaded, err := time.LoadLocation(name)
-		if err != nil || name == "Local" { // which differs between nodes
+		if err != nil || name == "Local" { // the local zone differs between nodes
 			return nil
 		}
 		z, _ = zones.LoadOrStore(name, loaded)
@@ -48,49 +49,50 @@ func Zone(name string) *time.Location {
 	return z.(*time.Location)
 }
 
-// place is the points of a machine in a target. Without a machine, it is the turn to remove and archive points there.
-type place struct{ target, machine string }
+// lockKey is a lock key for the restore points of a VM in a target. With an empty machine, it is the target's
+// lock for pruning and archiving.
+type lockKey struct{ target, machine string }
 
-// use waits until nothing else on this node uses a place, and takes it. A removal would make a backup of
-// the same machine fail.
-func (r *Runner) use(ctx context.Context, p place) (release func(), err error) {
-	for !r.take(p) {
+// lock waits for and takes the node-local lock of a place. Without it, pruning would make a concurrent backup
+// of the same VM fail.
+func (r *Runner) lock(ctx context.Context, p lockKey) (release func(), err error) {
+	for !r.tryLock(p) {
 		if err := r.Clock.Wait(ctx, retryPause, nil, nil); err != nil {
 			return nil, err
 		}
 	}
-	return func() { r.leave(p) }, nil
+	return func() { r.unlock(p) }, nil
 }
 
-func (r *Runner) take(p place) bool {
+func (r *Runner) tryLock(p lockKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.using[p] {
 		return false
 	}
 	if r.using == nil {
-		r.using = map[place]bool{}
+		r.using = map[lockKey]bool{}
 	}
 	r.using[p] = true
 	return true
 }
 
-func (r *Runner) leave(p place) {
+func (r *Runner) unlock(p lockKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.using, p)
 }
 
-// tend does what follows a backup in its target, for one machine at a time. It runs outside the machine's
-// lane, because it takes long and does not touch the machine. What it leaves undone is done after the next
-// backup. stored: the backup has made its point.
-func (r *Runner) tend(ctx context.Context, job Job, stored bool) {
+// pruneAndArchive prunes and archives a target after a backup, for one VM at a time. It runs outside the VM's lane,
+// because it is slow and does not touch the VM. Unfinished work is picked up after the next backup. stored is
+// true if the backup created its restore point.
+func (r *Runner) pruneAndArchive(ctx context.Context, job Job, stored bool) {
 	t := job.Target
 	prunes := job.Schedule != "" && !t.AppendOnly
 	if !prunes && t.Archive == nil {
 		return
 	}
-	turn, err := r.use(ctx, place{target: t.Name})
+	turn, err := r.lock(ctx, lockKey{target: t.Name})
 	if err != nil {
 		return
 	}
@@ -102,23 +104,24 @@ func (r *Runner) tend(ctx context.Context, job Job, stored bool) {
 		return
 	}
 	if err := r.Data.Archive(ctx, t, job.directory()); err == nil {
-		r.tell(ctx, cluster.Info, "backup-archived", job.Machine, fmt.Sprintf("%s has the points of %s up to %s", t.Archive.Url, job.Machine, job.Point))
+		r.emitEvent(ctx, cluster.Info, "backup-archived", job.Machine, fmt.Sprintf("%s has the restore points of %s up to %s", t.Archive.Url, job.Machine, job.Point))
 	} else if ctx.Err() == nil {
-		r.tell(ctx, cluster.Error, "backup-not-archived", job.Machine, fmt.Sprintf("points of %s were not copied to %s: %v", job.Machine, t.Archive.Url, err))
+		r.emitEvent(ctx, cluster.Error, "backup-not-archived", job.Machine, fmt.Sprintf("restore points of %s were not copied to %s: %v", job.Machine, t.Archive.Url, err))
 	}
 }
 
-// prune removes the points of a machine that its schedules no longer keep, unless its next backup has begun.
+// prune removes the restore points of a VM that its schedules no longer keep, unless the VM's next backup has
+// started.
 func (r *Runner) prune(ctx context.Context, job Job) {
-	here := place{job.Target.Name, job.directory()}
-	if !r.take(here) {
+	here := lockKey{job.Target.Name, job.directory()}
+	if !r.tryLock(here) {
 		return
 	}
-	defer r.leave(here)
+	defer r.unlock(here)
 	points, err := r.Data.Points(ctx, job.Target, job.directory())
 	if err == nil {
 		r.reportDamage(ctx, job, points)
-		// A directory from before VMs were known by their UUIDs may have the points of several.
+		// A directory from before VMs were identified by UUID may hold the restore points of several VMs.
 		points = slices.DeleteFunc(points, func(p protection.Point) bool { return p.UUID != job.UUID && !mutant.On("retention by name") })
 		var keepers []*pb.BackupSchedule
 		r.DB.View(func(s *pb.State) {
@@ -132,11 +135,12 @@ func (r *Runner) prune(ctx context.Context, job Job) {
 		err = r.Data.Remove(ctx, job.Target, job.directory(), expired(points, job.Cluster, keepers, aliases...))
 	}
 	if err != nil && ctx.Err() == nil {
-		r.tell(ctx, cluster.Warning, "backup-not-pruned", job.Machine, fmt.Sprintf("old points of %s were not removed from %s: %v", job.Machine, job.Target.Name, err))
+		r.emitEvent(ctx, cluster.Warning, "backup-not-pruned", job.Machine, fmt.Sprintf("old restore points of %s were not removed from %s: %v", job.Machine, job.Target.Name, err))
 	}
 }
 
-// reportDamage writes one event for each point whose index is damaged. No schedule removes it, because its labels are lost.
+// reportDamage writes one event for each restore point whose index is damaged. No schedule removes such a
+// restore point, because its labels are lost.
 func (r *Runner) reportDamage(ctx context.Context, job Job, points []protection.Point) {
 	for _, p := range points {
 		if p.Damage == "" || p.Format != 0 {
@@ -151,16 +155,17 @@ func (r *Runner) reportDamage(ctx context.Context, job Job, points []protection.
 		r.reported[key] = true
 		r.mu.Unlock()
 		if !known {
-			r.tell(ctx, cluster.Error, "backup-damaged", job.Machine, fmt.Sprintf(
-				"the point %s of %s in %s cannot be restored, and stays until you run `clusterctl backup remove %s`: %s",
+			r.emitEvent(ctx, cluster.Error, "backup-damaged", job.Machine, fmt.Sprintf(
+				"the restore point %s of %s in %s cannot be restored, and stays until you run `clusterctl backup remove %s`: %s",
 				p.ID, job.Machine, job.Target.Name, shell.Quote(job.Machine+"@"+p.ID), p.Damage))
 		}
 	}
 }
 
-// expired returns the points of a machine that none of its schedules keeps. Only points that one of those schedules has
-// made can expire: not those that somebody asked for, nor those of another cluster. aliases are the cluster's ID and
-// its former IDs and names. A damaged point expires when it would if it were whole, but never displaces a whole one.
+// expired returns the restore points of a VM that none of its schedules keeps. Only restore points created by
+// those schedules can expire; manual backups and those of another cluster never do. aliases are the cluster's
+// ID and its former IDs and names. A damaged restore point expires like an intact one, but never displaces an
+// intact one.
 func expired(points []protection.Point, clusterName string, keepers []*pb.BackupSchedule, aliases ...string) (out []string) {
 	points = slices.DeleteFunc(slices.Clone(points), func(p protection.Point) bool {
 		scheduled := slices.ContainsFunc(keepers, func(b *pb.BackupSchedule) bool { return b.Name == p.Labels[LabelSchedule] })
@@ -176,7 +181,8 @@ func expired(points []protection.Point, clusterName string, keepers []*pb.Backup
 	return out
 }
 
-// kept returns the points that any schedule keeps. The last one stays, whatever the clocks said when the others were made.
+// kept returns the restore points that any schedule keeps. The last restore point is always kept, regardless
+// of timestamps.
 func kept(points []protection.Point, keepers []*pb.BackupSchedule) map[string]bool {
 	var times []time.Time
 	for _, p := range points {

@@ -1,13 +1,13 @@
-// Package backupjob carries out the backups of this node's machines: it commits that an attempt begins,
-// has the point made, and commits what came of it.
+// Package backupjob runs the backups of this node's VMs: it commits the start of an attempt, creates the
+// restore point, and commits the result.
 //
-// It is called by cluster/agent, in the machine's lane for operations on its disks. It reaches time, the
-// cluster, QEMU and the targets through the interfaces of this file, so that the simulator runs it too.
-// data.go has those of a server.
+// It is called by cluster/agent, in the VM's lane for disk operations. It accesses the clock, the cluster,
+// QEMU and the targets through the interfaces in this file, so that it also runs in the simulator. data.go
+// has the real implementations.
 //
-// Traps: an attempt ends in the database only when nothing of it is left in QEMU, because a migration
-// begins right after that. A point may be stored although its attempt reported none; the next attempt
-// finds it by its name.
+// Caveats: the end of an attempt is committed only after QEMU has been cleaned up, because a migration may
+// start immediately. A restore point may be stored although its attempt did not report it; the next attempt
+// finds it by name.
 package backupjob
 
 import (
@@ -31,70 +31,75 @@ import (
 )
 
 const (
-	// retryPause is how long the runner waits before it tries something again.
+	// retryPause is the delay between retries.
 	retryPause = 200 * time.Millisecond
-	// cleanTimeout limits one try to remove what an attempt has left.
+	// cleanTimeout limits one cleanup of an attempt's leftovers.
 	cleanTimeout = 30 * time.Second
-	// forever is for waits that a change ends, or the context.
+	// forever is the timeout of waits that only a change or the context ends.
 	forever = 1000 * time.Hour
 )
 
-// Cluster is this node's part in its cluster; see agent.Cluster.
+// Cluster is this node's access to its cluster; see agent.Cluster.
 type Cluster interface {
 	Propose(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
 	ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
 	Barrier(ctx context.Context) error
 }
 
-// Clock is how the runner waits; see agent.Clock.
+// Clock provides the runner's timeouts and goroutines; see agent.Clock.
 type Clock interface {
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
 	Wait(ctx context.Context, d time.Duration, changed, or <-chan struct{}) error
 	Go(f func())
 }
 
-// Job describes the point that an attempt is to make.
+// Job describes the restore point that an attempt creates.
 type Job struct {
 	Machine, Point string
 	Target         *pb.BackupTarget
-	// Peer gets the point instead of the Target, if it is set. Standing tells it how the machine stands here.
+	// Peer, if set, receives the restore point instead of Target. Standing is the VM's local replication
+	// status, which is sent along.
 	Peer     *pb.Peer
 	Standing *pb.ReplicaStanding
-	// Cluster and Schedule are the names of those that make it. Schedule is empty if somebody asked for it.
+	// Cluster and Schedule name the origin of the restore point. Schedule is empty for a manual backup.
 	Cluster, Schedule string
 	ClusterID         string
-	// UUID is the machine's, and Directory has its points in the Target. A Locator finds both; without one they are empty.
+	// UUID identifies the VM, and Directory holds its restore points in Target. A Locator sets both; without
+	// one they are empty.
 	UUID, Directory string
-	// Added is when the machine got its name in this cluster, or zero if that is unknown.
+	// Added is when the VM got its name in this cluster, or zero if unknown.
 	Added time.Time
-	// Off: the machine is read from its files. Full: the point must not need an earlier one.
+	// Off means that the VM is read from its files. Full means that the restore point must not depend on an
+	// earlier one.
 	Off, Full bool
-	// Confirm returns an error if the attempt has been interrupted by now. It is called before the point is
-	// published: a machine that is read from its files may have run on another node meanwhile.
+	// Confirm returns an error if the attempt has been interrupted. It is called before the restore point is
+	// published, because a VM that is read from its files may have run on another node meanwhile.
 	Confirm  func(ctx context.Context) error
 	Progress func(protection.Progress)
 }
 
-// directory returns the name under which the Target has the machine's points.
+// directory returns the name under which Target stores the VM's restore points.
 func (j Job) directory() string { return cmp.Or(j.Directory, j.Machine) }
 
-// ErrEnded means that a machine's process ended during its backup.
+// ErrEnded means that a VM's process exited during its backup.
 var ErrEnded = errors.New("its process has ended")
 
-// Data reaches the disks of machines, and the targets. Each call returns soon after its context has ended.
+// Data accesses VM disks and backup targets. Each call returns soon after its context is cancelled.
 type Data interface {
-	// Write stores a point, or returns the one of that name if the target has it.
+	// Write stores a restore point, or returns the existing one if the target already has that name.
 	Write(ctx context.Context, job Job) (*pb.BackupPoint, error)
-	// Clean removes whatever an attempt at a running machine may have left.
+	// Clean removes anything that a backup attempt of a running VM may have left behind.
 	Clean(ctx context.Context, machine string) error
-	// Points returns the points of a machine in a target, and Remove removes those of them that may be removed.
+	// Points returns the restore points of a VM in a target. Remove removes the given restore points, except
+	// protected ones.
 	Points(ctx context.Context, target *pb.BackupTarget, machine string) ([]protection.Point, error)
 	Remove(ctx context.Context, target *pb.BackupTarget, machine string, points []string) error
-	// Archive copies the points of a machine that the archive of a target lacks.
+	// Archive copies a VM's restore points that are missing from the target's archive.
 	Archive(ctx context.Context, target *pb.BackupTarget, machine string) error
 }
 
-// Locator is a Data that knows machines by their UUIDs. Points, Remove and Archive then get the directory instead of the name.
+// Locator is a Data that identifies VMs by UUID. Points, Remove and Archive then receive the directory
+// instead of the name.
 type Locator interface {
 	Locate(ctx context.Context, job Job) (uuid, directory string, err error)
 }
@@ -108,13 +113,13 @@ type Runner struct {
 	Log   *zap.Logger
 
 	mu      sync.Mutex
-	running map[string]*attempt // by machine
-	using   map[place]bool
-	// reported has the points whose damaged index was an event already.
+	running map[string]*attempt // by VM
+	using   map[lockKey]bool
+	// reported holds the restore points whose damaged index has already been reported.
 	reported map[[2]string]bool
 }
 
-// attempt is one in progress.
+// attempt is a backup attempt in progress.
 type attempt struct {
 	job uint64
 	// progress is guarded by Runner.mu.
@@ -127,7 +132,7 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 		Machine: act.Group, Job: act.Job, Epoch: act.Epoch, Attempts: act.Attempts, Off: act.Off,
 	}}})
 	if err != nil {
-		return err // if it is committed all the same, Clean follows
+		return err // if the command was committed anyway, Clean runs later
 	}
 	end := &pb.BackupEnd{Machine: act.Group, Attempt: res.Number, Epoch: act.Epoch}
 	job, err := r.describe(act, res.Number)
@@ -141,25 +146,25 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 	if err := r.end(ctx, end, act.Off); err != nil {
 		return err
 	}
-	if end.Point != nil || store.IsFull(err) { // points that have expired must not keep a full target full
-		r.Clock.Go(func() { r.tend(ctx, job, end.Point != nil) })
+	if end.Point != nil || store.IsFull(err) { // prune expired restore points to free space in a full target
+		r.Clock.Go(func() { r.pruneAndArchive(ctx, job, end.Point != nil) })
 	}
 	return nil
 }
 
-// Clean ends an attempt that no one continues.
+// Clean ends an abandoned attempt.
 func (r *Runner) Clean(ctx context.Context, act cluster.CleanBackup) error {
 	return r.end(ctx, &pb.BackupEnd{Machine: act.Group, Attempt: act.Attempt, Epoch: act.Epoch, Reason: "clusterd on its node was stopped or killed during the backup"}, act.Off)
 }
 
-// end cleans up, and then proposes the end of an attempt until it is known what came of that.
+// end cleans up, and then proposes the end of an attempt, retrying until the outcome is known.
 func (r *Runner) end(ctx context.Context, end *pb.BackupEnd, off bool) error {
 	if !off {
-		// Also when clusterd is ending: the guest must not stay frozen until the next one runs.
+		// Clean up even during shutdown: the guest must not stay frozen until clusterd restarts.
 		clean, cancel := r.Clock.WithTimeout(context.WithoutCancel(ctx), cleanTimeout)
 		defer cancel()
 		if err := r.Data.Clean(clean, end.Machine); errors.Is(err, capture.ErrFrozen) {
-			r.tell(ctx, cluster.Error, "backup-not-thawed", end.Machine, fmt.Sprintf("the backup of %s could not thaw its guest: %v", end.Machine, err))
+			r.emitEvent(ctx, cluster.Error, "backup-not-thawed", end.Machine, fmt.Sprintf("the backup of %s could not thaw its guest: %v", end.Machine, err))
 		} else if err != nil {
 			return fmt.Errorf("remove what the backup of %s has left: %w", end.Machine, err)
 		}
@@ -172,8 +177,8 @@ func (r *Runner) end(ctx context.Context, end *pb.BackupEnd, off bool) error {
 	return err
 }
 
-// tell writes an event, or logs it if that fails.
-func (r *Runner) tell(ctx context.Context, level, kind, machine, text string) {
+// emitEvent writes an event, or logs it if that fails.
+func (r *Runner) emitEvent(ctx context.Context, level, kind, machine, text string) {
 	if _, err := r.Propose(ctx, &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: machine, Text: text}}}); err != nil {
 		r.Log.Warn(text, zap.NamedError("not recorded", err))
 	}
@@ -256,7 +261,7 @@ func (r *Runner) write(ctx context.Context, job *Job, id, number uint64) (_ *pb.
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
 	}
-	release, err := r.use(ctx, place{job.Target.Name, job.directory()})
+	release, err := r.lock(ctx, lockKey{job.Target.Name, job.directory()})
 	if err != nil {
 		return nil, context.Cause(ctx)
 	}

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// backupCheck is how often a node looks whether the backup of the day has the present settings.
+	// backupCheck is how often a node checks that today's backup contains the current settings.
 	backupCheck = 10 * time.Minute
-	// directoryCheck is how often a node looks whether a share was mounted on a directory of its configuration.
+	// directoryCheck is how often a node checks whether a share has been mounted on a configured directory.
 	directoryCheck = time.Minute
 )
 
-// backUp writes the cluster's settings to a file each day. Every node does, because any may be the last
-// one whose disk can be read.
-func (m *part) backUp() {
+// runDailyBackups writes the cluster's settings to a file each day. Every node does so, because any node may be the
+// last one with a readable disk.
+func (m *part) runDailyBackups() {
 	daily := backup.Daily{Dir: m.n.opt.BackupDir, Passphrase: m.n.opt.BackupPassphrase}
 	for tick := time.NewTicker(backupCheck); ; {
 		select {
@@ -37,8 +37,8 @@ func (m *part) backUp() {
 	}
 }
 
-// learnDirectory notices when a share is mounted on a directory of the configuration, so that a later write can tell
-// whether it still is. That write reports a fault.
+// learnDirectory records that a share is mounted on a configured directory, so that a later write can detect
+// that it has been unmounted. Errors are left for that write to report.
 func (m *part) learnDirectory(dir string) {
 	if dir == "" || agent.IsBelow(m.n.opt.StateDir, dir) {
 		return

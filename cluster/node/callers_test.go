@@ -24,10 +24,10 @@ import (
 	"quorate/cluster/trust"
 )
 
-// soleMember is the only member of a new cluster.
+// soleMember returns the only member of a new cluster.
 func soleMember(t *testing.T) *Node {
 	t.Helper()
-	n := alone(t, t.TempDir())
+	n := startUnjoinedNode(t, t.TempDir())
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func soleMember(t *testing.T) *Node {
 	return n
 }
 
-// dialling is a client whose connections are all made by dial.
+// dialling returns an HTTP client that connects with dial.
 func dialling(t *testing.T, dial func(context.Context) (net.Conn, error)) *http.Client {
 	tr := &http.Transport{ForceAttemptHTTP2: true}
 	tr.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }
@@ -52,7 +52,7 @@ func overTLS(t *testing.T, n *Node, config *tls.Config) *http.Client {
 	})
 }
 
-// asAdministrator reaches a member from another computer.
+// asAdministrator returns a client that connects to a member as a remote administrator.
 func asAdministrator(t *testing.T, n *Node) *http.Client {
 	t.Helper()
 	file, err := n.api.ConfigExport(t.Context(), connect.NewRequest(&apipb.ConfigExportRequest{User: "anna"}))
@@ -62,7 +62,7 @@ func asAdministrator(t *testing.T, n *Node) *http.Client {
 	return withFile(t, n, file.Msg)
 }
 
-// asUser does the same as a user with some role.
+// asUser returns a client that connects to a member as a remote user with the given role.
 func asUser(t *testing.T, n *Node, name, role string) *http.Client {
 	t.Helper()
 	file, err := n.api.UserAdd(t.Context(), connect.NewRequest(&apipb.UserAddRequest{User: name, Role: role}))
@@ -88,7 +88,7 @@ func asRoot(t *testing.T, n *Node) *http.Client {
 	})
 }
 
-// ask calls an rpc with what is no message, and returns the status and the body of the answer.
+// ask calls an RPC with an invalid body, and returns the status and body of the response.
 func ask(t *testing.T, c *http.Client, url, token string, streams bool) string {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, bytes.NewReader([]byte{0, 0, 0, 0, 1, 0xff}))
@@ -114,10 +114,10 @@ func ask(t *testing.T, c *http.Client, url, token string, streams bool) string {
 	return res.Status + " " + string(text)
 }
 
-// TestEveryRPCIsForThoseWhomItNames calls each as everybody. What is sent is no message, so that
-// whoever gets past the table gets no further.
-func TestEveryRPCIsForThoseWhomItNames(t *testing.T) {
-	member, unjoined := soleMember(t), alone(t, t.TempDir())
+// TestEveryRPCEnforcesItsAccessRule calls every RPC with every role. The body is invalid, so that an
+// authorized call has no effect.
+func TestEveryRPCEnforcesItsAccessRule(t *testing.T) {
+	member, unjoined := soleMember(t), startUnjoinedNode(t, t.TempDir())
 	text, err := unjoined.enroll.Line("s1", unjoined.opt.Listen)
 	if err != nil {
 		t.Fatal(err)
@@ -176,10 +176,10 @@ func TestEveryRPCIsForThoseWhomItNames(t *testing.T) {
 	}
 }
 
-// TestAdministratorsLeaveToRootWhatIsRoots: with any of these an administrator would become root
-// on the nodes, or would be handed the cluster's keys. Each refusal says what to run instead.
-func TestAdministratorsLeaveToRootWhatIsRoots(t *testing.T) {
-	n, own := soleMember(t), alone(t, t.TempDir())
+// TestAdministratorsCannotMakeRootOnlyCalls checks that administrators are refused the calls that would give
+// them root on the nodes or the cluster's keys, and that each refusal names an alternative.
+func TestAdministratorsCannotMakeRootOnlyCalls(t *testing.T) {
+	n, own := soleMember(t), startUnjoinedNode(t, t.TempDir())
 	line, err := own.enroll.Line("own", own.opt.Listen)
 	if err != nil {
 		t.Fatal(err)
@@ -231,9 +231,9 @@ func TestAdministratorsLeaveToRootWhatIsRoots(t *testing.T) {
 	}
 }
 
-// TestNodeThatHasNoPartSaysWhy to whoever has a connection to it already, and not that he is a
-// stranger: by that clusterctl asks another node.
-func TestNodeThatHasNoPartSaysWhy(t *testing.T) {
+// TestInactiveNodeReportsReason checks that an inactive node reports the reason on existing connections
+// instead of an authentication error, so that clusterctl tries another node.
+func TestInactiveNodeReportsReason(t *testing.T) {
 	n := soleMember(t)
 	api := apipbconnect.NewClusterServiceClient(asAdministrator(t, n), "https://s1")
 	if _, err := api.Version(t.Context(), connect.NewRequest(&apipb.VersionRequest{})); err != nil {

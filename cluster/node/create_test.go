@@ -16,7 +16,7 @@ import (
 	"quorate/cluster/peer"
 )
 
-// interrupted is a server that is asked to join when the administrator interrupts the command.
+// interrupted is a fake server whose Join call is interrupted by the administrator.
 type interrupted struct {
 	apipbconnect.NodeServiceClient
 	interrupt func()
@@ -27,9 +27,10 @@ func (i interrupted) Join(ctx context.Context, _ *connect.Request[apipb.JoinRequ
 	return nil, ctx.Err()
 }
 
-// TestInterruptedJoinLeavesNoNode: the same command would take the server for a member.
+// TestInterruptedJoinLeavesNoNode checks that an interrupted join is rolled back. Otherwise a retry would
+// consider the server a member.
 func TestInterruptedJoinLeavesNoNode(t *testing.T) {
-	n := alone(t, t.TempDir())
+	n := startUnjoinedNode(t, t.TempDir())
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -49,16 +50,17 @@ func TestInterruptedJoinLeavesNoNode(t *testing.T) {
 	})
 }
 
-// joining is a server that joins, and is not heard of again.
+// joining is a fake server that joins and then never comes up.
 type joining struct{ apipbconnect.NodeServiceClient }
 
 func (joining) Join(context.Context, *connect.Request[apipb.JoinRequest]) (*connect.Response[apipb.JoinResponse], error) {
 	return connect.NewResponse(&apipb.JoinResponse{}), nil
 }
 
-// TestNodeThatDoesNotComeUpIsTakenOutAgain, so that the same command can be run again.
-func TestNodeThatDoesNotComeUpIsTakenOutAgain(t *testing.T) {
-	n := alone(t, t.TempDir())
+// TestNodeThatNeverComesUpIsRemoved checks that a node that never comes up is removed, so that the
+// command can be retried.
+func TestNodeThatNeverComesUpIsRemoved(t *testing.T) {
+	n := startUnjoinedNode(t, t.TempDir())
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +70,7 @@ func TestNodeThatDoesNotComeUpIsTakenOutAgain(t *testing.T) {
 	}
 	s2 := &member.Enrollee{Node: &peer.Node{NodeServiceClient: joining{}, Name: "s2"}, About: &apipb.NodeDescription{Name: "s2", Version: cluster.Version, Format: cluster.Format}}
 	if err := m.admin.AdmitOne(t.Context(), s2, time.Millisecond); err == nil || !strings.Contains(err.Error(), "removed again") {
-		t.Error(err)
+		t.Errorf("AdmitOne = %v, want an error that contains \"removed again\"", err)
 	}
 	m.db.View(func(s *pb.State) {
 		if len(s.Nodes) != 1 {

@@ -13,10 +13,10 @@ import (
 	"quorate/quorum/witness"
 )
 
-// TestDirectoryIsTestedBeforeItIsAVolume: what cannot be shared is refused by name and
-// left as it was; one node alone can take what its operator vouches for.
+// TestDirectoryIsTestedBeforeItIsAVolume checks that a directory that cannot be shared is refused by name and
+// left unchanged, and that a single node accepts a directory that the operator vouches for.
 func TestDirectoryIsTestedBeforeItIsAVolume(t *testing.T) {
-	n := alone(t, t.TempDir())
+	n := startUnjoinedNode(t, t.TempDir())
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestDirectoryIsTestedBeforeItIsAVolume(t *testing.T) {
 	}
 	for _, bad := range []string{"relative", dir + "/"} {
 		if _, err := adopt(bad); connect.CodeOf(err) != connect.CodeInvalidArgument {
-			t.Errorf("%q: %v", bad, err)
+			t.Errorf("adopt(%q) = %v, want InvalidArgument", bad, err)
 		}
 	}
 	if _, err := adopt(dir); connect.CodeOf(err) != connect.CodeFailedPrecondition || !errors.Is(err, witness.ErrUnshared) || left() > 0 {

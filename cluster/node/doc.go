@@ -1,15 +1,13 @@
-// Package node is clusterd: it puts the adapters of one node together, and is
-// the only place that sees all of them.
+// Package node is the daemon clusterd; the daemon noded is package cluster/keeper. It wires the adapters of
+// one node together, and is the only package that sees all of them.
 //
-// An unjoined node listens for enrolment alone. A member runs its replica of the
-// database, hosts the witness when it is its turn, leads when it is elected
-// (Controller), and does what its replica says is to be done here (Act). It
-// keeps nothing running by itself: volumes and the lease are noded's, machines
-// are QEMU's, so it may end and start again at any time.
+// An unjoined node listens only for enrolment. A member runs its replica of the database, hosts the witness
+// when it is its turn, runs the Controller while it is the leader, and executes the actions that Act derives
+// from its replica. No workload depends on clusterd: volumes and the lease belong to noded and VMs to QEMU,
+// so clusterd may restart at any time.
 //
-// It is called by cmd/clusterd and by tests. New checks the options, Start
-// begins, Stop ends in good order; there are no signals and no globals inside.
+// It is used by cmd/clusterd and by tests. New validates the options, Start starts the node, and Stop shuts
+// it down gracefully. The package handles no signals and has no global state.
 //
-// Traps: what the replica says may be of yesterday. Whatever starts a machine
-// commits that first.
+// Caveats: the local replica may be stale. Code that starts a VM must commit the start first.
 package node

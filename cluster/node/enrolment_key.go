@@ -12,10 +12,10 @@ import (
 	"quorate/internal/durable"
 )
 
-// enrollKey is the shared key by which this server can be enrolled, or nil. It does so until the
-// server has been a node: the key stays on the nodes, which add others by it, and whoever has
-// got hold of it since must not get a server that was evicted. Such a one is enrolled by its line.
-// One that cannot be used keeps nobody from starting.
+// enrollKey returns the shared key with which this server can be enrolled, or nil. The key is valid only
+// until the server has been a node: it stays on the nodes, which use it to add others, and anyone who has
+// obtained it since must not be able to take over an evicted server. An evicted server is enrolled with its
+// enrolment line instead. An unusable key does not prevent startup.
 func (n *Node) enrollKey() []byte {
 	if _, err := os.Stat(n.opt.EnrollKeySpentPath()); !errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -27,15 +27,15 @@ func (n *Node) enrollKey() []byte {
 	return key
 }
 
-// spendEnrollKey notes for good that this server has been a node, as soon as it has come up in its
-// cluster. Before that its joining may fail, and be tried again by the same key.
+// spendEnrollKey permanently records that this server has been a node, as soon as it is up in its cluster.
+// Until then, a failed join can be retried with the same key.
 func (m *part) spendEnrollKey() {
 	for {
 		next, up := m.db.Next(), false
 		m.db.View(func(s *pb.State) { up = s.Nodes[m.id.NodeID].GetState() == pb.NodeState_NODE_STATE_UP })
 		if up {
 			if err := durable.Write(m.n.opt.EnrollKeySpentPath(), nil, 0o600); err != nil {
-				m.log.Warn("the shared enrolment key may open this server again once it has left the cluster: remove it from here", zap.String("key", m.n.opt.EnrollKeyPath()), zap.Error(err))
+				m.log.Warn("the shared enrolment key may allow this server to be enrolled again after it leaves the cluster: remove the key from this server", zap.String("key", m.n.opt.EnrollKeyPath()), zap.Error(err))
 			}
 			return
 		}

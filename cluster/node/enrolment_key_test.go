@@ -14,7 +14,7 @@ import (
 	"quorate/internal/testkit/wait"
 )
 
-// withKey is a folder for a clusterd, with a shared enrolment key in it.
+// withKey returns a directory for a clusterd that contains a shared enrolment key.
 func withKey(t *testing.T) (dir string, key []byte) {
 	t.Helper()
 	dir = t.TempDir()
@@ -28,7 +28,7 @@ func withKey(t *testing.T) (dir string, key []byte) {
 	return dir, key
 }
 
-// enrol opens the enrolment of a node, as a creator does that knows a secret.
+// enrol opens the enrolment of a node with the given secret, as a creator would.
 func enrol(t *testing.T, n *Node, secret []byte) (token string, err error) {
 	t.Helper()
 	nonce, err := trust.NewSecret()
@@ -48,11 +48,11 @@ func enrol(t *testing.T, n *Node, secret []byte) (token string, err error) {
 	return res.Msg.Token, nil
 }
 
-// TestSharedKeyOpensNoServerThatWasANode: its file stays, for nodes add others by it. A server
-// that was removed from its cluster is enrolled by its line alone, also after a restart.
-func TestSharedKeyOpensNoServerThatWasANode(t *testing.T) {
+// TestSharedKeyCannotEnrolFormerNode checks that a removed server can be enrolled only with its enrolment
+// line, even after a restart. The key file stays, because nodes use it to add others.
+func TestSharedKeyCannotEnrolFormerNode(t *testing.T) {
 	dir, key := withKey(t)
-	n := alone(t, dir)
+	n := startUnjoinedNode(t, dir)
 	refused := func(when string) {
 		t.Helper()
 		if _, err := enrol(t, n, key); err == nil {
@@ -86,14 +86,14 @@ func TestSharedKeyOpensNoServerThatWasANode(t *testing.T) {
 	if err := n.self.Leave(); err != nil {
 		t.Fatal(err)
 	}
-	n = alone(t, dir)
+	n = startUnjoinedNode(t, dir)
 	refused("after a restart")
 }
 
-// TestSharedKeyOpensAServerThatRunsAlready: it counts without a restart of clusterd.
-func TestSharedKeyOpensAServerThatRunsAlready(t *testing.T) {
+// TestSharedKeyWorksWithoutRestart checks that a new key takes effect without a restart of clusterd.
+func TestSharedKeyWorksWithoutRestart(t *testing.T) {
 	dir := t.TempDir()
-	n := alone(t, dir)
+	n := startUnjoinedNode(t, dir)
 	from, key := withKey(t)
 	if _, err := enrol(t, n, key); err == nil {
 		t.Error("a key opens a server that has none")
@@ -106,23 +106,24 @@ func TestSharedKeyOpensAServerThatRunsAlready(t *testing.T) {
 	}
 }
 
-// TestSharedKeyOpensAServerAgainWhoseJoiningFailed: the same command is run again then.
-func TestSharedKeyOpensAServerAgainWhoseJoiningFailed(t *testing.T) {
+// TestSharedKeyWorksAfterFailedJoin checks that a failed join can be retried with the same
+// key.
+func TestSharedKeyWorksAfterFailedJoin(t *testing.T) {
 	dir, key := withKey(t)
-	n := alone(t, dir)
+	n := startUnjoinedNode(t, dir)
 	authority, err := trust.NewAuthority("c1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := n.bundleBy(authority, "c1", 2)
+	b, err := n.issueOwnBundle(authority, "c1", 2)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.GossipKey = make([]byte, trust.SecretSize)
-	if err := n.enter(t.Context(), b, "c1", 2, nil); err != nil {
+	if err := n.enterCluster(t.Context(), b, "c1", 2, nil); err != nil {
 		t.Fatal(err)
 	}
-	n.detach(n.current(), nil) // before it has heard of the others
+	n.detach(n.current(), nil) // before the node has contacted the others
 	if err := n.enroll.Reopen(); err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,7 @@ import (
 	"quorate/internal/durable"
 )
 
-// Found makes this node the first and only member of a new cluster, whose database is of that
-// format.
+// Found makes this node the first and only member of a new cluster with the given database format.
 func (n *Node) Found(ctx context.Context, name string, format uint32) error {
 	id := uuid.NewString()
 	authority, err := trust.NewAuthority(id)
@@ -47,16 +46,17 @@ func (n *Node) Found(ctx context.Context, name string, format uint32) error {
 	if err := saveIncarnation(n.opt.IncarnationPath(), 0); err != nil {
 		return err
 	}
-	b, err := n.bundleBy(authority, id, 1)
+	b, err := n.issueOwnBundle(authority, id, 1)
 	if err != nil {
 		return err
 	}
 	b.GossipKey = gossip
-	return n.enter(ctx, b, id, 1, snap)
+	return n.enterCluster(ctx, b, id, 1, snap)
 }
 
-// bundleBy is what makes this node a member that has the authority's key.
-func (n *Node) bundleBy(a *trust.Authority, clusterID string, nodeID uint64) (b trust.Bundle, err error) {
+// issueOwnBundle issues this node's certificate from the given CA and returns it in a bundle that includes the CA
+// key.
+func (n *Node) issueOwnBundle(a *trust.Authority, clusterID string, nodeID uint64) (b trust.Bundle, err error) {
 	csr, err := n.self.Request()
 	if err != nil {
 		return b, err
@@ -68,8 +68,8 @@ func (n *Node) bundleBy(a *trust.Authority, clusterID string, nodeID uint64) (b 
 	return b, err
 }
 
-// enter makes this node member nodeID: log first, then identity.
-func (n *Node) enter(ctx context.Context, b trust.Bundle, clusterID string, nodeID uint64, snap *raftpb.Snapshot) error {
+// enterCluster makes this node the member nodeID. It writes the log before the identity.
+func (n *Node) enterCluster(ctx context.Context, b trust.Bundle, clusterID string, nodeID uint64, snap *raftpb.Snapshot) error {
 	if err := prepareLog(ctx, n.opt.LogPath(), logOptions(&trust.Identity{ClusterID: clusterID, NodeID: nodeID}), snap); err != nil {
 		return err
 	}
@@ -78,20 +78,20 @@ func (n *Node) enter(ctx context.Context, b trust.Bundle, clusterID string, node
 		return err
 	}
 	fresh := snap != nil
-	if err := n.become(id, &fresh); err != nil {
+	if err := n.startMembership(id, &fresh); err != nil {
 		return err
 	}
 	n.enroll.Close(fmt.Sprintf("node %s is already in cluster %s", n.opt.Name, clusterID))
 	return nil
 }
 
-// Join makes this node the member that another one says that it is.
+// Join joins the cluster with the identity that an existing member assigned in the request.
 func (n *Node) Join(ctx context.Context, r *apipb.JoinRequest) error {
 	b := trust.Bundle{NodeCert: r.NodeCert, CACert: r.CaCert, CAKey: r.CaKey}
-	if len(b.NodeCert) == 0 { // the member is of a version that gives the authority's key away
+	if len(b.NodeCert) == 0 { // the member runs an older version, which hands out the CA key
 		a, err := trust.ParseAuthority(r.CaCert, r.CaKey)
 		if err == nil {
-			b, err = n.bundleBy(a, r.ClusterId, r.NodeId)
+			b, err = n.issueOwnBundle(a, r.ClusterId, r.NodeId)
 		}
 		if err != nil {
 			return connect.NewError(connect.CodeInvalidArgument, err)
@@ -108,11 +108,11 @@ func (n *Node) Join(ctx context.Context, r *apipb.JoinRequest) error {
 	if err := savePeers(n.opt.PeersPath(), peers); err != nil {
 		return err
 	}
-	return n.enter(ctx, b, r.ClusterId, r.NodeId, nil)
+	return n.enterCluster(ctx, b, r.ClusterId, r.NodeId, nil)
 }
 
-// beginCreating comes before the cluster exists: an entry of a cluster that was never
-// founded says nothing.
+// beginCreating records that creation is in progress, before the cluster exists. A record for a cluster that
+// was never founded is ignored.
 func (n *Node) beginCreating(clusterID string) error {
 	return durable.Write(n.opt.CreatingPath(), []byte(clusterID), 0o600)
 }

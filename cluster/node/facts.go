@@ -13,8 +13,8 @@ import (
 	"quorate/cluster/sanpath"
 )
 
-// describe keeps the database's picture of this node true.
-func (m *part) describe() {
+// reportFacts keeps this node's facts and addresses in the database up to date.
+func (m *part) reportFacts() {
 	ticker := time.NewTicker(5 * time.Second)
 	defer ticker.Stop()
 	facts := m.n.server.Facts(m.ctx)
@@ -57,7 +57,7 @@ func (m *part) describe() {
 	}
 }
 
-// announceTimeout limits how long a clusterd that stops waits until the cluster knows that.
+// announceTimeout limits how long a stopping clusterd waits for its announcement to be committed.
 const announceTimeout = 2 * time.Second
 
 // AnnounceStop tells the cluster that clusterd is about to stop on purpose, so that its silence is not reported as a failure. Call
@@ -81,6 +81,6 @@ func (n *Node) AnnounceStop() {
 		err = m.agent.Retire(m.ctx)
 	}
 	if err != nil {
-		m.log.Warn("cannot tell the cluster that clusterd stops", zap.Error(err))
+		m.log.Warn("cannot notify the cluster that clusterd is stopping", zap.Error(err))
 	}
 }

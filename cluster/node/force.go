@@ -27,8 +27,7 @@ import (
 	"quorate/internal/durable"
 )
 
-// loadIncarnation reads the one that this node follows at least: 0 where none was
-// ever forced.
+// loadIncarnation reads the lowest incarnation that this node accepts. It is 0 if quorum was never forced.
 func loadIncarnation(path string) (uint64, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -39,18 +38,18 @@ func loadIncarnation(path string) (uint64, error) {
 	}
 	n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%s holds no incarnation: %w", path, err)
+		return 0, fmt.Errorf("%s does not contain a valid incarnation number: %w", path, err)
 	}
 	return n, nil
 }
 
-// saveIncarnation makes it durable.
+// saveIncarnation writes the incarnation number durably.
 func saveIncarnation(path string, n uint64) error {
 	return durable.Write(path, fmt.Appendln(nil, n), 0o600)
 }
 
-// incarnationOf is the one that a node belongs to, by its log and by what it has
-// promised since to follow; see cluster.IncarnationOf.
+// incarnationOf returns the node's incarnation, based on its log and on any later incarnation that it has
+// promised to follow; see cluster.IncarnationOf.
 func (n *Node) incarnationOf(state consensus.State) (uint64, error) {
 	promised, err := loadIncarnation(n.opt.IncarnationPath())
 	if err != nil {
@@ -68,20 +67,19 @@ func (n *Node) Force(of *member.Member) error {
 	return n.force(m)
 }
 
-var errPartOver = errors.New("this node's part in the cluster has just ended: ask again")
+var errPartOver = errors.New("this node has just stopped participating in the cluster: retry the request")
 
-// force makes this node's state that of a new incarnation of the cluster, with
-// this node as its only voter. The new log is whole before it takes the old one's
-// place: a crash leaves the one or the other.
+// force starts a new incarnation of the cluster from this node's state, with this node as the only voter. The
+// new log is complete before it replaces the old one, so a crash leaves one valid log.
 func (n *Node) force(m *part) error {
 	if !n.detach(m, errors.New("quorum is being forced on this node")) {
 		return connect.NewError(connect.CodeUnavailable, errPartOver)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	err := n.rewrite(ctx, m)
+	err := n.rewriteLog(ctx, m)
 	fresh := err == nil
-	if berr := n.become(m.id, &fresh); berr != nil {
+	if berr := n.startMembership(m.id, &fresh); berr != nil {
 		n.mu.Lock()
 		n.fault = fmt.Errorf("this node does not take part in its cluster: %w", berr)
 		n.mu.Unlock()
@@ -94,9 +92,9 @@ func (n *Node) force(m *part) error {
 	return nil
 }
 
-// rewrite writes the log of the new incarnation. What is in the old one beyond what
-// is known to be committed counts too: it may have been.
-func (n *Node) rewrite(ctx context.Context, m *part) error {
+// rewriteLog writes the log of the new incarnation. It includes old entries beyond the known commit index,
+// because they may have been committed.
+func (n *Node) rewriteLog(ctx context.Context, m *part) error {
 	path := n.opt.LogPath()
 	dev, err := file.Open(path, 0)
 	if err != nil {
@@ -106,24 +104,24 @@ func (n *Node) rewrite(ctx context.Context, m *part) error {
 	if err = errors.Join(err, dev.Close()); err != nil {
 		return err
 	}
-	snap, err := forced(state, m.id.NodeID, time.Now().UnixMilli())
+	snap, err := forcedSnapshot(state, m.id.NodeID, time.Now().UnixMilli())
 	if err != nil {
 		return err
 	}
 	if err := prepareLog(ctx, path+".new", logOptions(m.id), snap); err != nil {
 		return err
 	}
-	return replaced(path, path+".before")
+	return swapInNewFile(path, path+".before")
 }
 
-// forced is what a new incarnation begins with.
-func forced(state consensus.State, node uint64, atMs int64) (*raftpb.Snapshot, error) {
+// forcedSnapshot returns the initial snapshot of a new incarnation.
+func forcedSnapshot(state consensus.State, node uint64, atMs int64) (*raftpb.Snapshot, error) {
 	r := replica.New()
 	return consensus.Forced(state, r, node, func() { r.Force(node, atMs) })
 }
 
-// supersede gives this node's state up for that of a later incarnation. Its promise
-// comes first: with the old log it would vote as before.
+// supersede discards this node's state in favour of a later incarnation. The incarnation is recorded first,
+// because with the old log the node would keep voting in the old one.
 func (n *Node) supersede(m *part, incarnation uint64) {
 	if !n.detach(m, errors.New("quorum was forced without this node: it discards its own copy and follows the others")) {
 		return
@@ -132,7 +130,7 @@ func (n *Node) supersede(m *part, incarnation uint64) {
 	ctx, cancel := context.WithTimeout(context.Background(), agent.AttachTimeout)
 	defer cancel()
 	if _, err := n.server.Keeper().Release(ctx, connect.NewRequest(&keeperpb.ReleaseRequest{})); err != nil {
-		n.log.Warn("noded does not report that it has stopped", zap.Error(err))
+		n.log.Warn("noded did not confirm that it has stopped", zap.Error(err))
 	}
 	peers := map[uint64][]string{}
 	m.db.View(func(s *pb.State) {
@@ -145,7 +143,7 @@ func (n *Node) supersede(m *part, incarnation uint64) {
 		err = saveIncarnation(n.opt.IncarnationPath(), incarnation)
 	}
 	if err == nil {
-		err = n.become(m.id, nil) // which finds the log superseded
+		err = n.startMembership(m.id, nil) // become detects that the log is superseded
 	}
 	if err != nil {
 		n.mu.Lock()
@@ -155,17 +153,17 @@ func (n *Node) supersede(m *part, incarnation uint64) {
 	}
 }
 
-// putAside begins an empty log: the leader tells this node everything.
-func putAside(ctx context.Context, path string, opt journal.Options) error {
+// archiveLog archives the log and starts an empty one, which the leader then fills.
+func archiveLog(ctx context.Context, path string, opt journal.Options) error {
 	if err := prepareLog(ctx, path+".new", opt, nil); err != nil {
 		return err
 	}
-	return replaced(path, path+".superseded")
+	return swapInNewFile(path, path+".superseded")
 }
 
-// replaced puts path's .new into its place, and keeps what was there under another
-// name. A crash leaves the one or the other at path.
-func replaced(path, kept string) error {
+// swapInNewFile renames path+".new" to path and keeps the previous file as kept. After a crash, path is either the
+// old or the new file.
+func swapInNewFile(path, kept string) error {
 	if err := os.Remove(kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -175,7 +173,7 @@ func replaced(path, kept string) error {
 	return durable.Rename(path+".new", path)
 }
 
-// savePeers keeps where the other nodes are, for a member whose log is still empty.
+// savePeers stores the addresses of the other nodes, for a member whose log is still empty.
 func savePeers(path string, peers map[uint64][]string) error {
 	text, err := json.Marshal(peers)
 	if err != nil {

@@ -17,9 +17,8 @@ import (
 	"quorate/cluster/trust"
 )
 
-// founded is a log with a database of one node and one command that is not known
-// to be committed.
-func founded(t *testing.T) consensus.State {
+// foundedLog returns a log with a one-node database and one command that is not known to be committed.
+func foundedLog(t *testing.T) consensus.State {
 	t.Helper()
 	db := cluster.Found(&pb.Cluster{Id: "c1", Name: "cl"}, &pb.Node{Id: 1, Name: "s1"})
 	snap, err := foundingSnapshot(db, 1)
@@ -36,10 +35,10 @@ func founded(t *testing.T) consensus.State {
 	}
 }
 
-// TestForceKeepsWhatMayHaveBeenCommitted: an entry that a majority may have had
-// counts, and the new log lies beyond everything in the old one.
+// TestForceKeepsWhatMayHaveBeenCommitted checks that forcing quorum applies entries that a majority may have
+// stored, and that the new log starts after the end of the old one.
 func TestForceKeepsWhatMayHaveBeenCommitted(t *testing.T) {
-	snap, err := forced(founded(t), 1, 5)
+	snap, err := forcedSnapshot(foundedLog(t), 1, 5)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,21 +48,21 @@ func TestForceKeepsWhatMayHaveBeenCommitted(t *testing.T) {
 	}
 	meta := snap.GetMetadata()
 	if s := db.State(); !s.Cluster.CsvEnabled || s.Cluster.Incarnation != 1<<16+1 {
-		t.Fatalf("%v", s.Cluster)
+		t.Fatalf("cluster after force = %v, want CSV enabled and incarnation %d", s.Cluster, 1<<16+1)
 	}
 	if v := meta.GetConfState().GetVoters(); meta.GetIndex() != 3 || meta.GetTerm() != 5 || len(v) != 1 || v[0] != 1 {
-		t.Fatalf("%v", meta)
+		t.Fatalf("snapshot metadata = %v, want index 3, term 5 and voters [1]", meta)
 	}
 }
 
-// TestPromiseToFollowOutlivesACrash: once a node has promised to follow a later
-// incarnation it does not use its old log again, wherever it was interrupted.
-func TestPromiseToFollowOutlivesACrash(t *testing.T) {
+// TestRecordedIncarnationSurvivesCrash checks that a node that has recorded a later incarnation never uses its
+// old log again, wherever it was interrupted.
+func TestRecordedIncarnationSurvivesCrash(t *testing.T) {
 	dir := t.TempDir()
 	n := &Node{opt: options.Node{StateDir: dir}}
-	old := founded(t)
+	old := foundedLog(t)
 	if got, err := n.incarnationOf(old); err != nil || got != 0 {
-		t.Fatalf("%d, %v", got, err)
+		t.Fatalf("incarnationOf = %d, %v, want 0, nil", got, err)
 	}
 	if err := saveIncarnation(n.opt.IncarnationPath(), 1); err != nil {
 		t.Fatal(err)
@@ -71,7 +70,7 @@ func TestPromiseToFollowOutlivesACrash(t *testing.T) {
 	if _, err := n.incarnationOf(old); !errors.Is(err, cluster.ErrSuperseded) {
 		t.Fatalf("the old log is used: %v", err)
 	}
-	snap, err := forced(old, 1, 5)
+	snap, err := forcedSnapshot(old, 1, 5)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,11 +81,11 @@ func TestPromiseToFollowOutlivesACrash(t *testing.T) {
 	if err := os.WriteFile(n.opt.LogPath(), []byte("old"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := putAside(context.Background(), n.opt.LogPath(), opt); err != nil {
+	if err := archiveLog(context.Background(), n.opt.LogPath(), opt); err != nil {
 		t.Fatal(err)
 	}
 	if kept, err := os.ReadFile(filepath.Join(dir, "raft.log.superseded")); err != nil || string(kept) != "old" {
-		t.Fatalf("%q, %v", kept, err)
+		t.Fatalf("archived log = %q, %v, want \"old\"", kept, err)
 	}
 	if got, err := n.incarnationOf(consensus.State{Snapshot: &raftpb.Snapshot{}}); err != nil || got != 1 {
 		t.Fatalf("an empty log: %d, %v", got, err)

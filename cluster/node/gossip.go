@@ -12,7 +12,7 @@ import (
 	"quorate/cluster/membership"
 )
 
-// gossipPeers are the other nodes, each with an address of its.
+// gossipPeers returns one gossip address for each other node, by name.
 func (m *part) gossipPeers(s *pb.State) map[string]string {
 	out := map[string]string{}
 	for id, node := range s.Nodes {
@@ -23,7 +23,7 @@ func (m *part) gossipPeers(s *pb.State) map[string]string {
 	return out
 }
 
-// gossipAddresses are where a node gossips.
+// gossipAddresses returns the gossip addresses of the named node.
 func (m *part) gossipAddresses(name string) (out []string) {
 	m.db.View(func(s *pb.State) {
 		for _, node := range s.Nodes {
@@ -47,7 +47,7 @@ func (m *part) startGossip() {
 	}
 	g, err := membership.Start(membership.Options{
 		Name: m.id.NodeName, Advertise: own, Port: m.n.opt.GossipPort, Key: m.id.Gossip(),
-		Addresses: m.gossipAddresses, Admit: m.gossipsWith, Log: m.log.Named("gossip"),
+		Addresses: m.gossipAddresses, Admit: m.admitGossipPeer, Log: m.log.Named("gossip"),
 	})
 	if m.agent.ReportAttempt("to start gossip", err); err != nil {
 		return
@@ -59,13 +59,13 @@ func (m *part) startGossip() {
 func (m *part) Gossips(ctx context.Context, address string) error {
 	g := m.gossip.Load()
 	if g == nil {
-		return errors.New("this node does not gossip")
+		return errors.New("gossip is not running on this node")
 	}
 	return g.Ping(ctx, address)
 }
 
-// gossipsWith refuses nodes that are no members.
-func (m *part) gossipsWith(name string) error {
+// admitGossipPeer returns an error if the named node is not a member.
+func (m *part) admitGossipPeer(name string) error {
 	known := false
 	m.db.View(func(s *pb.State) {
 		for _, n := range s.Nodes {
@@ -78,8 +78,8 @@ func (m *part) gossipsWith(name string) error {
 	return nil
 }
 
-// rekeyGossip has gossip use the key that this node has, and tells whether that is the present
-// one: a node that was away gets the new key before it gossips.
+// rekeyGossip switches gossip to this node's key, and reports whether that key is current. A node that was
+// offline must fetch the new key before it gossips.
 func (m *part) rekeyGossip() bool {
 	key := m.id.Gossip()
 	hash := sha256.Sum256(key)

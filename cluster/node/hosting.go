@@ -21,8 +21,8 @@ import (
 	"quorate/quorum/witness"
 )
 
-// hostings is this node's part in the witness, and in the one of before while it
-// still has a vote.
+// hostings manages this node's hosting of the witness, and of the previous witness while that still has a
+// vote.
 type hostings struct {
 	m *part
 
@@ -32,12 +32,12 @@ type hostings struct {
 
 func newHostings(m *part) *hostings { return &hostings{m: m, all: map[uint64]*hosting{}} }
 
-// run keeps them as the database wants it.
+// run keeps the set of hosted witnesses in sync with the database.
 func (hs *hostings) run() {
-	defer hs.want(nil)
+	defer hs.reconcile(nil)
 	for {
 		next := hs.m.db.Next()
-		places := map[uint64]place{} // by voter
+		places := map[uint64]witnessLocation{} // by voter
 		keep := false
 		hs.m.db.View(func(s *pb.State) {
 			q := s.GetQuorum()
@@ -45,15 +45,15 @@ func (hs *hostings) run() {
 			add := func(voter uint64, disk, share string) {
 				switch {
 				case disk != "":
-					places[voter] = place{url: cluster.DiskURL(s.Disks[disk], hs.m.id.NodeID)}
+					places[voter] = witnessLocation{url: cluster.DiskURL(s.Disks[disk], hs.m.id.NodeID)}
 				case share != "":
-					places[voter] = place{share: share}
+					places[voter] = witnessLocation{share: share}
 				}
 			}
 			add(q.GetWitnessVoter(), q.GetWitnessDisk(), q.GetWitnessShare())
 			add(q.GetFormerVoter(), q.GetFormerDisk(), q.GetFormerShare())
 		})
-		hs.want(places)
+		hs.reconcile(places)
 		for _, h := range hs.list() {
 			h.setKeep(keep)
 		}
@@ -65,8 +65,8 @@ func (hs *hostings) run() {
 	}
 }
 
-// want ends the hosts of what is no witness any more, and begins new ones.
-func (hs *hostings) want(places map[uint64]place) {
+// reconcile stops the hosts of witnesses that are not in places, and starts hosts for new witnesses.
+func (hs *hostings) reconcile(places map[uint64]witnessLocation) {
 	for _, h := range hs.list() {
 		if at, ok := places[h.voter]; !ok || at != h.at {
 			hs.mu.Lock()
@@ -95,34 +95,34 @@ func (hs *hostings) list() []*hosting {
 	return slices.Collect(maps.Values(hs.all))
 }
 
-func (hs *hostings) of(voter uint64) *hosting {
+func (hs *hostings) byVoter(voter uint64) *hosting {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	return hs.all[voter]
 }
 
-// deliver gives a witness a message, if it is here.
+// deliver passes a raft message to the addressed witness, if this node hosts it.
 func (hs *hostings) deliver(msg *raftpb.Message, generation uint64) {
-	if h := hs.of(msg.GetTo()); h != nil {
+	if h := hs.byVoter(msg.GetTo()); h != nil {
 		if r := h.instance(); r != nil {
 			r.Step(msg, generation)
 		}
 	}
 }
 
-// hosts tells whether a witness is here.
+// hosts reports whether this node hosts the given witness.
 func (hs *hostings) hosts(voter uint64) bool {
-	h := hs.of(voter)
+	h := hs.byVoter(voter)
 	return h != nil && h.instance() != nil
 }
 
-// votes tells whether one is here that has a vote.
-func (hs *hostings) votes() bool {
+// hostsVoter reports whether this node hosts a witness that is a voter.
+func (hs *hostings) hostsVoter() bool {
 	voters := hs.m.raft.Status().Voters
 	return slices.ContainsFunc(hs.list(), func(h *hosting) bool { return h.instance() != nil && slices.Contains(voters, h.voter) })
 }
 
-// statuses are those of the witnesses that are here.
+// statuses returns the raft status of each witness that this node hosts.
 func (hs *hostings) statuses() []consensus.Status {
 	var out []consensus.Status
 	for _, h := range hs.list() {
@@ -133,23 +133,23 @@ func (hs *hostings) statuses() []consensus.Status {
 	return out
 }
 
-// Status is for operators.
+// Status returns the status of a witness, for display to operators.
 func (hs *hostings) Status(voter uint64) witness.Status {
-	if h := hs.of(voter); h != nil {
+	if h := hs.byVoter(voter); h != nil {
 		return h.host.Status()
 	}
 	return witness.Status{}
 }
 
 func (hs *hostings) stop() {
-	hs.want(nil)
+	hs.reconcile(nil)
 }
 
-// place is where a witness lies: the URL of a LUN, or the folder of a share.
-type place struct{ url, share string }
+// witnessLocation is the location of a witness: the URL of a LUN, or the directory of a share.
+type witnessLocation struct{ url, share string }
 
-// opener opens it, session for session.
-func (m *part) opener(at place) func(context.Context) (witness.Place, error) {
+// opener returns a function that opens a new session to the witness's location on each call.
+func (m *part) opener(at witnessLocation) func(context.Context) (witness.Place, error) {
 	if at.share != "" {
 		return m.n.server.Share(at.share, m.id.ClusterID).Open
 	}
@@ -164,12 +164,12 @@ func (m *part) opener(at place) func(context.Context) (witness.Place, error) {
 	}
 }
 
-// hosting is one witness: this node watches its place, and runs the voter while it
-// is this node's turn.
+// hosting manages one witness: this node watches its location, and runs its voter while this node is the
+// host.
 type hosting struct {
 	m     *part
 	voter uint64
-	at    place
+	at    witnessLocation
 	host  *witness.Host
 
 	mu   sync.Mutex
@@ -177,39 +177,38 @@ type hosting struct {
 	keep bool               // see Core.SetKeep
 }
 
-func newHosting(m *part, voter uint64, at place) *hosting {
+func newHosting(m *part, voter uint64, at witnessLocation) *hosting {
 	h := &hosting{m: m, voter: voter, at: at}
 	t := m.timings()
 	h.host = witness.StartHost(witness.Options{
 		ClusterID: m.id.ClusterID, Incarnation: m.incarnation, Voter: voter, Node: m.id.NodeID, Every: t.Short.WitnessBeat,
-		Timing: challenge(t), Open: m.opener(at),
+		Timing: challengeTiming(t), Open: m.opener(at),
 		Situation: h.situation, Start: h.start, Log: m.log.Named("witness"),
 	})
 	return h
 }
 
-// challenge is for how long a host of the witness must be silent.
-func challenge(t cluster.Timings) quorum.Timing {
+// challengeTiming returns how long the witness host must be silent before another node takes over.
+func challengeTiming(t cluster.Timings) quorum.Timing {
 	return quorum.Timing{Window: t.Long.Challenge, MaxGap: t.Long.Challenge}
 }
 
-// setPace makes the host, and the voter while it is here, keep time by t.
-func (h *hosting) setPace(t cluster.Timings) {
-	h.host.SetPace(t.Short.WitnessBeat, challenge(t))
+// setTimings applies the timings t to the host, and to the voter if it runs on this node.
+func (h *hosting) setTimings(t cluster.Timings) {
+	h.host.SetPace(t.Short.WitnessBeat, challengeTiming(t))
 	if r := h.instance(); r != nil {
 		r.SetTick(t.Short.Tick, t.Long.Tick)
 	}
 }
 
-// instance is the voter, while it is here.
+// instance returns the witness's voter, or nil if it does not run on this node.
 func (h *hosting) instance() *consensus.Replica {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.inst
 }
 
-// setKeep tells the voter, and those that follow it here, whether it keeps
-// leadership.
+// setKeep sets whether the current voter, and any voter started here later, keeps leadership.
 func (h *hosting) setKeep(on bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -237,8 +236,7 @@ func (h *hosting) start(w witness.Hosted) (witness.Instance, error) {
 	defer cancel()
 	log, state, err := consensus.OpenLog(ctx, w.Device, w.Journal)
 	if voting := slices.Contains(h.m.raft.Status().Voters, h.voter); errors.Is(err, journal.ErrForeign) && !voting {
-		// A new witness, or a LUN that was another voter's: it learns all from
-		// the leader.
+		// This is a new witness, or a LUN that another voter used: the leader sends it the whole state.
 		log, state, err = consensus.CreateLog(ctx, w.Device, w.Journal, &raftpb.Snapshot{})
 	}
 	if err != nil {
@@ -261,15 +259,14 @@ func (h *hosting) start(w witness.Hosted) (witness.Instance, error) {
 	}
 	h.mu.Lock()
 	h.inst = r
-	r.SetKeep(h.keep) // its loop is still empty
+	r.SetKeep(h.keep) // its queue is still empty
 	h.mu.Unlock()
 	h.m.transport.SetHosting(h.voter, w.Generation)
 	go h.recordHosting(w.Generation)
 	return &instance{Replica: r, h: h}, nil
 }
 
-// recordHosting tells the database, for operators. It does not matter if it
-// fails.
+// recordHosting records the witness host in the database, for display to operators. A failure is harmless.
 func (h *hosting) recordHosting(generation uint64) {
 	ctx, cancel := context.WithTimeout(h.m.ctx, 10*replica.ProposeTimeout)
 	defer cancel()
@@ -283,7 +280,7 @@ func (h *hosting) recordHosting(generation uint64) {
 	}
 }
 
-// instance is the voter, as the host sees it.
+// instance adapts the voter to witness.Instance.
 type instance struct {
 	*consensus.Replica
 	h *hosting
@@ -300,10 +297,11 @@ func (i *instance) Stop() {
 	i.Replica.Stop()
 }
 
-// witnessLogError advises a new witness only if the log is lost. After a timeout or an I/O error it is still there.
+// witnessLogError recommends a new witness only if the log is lost. After a timeout or an I/O error the log
+// still exists.
 func witnessLogError(err error) error {
 	if errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrForeign) {
 		return fmt.Errorf("the witness has a vote, but its log is lost; give the cluster a new witness with `clusterctl quorum set`: %w", err)
 	}
-	return fmt.Errorf("the witness's log cannot be read now; this is retried, so check the SAN if it lasts: %w", err)
+	return fmt.Errorf("the witness's log cannot be read now; this is retried, so check the SAN if the error persists: %w", err)
 }

@@ -15,7 +15,7 @@ import (
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 )
 
-// statusKeeper is a noded that says only where it listens.
+// statusKeeper is a fake noded that only reports its listen address.
 type statusKeeper struct {
 	keeperpbconnect.UnimplementedKeeperServiceHandler
 	listen string
@@ -41,9 +41,10 @@ func answerAsNoded(t *testing.T, n *Node, port int) (end func()) {
 	return end
 }
 
-// TestClusterIsFoundedWhereNodedCanServe: nothing is left of a creation that is refused.
+// TestClusterIsFoundedWhereNodedCanServe checks that creating a cluster requires a usable noded, and that a
+// refused attempt leaves nothing behind.
 func TestClusterIsFoundedWhereNodedCanServe(t *testing.T) {
-	n := alone(t, t.TempDir())
+	n := startUnjoinedNode(t, t.TempDir())
 	create := func() error {
 		return n.api.CreateCluster(t.Context(), &apipb.CreateRequest{Name: "c", Quorum: "node-majority"}, func(*apipb.Progress) error { return nil })
 	}

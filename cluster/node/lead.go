@@ -22,11 +22,11 @@ import (
 	"quorate/quorum"
 )
 
-// leaderInterval is how often the leader looks at the cluster at least.
+// leaderInterval is the longest time between two runs of the controller on the leader.
 const leaderInterval = 50 * time.Millisecond
 
-// lead runs the controller while this node leads.
-func (m *part) lead() {
+// runLeader runs the controller while this node leads.
+func (m *part) runLeader() {
 	var c *cluster.Controller
 	var term uint64
 	var quiet time.Duration
@@ -34,33 +34,33 @@ func (m *part) lead() {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	busy := &agent.Lanes{}
-	hosting := false // what the replica was told last
+	hosting := false // the value last passed to SetHosting
 	ticker := time.NewTicker(leaderInterval)
 	defer ticker.Stop()
 	for {
 		next := m.db.Next()
 		var due <-chan time.Time
-		if now := m.hosting.votes(); now != hosting && m.raft.SetHosting(now) {
+		if now := m.hosting.hostsVoter(); now != hosting && m.raft.SetHosting(now) {
 			hosting = now
 		}
 		m.transport.SetLeader(m.LeaderNode())
-		changing := busy.Has("change") // asked first: what it brings about is then in the status
-		st := m.leading()
+		changing := busy.Has("change") // read before the status, so that the status includes a finished change
+		st := m.leaderStatus()
 		if !st.IsLeader {
 			c, witness = nil, cluster.WitnessWatch{}
 		} else if leadership(st).MayDecide(time.Now(), m.timings().Short) {
 			if c == nil || term != st.Term {
-				c, term = cluster.NewController(m.named), st.Term
-				// By what the voters waited that elected it: what they say
-				// later does not count for that.
+				c, term = cluster.NewController(m.defaultProfile), st.Term
+				// Use the silence reported by the voters that elected this node; later reports do not apply
+				// to the election.
 				quiet = leadership(st).QuietBefore(m.timings().Short)
-				m.log.Info("this node leads", zap.Uint64("term", term))
+				m.log.Info("this node is now the leader", zap.Uint64("term", term))
 			}
 			st.Changing = st.Changing || changing
-			if again := m.control(c, st, quiet, busy, &wg); again > 0 {
+			if again := m.runController(c, st, quiet, busy, &wg); again > 0 {
 				due = time.After(again)
 			}
-			m.tellWitness(&witness, busy, &wg)
+			m.reportUnhostedWitness(&witness, busy, &wg)
 		}
 		select {
 		case <-m.ctx.Done():
@@ -72,24 +72,24 @@ func (m *part) lead() {
 	}
 }
 
-// leading is the status of the voter on this node that leads, else of the node's
-// own: where the witness alone votes, it leads on its host.
-func (m *part) leading() consensus.Status {
+// leaderStatus returns the status of the leading voter on this node, or else of the node's own voter. If the
+// witness is the only voter, it leads on its host.
+func (m *part) leaderStatus() consensus.Status {
 	own := m.raft.Status()
 	if own.IsLeader {
 		return own
 	}
 	for _, w := range m.hosting.statuses() {
 		if w.IsLeader {
-			w.Applied = own.Applied // the database that is read is the node's
+			w.Applied = own.Applied // reads use the node's own database
 			return w
 		}
 	}
 	return own
 }
 
-// leader is the replica on this node that leads: its own, or a witness's; its own where
-// none does.
+// leader returns the leading replica on this node, which may be a witness. If none leads, it returns the
+// node's own replica.
 func (m *part) leader() *consensus.Replica {
 	for _, h := range m.hosting.list() {
 		if r := h.instance(); r != nil && r.Status().IsLeader {
@@ -99,9 +99,10 @@ func (m *part) leader() *consensus.Replica {
 	return m.raft
 }
 
-// LeaderNode is the node that leads, by its own voter or by the witness, or 0.
+// LeaderNode returns the ID of the leader, or of the node that hosts a leading witness, or 0 if there is no
+// leader.
 func (m *part) LeaderNode() uint64 {
-	st := m.leading()
+	st := m.leaderStatus()
 	switch {
 	case st.IsLeader:
 		return m.id.NodeID
@@ -111,8 +112,8 @@ func (m *part) LeaderNode() uint64 {
 	return st.Leader
 }
 
-// passOn hands leadership to a voter, from whichever on this node has it.
-func (m *part) passOn(ctx context.Context, to uint64) {
+// transferLeadership transfers leadership to a voter, and waits until this node is no longer the leader.
+func (m *part) transferLeadership(ctx context.Context, to uint64) {
 	m.raft.Transfer(to)
 	for m.raft.Status().IsLeader {
 		select {
@@ -123,10 +124,10 @@ func (m *part) passOn(ctx context.Context, to uint64) {
 	}
 }
 
-// control runs the controller once, and returns Decisions.Again.
-func (m *part) control(c *cluster.Controller, st consensus.Status, quiet time.Duration, busy *agent.Lanes, wg *sync.WaitGroup) time.Duration {
+// runController runs the controller once, and returns Decisions.Again.
+func (m *part) runController(c *cluster.Controller, st consensus.Status, quiet time.Duration, busy *agent.Lanes, wg *sync.WaitGroup) time.Duration {
 	var d cluster.Decisions
-	gossip, load := m.gossipStates(), m.load.now()
+	gossip, load := m.gossipStates(), m.load.snapshot()
 	m.db.Read(func(db *cluster.Database) {
 		s := db.State()
 		if s.Cluster == nil {
@@ -135,7 +136,7 @@ func (m *part) control(c *cluster.Controller, st consensus.Status, quiet time.Du
 		d = c.Step(cluster.Input{
 			Now: time.Now(), WallMS: time.Now().UnixMilli(), Self: m.id.NodeID, State: s, Holdings: db.Holdings(), Term: st.Term, LeaderSince: st.LeaderSince, Leader: st.ID,
 			Quiet: quiet, Heard: m.leases.heard(st.Term, slices.Collect(maps.Keys(s.Nodes))),
-			Gossip: rumours(s, gossip), Conf: quorum.Configuration{Voters: st.Voters, Learners: st.Learners, Outgoing: st.Outgoing},
+			Gossip: gossipByNode(s, gossip), Conf: quorum.Configuration{Voters: st.Voters, Learners: st.Learners, Outgoing: st.Outgoing},
 			CaughtUp: caughtUp(st), Changing: st.Changing, Load: load, Zones: backupjob.Zone,
 		})
 	})
@@ -143,21 +144,21 @@ func (m *part) control(c *cluster.Controller, st consensus.Status, quiet time.Du
 		if lane := cluster.DecisionLane(cmd); busy.Begin(lane) {
 			wg.Go(func() {
 				defer busy.End(lane)
-				m.decide(cmd)
+				m.proposeDecision(cmd)
 			})
 		}
 	}
 	if len(d.Changes) > 0 && busy.Begin("change") {
 		wg.Go(func() {
 			defer busy.End("change")
-			m.change(st.Term, d.Changes)
+			m.changeVoters(st.Term, d.Changes)
 		})
 	}
 	return d.Again
 }
 
-// tellWitness has it be an event that no node hosts the witness.
-func (m *part) tellWitness(w *cluster.WitnessWatch, busy *agent.Lanes, wg *sync.WaitGroup) {
+// reportUnhostedWitness records an event when no node hosts the witness.
+func (m *part) reportUnhostedWitness(w *cluster.WitnessWatch, busy *agent.Lanes, wg *sync.WaitGroup) {
 	var cmd *pb.Command
 	m.db.View(func(s *pb.State) {
 		if voter := s.GetQuorum().GetWitnessVoter(); voter != 0 {
@@ -167,7 +168,7 @@ func (m *part) tellWitness(w *cluster.WitnessWatch, busy *agent.Lanes, wg *sync.
 	if cmd != nil && busy.Begin("witness") {
 		wg.Go(func() {
 			defer busy.End("witness")
-			m.decide(cmd)
+			m.proposeDecision(cmd)
 		})
 	}
 }
@@ -180,7 +181,7 @@ func (m *part) WitnessHost(voter uint64) uint64 {
 	return m.transport.Host(voter)
 }
 
-// caughtUp tells which members are up to date.
+// caughtUp reports for each member whether its log is up to date.
 func caughtUp(st consensus.Status) map[uint64]bool {
 	l, caught := leadership(st), make(map[uint64]bool, len(st.Members))
 	for _, m := range st.Members {
@@ -189,8 +190,8 @@ func caughtUp(st consensus.Status) map[uint64]bool {
 	return caught
 }
 
-// gossipStates is what gossip says, by name. It is asked before the database is
-// locked, for gossip asks the database where nodes are.
+// gossipStates returns the gossip state of each node, by name. Call it before locking the database, because
+// gossip reads node addresses from the database.
 func (m *part) gossipStates() map[string]membership.State {
 	g := m.gossip.Load()
 	if g == nil {
@@ -199,8 +200,8 @@ func (m *part) gossipStates() map[string]membership.State {
 	return g.States()
 }
 
-// rumours are what gossip says of each node.
-func rumours(s *pb.State, states map[string]membership.State) map[uint64]string {
+// gossipByNode returns the gossip state of each node, by ID.
+func gossipByNode(s *pb.State, states map[string]membership.State) map[uint64]string {
 	out := map[uint64]string{}
 	for id, n := range s.Nodes {
 		out[id] = string(states[n.Name])
@@ -208,9 +209,9 @@ func rumours(s *pb.State, states map[string]membership.State) map[uint64]string 
 	return out
 }
 
-// decide proposes what the controller wants. A refusal is no fault: the world
-// moved on since.
-func (m *part) decide(cmd *pb.Command) {
+// proposeDecision proposes a command of the controller. A refusal is not an error: the state has changed since the
+// decision.
+func (m *part) proposeDecision(cmd *pb.Command) {
 	if p := cmd.GetFenceProof(); p != nil {
 		p.Proof.AtMs = time.Now().UnixMilli()
 	}
@@ -221,13 +222,13 @@ func (m *part) decide(cmd *pb.Command) {
 	}
 }
 
-// change takes raft's configuration one step on, as was decided in a term. Several votes
-// change by joint consensus, which raft leaves by itself.
-func (m *part) change(term uint64, step []quorum.Change) {
+// changeVoters applies one step of a raft configuration change that was decided in the given term. Several votes
+// change through joint consensus, which raft leaves automatically.
+func (m *part) changeVoters(term uint64, step []quorum.Change) {
 	ctx, cancel := context.WithTimeout(m.ctx, replica.ProposeTimeout)
 	defer cancel()
 	if step[0].Kind == quorum.Transfer {
-		m.passOn(ctx, step[0].ID)
+		m.transferLeadership(ctx, step[0].ID)
 		return
 	}
 	types := map[quorum.ChangeKind]raftpb.ConfChangeType{
@@ -242,7 +243,7 @@ func (m *part) change(term uint64, step []quorum.Change) {
 		return len(s.Outgoing) == 0 && quorum.Made(quorum.Configuration{Voters: s.Voters, Learners: s.Learners}, step)
 	})
 	if errors.Is(err, consensus.ErrTermOver) {
-		return // whoever leads now decides anew
+		return // the new leader decides again
 	}
 	if err != nil && m.ctx.Err() == nil {
 		m.log.Warn("cannot change the votes", zap.Any("step", step), zap.Error(err))

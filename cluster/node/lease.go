@@ -18,7 +18,7 @@ import (
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 )
 
-// leases answers the nodes' questions for their lease while this node leads.
+// leases handles the nodes' lease renewals while this node is the leader.
 type leases struct {
 	m *part
 
@@ -29,10 +29,10 @@ type leases struct {
 var _ keeperpbconnect.LeaseServiceHandler = (*leases)(nil)
 
 func newLeases(m *part) *leases {
-	return &leases{m: m, leases: cluster.NewLeases(m.named)}
+	return &leases{m: m, leases: cluster.NewLeases(m.defaultProfile)}
 }
 
-// leadership is the replica's status as package cluster has it.
+// leadership converts a replica's status to a cluster.Leadership.
 func leadership(st consensus.Status) cluster.Leadership {
 	return cluster.Leadership{
 		Leads: st.IsLeader, Term: st.Term, Applied: st.Applied, Commit: st.Commit, Since: st.LeaderSince,
@@ -43,17 +43,17 @@ func leadership(st consensus.Status) cluster.Leadership {
 // Renew implements the service.
 func (l *leases) Renew(ctx context.Context, r *connect.Request[keeperpb.RenewRequest]) (*connect.Response[keeperpb.RenewResponse], error) {
 	if peer := access.CallerOf(ctx).Node; peer != r.Msg.NodeId {
-		return nil, connect.NewError(connect.CodePermissionDenied, fmt.Errorf("node %d asks for the lease of node %d", peer, r.Msg.NodeId))
+		return nil, connect.NewError(connect.CodePermissionDenied, fmt.Errorf("node %d requested the lease of node %d", peer, r.Msg.NodeId))
 	}
 	if r.Msg.ClusterId != l.m.id.ClusterID {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("this node is of another cluster"))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("this node belongs to another cluster"))
 	}
 	p := l.m.timings().Short
 	ctx, cancel := context.WithTimeout(ctx, p.LeaseBeat)
 	defer cancel()
 	for {
-		changed, st, leader := l.m.raft.Changed(), l.m.leading(), l.m.LeaderNode()
-		res := l.answer(st, leader, r.Msg)
+		changed, st, leader := l.m.raft.Changed(), l.m.leaderStatus(), l.m.LeaderNode()
+		res := l.decideRenewal(st, leader, r.Msg)
 		if res.Granted || ctx.Err() != nil || !p.HoldsRenewal(time.Now(), leadership(st), l.m.transport.Heard()[leader]) {
 			return connect.NewResponse(res), nil
 		}
@@ -64,10 +64,10 @@ func (l *leases) Renew(ctx context.Context, r *connect.Request[keeperpb.RenewReq
 	}
 }
 
-// answer decides on a question; leader is the node that leads. The database is locked before the leases are,
-// here as where the leader decides: a command that waits to be applied between the
-// two keeps out whoever would lock the database second.
-func (l *leases) answer(st consensus.Status, leader uint64, q *keeperpb.RenewRequest) *keeperpb.RenewResponse {
+// decideRenewal decides a renewal request; leader is the ID of the leading node. The database is locked before the
+// leases, as in the controller: with the opposite order, a command waiting to be applied would block the
+// second database lock and cause a deadlock.
+func (l *leases) decideRenewal(st consensus.Status, leader uint64, q *keeperpb.RenewRequest) *keeperpb.RenewResponse {
 	now := time.Now()
 	res := &keeperpb.RenewResponse{}
 	l.m.db.View(func(s *pb.State) {
@@ -87,8 +87,8 @@ func (l *leases) answer(st consensus.Status, leader uint64, q *keeperpb.RenewReq
 	return res
 }
 
-// heard is what the controller wants to know. It is called with the database
-// locked.
+// heard returns when each node was last heard from, as input for the controller. The caller must hold the
+// database lock.
 func (l *leases) heard(term uint64, nodes []uint64) map[uint64]cluster.Heard {
 	raft := l.m.transport.Heard()
 	l.mu.Lock()
@@ -100,7 +100,7 @@ func (l *leases) heard(term uint64, nodes []uint64) map[uint64]cluster.Heard {
 	return out
 }
 
-// nodeLeases answers for the part in a cluster that the node has now.
+// nodeLeases forwards lease renewals to the node's current membership.
 type nodeLeases struct{ n *Node }
 
 // Renew implements keeperpbconnect.LeaseServiceHandler.

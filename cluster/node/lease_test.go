@@ -15,15 +15,14 @@ import (
 	"quorate/cluster/replica"
 )
 
-// TestLeasesNeverWaitForWhoDecides: questions for a lease, the leader's decisions
-// and commands that are applied go on side by side. Each pair of locks is taken in
-// one order, or the three would soon wait for each other for ever.
-func TestLeasesNeverWaitForWhoDecides(t *testing.T) {
+// TestLeasesAndControllerDoNotDeadlock runs lease renewals, controller decisions and commands concurrently. They
+// would soon deadlock unless each pair of locks is always taken in the same order.
+func TestLeasesAndControllerDoNotDeadlock(t *testing.T) {
 	profile, err := cluster.ProfileNamed("normal")
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &part{db: replica.New(), named: profile, transport: consensus.NewTransport(consensus.TransportOptions{Self: 1, Log: zap.NewNop()})}
+	m := &part{db: replica.New(), defaultProfile: profile, transport: consensus.NewTransport(consensus.TransportOptions{Self: 1, Log: zap.NewNop()})}
 	defer m.transport.Close()
 	m.leases = newLeases(m)
 	founded, err := cluster.Found(&pb.Cluster{Id: "c", Name: "c"}, &pb.Node{Id: 1, Name: "s1"}).Snapshot()
@@ -37,7 +36,7 @@ func TestLeasesNeverWaitForWhoDecides(t *testing.T) {
 	const times = 20000
 	var wg sync.WaitGroup
 	for _, do := range []func(i int){
-		func(int) { m.leases.answer(st, 1, &keeperpb.RenewRequest{NodeId: 1, NodeEpoch: 1}) },
+		func(int) { m.leases.decideRenewal(st, 1, &keeperpb.RenewRequest{NodeId: 1, NodeEpoch: 1}) },
 		func(int) { m.db.View(func(s *pb.State) { m.leases.heard(st.Term, []uint64{1}) }) },
 		func(i int) {
 			note := &pb.Command{Id: uint64(i + 1), Kind: &pb.Command_Note{Note: &pb.Note{Text: "x"}}}

@@ -6,14 +6,14 @@ import (
 	"sync"
 )
 
-// links are connections of members and users that stay open. A certificate is checked when one is made;
-// who is removed afterwards loses his.
+// links tracks the long-lived connections of members and users. Certificates are only checked on connect, so
+// the connections of a member or user that is removed later must be closed.
 type links struct {
 	mu   sync.Mutex
 	open map[net.Conn]*x509.Certificate
 }
 
-// add notes a connection until the function that it returns is called.
+// add tracks a connection until the returned function is called.
 func (l *links) add(conn net.Conn, cert *x509.Certificate) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -30,9 +30,9 @@ func (l *links) remove(conn net.Conn) {
 	delete(l.open, conn)
 }
 
-// expel closes the connections of those who are not admitted any more, without waiting: the other
-// side is told, and may take nothing any more.
-func (l *links) expel(admits func(*x509.Certificate) error) {
+// closeUnauthorized closes the connections of peers that are no longer admitted. It does not wait, because Close notifies
+// the peer, which may no longer be reading.
+func (l *links) closeUnauthorized(admits func(*x509.Certificate) error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for conn, cert := range l.open {

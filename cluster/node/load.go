@@ -10,14 +10,14 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// heardLoad is what nodes said lately of their load.
-type heardLoad struct {
+// loadReports holds the load that each node reported recently.
+type loadReports struct {
 	mu   sync.Mutex
 	at   map[uint64]time.Time
 	load map[uint64]cluster.NodeLoad
 }
 
-func (h *heardLoad) take(now time.Time, load map[uint64]cluster.NodeLoad) {
+func (h *loadReports) record(now time.Time, load map[uint64]cluster.NodeLoad) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.at == nil {
@@ -34,24 +34,24 @@ func (h *heardLoad) take(now time.Time, load map[uint64]cluster.NodeLoad) {
 	}
 }
 
-// now is a copy of what counts yet.
-func (h *heardLoad) now() map[uint64]cluster.NodeLoad {
+// snapshot returns a copy of the load reports that have not expired.
+func (h *loadReports) snapshot() map[uint64]cluster.NodeLoad {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return maps.Clone(h.load)
 }
 
-// followLoad asks for the load of all nodes while this one leads and is to balance it.
-func (m *part) followLoad() {
+// pollLoad polls the load of all nodes while this node is the leader and load balancing is enabled.
+func (m *part) pollLoad() {
 	ticker := time.NewTicker(agent.AskLoadEvery)
 	defer ticker.Stop()
 	for {
 		wanted := false
 		m.db.View(func(s *pb.State) { wanted = cluster.BalanceWanted(s) })
-		if wanted && m.leading().IsLeader {
-			m.load.take(time.Now(), m.agent.AskLoad(m.ctx))
+		if wanted && m.leaderStatus().IsLeader {
+			m.load.record(time.Now(), m.agent.AskLoad(m.ctx))
 		} else {
-			m.load.take(time.Now(), nil)
+			m.load.record(time.Now(), nil)
 		}
 		select {
 		case <-m.ctx.Done():

@@ -5,22 +5,22 @@ import (
 	"quorate/cluster/replica"
 )
 
-// Options are a node's.
+// Options is the configuration of a node.
 type Options = options.Node
 
-// Ports, where the options give none.
+// Default ports.
 const (
 	DefaultAPIPort    = options.DefaultAPIPort
 	DefaultKeeperPort = options.DefaultKeeperPort
 	DefaultGossipPort = options.DefaultGossipPort
 )
 
-// Votes is how many votes there are, as this node sees it.
+// Votes is the vote count as this node sees it.
 //
 // Deprecated: use replica.Votes.
 type Votes = replica.Votes
 
-// QuorumError says that a command was not committed for want of votes.
+// QuorumError reports that a command was not committed because there is no quorum.
 //
 // Deprecated: use replica.QuorumError.
 type QuorumError = replica.QuorumError

@@ -11,7 +11,7 @@ import (
 // userTimeout is for how long a peer may leave data unacknowledged.
 const userTimeout = 1500 * time.Millisecond
 
-// Dial connects to a node and makes sure that it is the one.
+// Dial connects to a node and verifies its identity.
 func (m *part) Dial(ctx context.Context, peer uint64, addr, proto string) (net.Conn, error) {
 	d := &net.Dialer{KeepAlive: time.Second, Control: setUserTimeout}
 	if own := m.n.opt.Addresses; len(own) > 0 { // the kernel would choose one address for all nodes on this server

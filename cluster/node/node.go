@@ -39,7 +39,7 @@ type Node struct {
 	self   *trust.Self
 	san    *san.San
 	server *agent.Server
-	// replace is for the agent: see Replace.
+	// replace is passed to the agent; see Replace.
 	replace func(*agent.World)
 
 	srv     *listen.Server
@@ -54,13 +54,13 @@ type Node struct {
 	mu sync.Mutex
 	// part is set once this node has joined.
 	part *part
-	// fault says why a node that has joined has no part in its cluster now.
+	// fault is the reason why a joined node is not currently participating in its cluster.
 	fault error
 	// ended is closed by Stop.
 	ended chan struct{}
 }
 
-// New checks the options.
+// New validates the options and returns a node that is not started yet.
 func New(opt options.Node) (*Node, error) {
 	opt.EnsureDefaults()
 	if err := opt.Validate(); err != nil {
@@ -71,12 +71,12 @@ func New(opt options.Node) (*Node, error) {
 	return n, nil
 }
 
-// Replace has change put something else in place of parts of the world that the node's agent
-// reaches. It is called before Start, by tests that have no QEMU.
+// Replace registers a function that substitutes fakes for the agent's dependencies. Tests without QEMU call
+// it before Start.
 func (n *Node) Replace(change func(*agent.World)) { n.replace = change }
 
-// Start begins to listen and, where the node is a member, to be one. What it has
-// begun when it fails is ended again.
+// Start opens the listeners and, if the node is a member, rejoins its cluster. On failure it stops everything
+// that it has started.
 func (n *Node) Start() (err error) {
 	defer func() {
 		if err != nil {
@@ -88,7 +88,7 @@ func (n *Node) Start() (err error) {
 			return err
 		}
 	}
-	// Machines find their own folders there, and enter no other.
+	// Each VM can reach its own subdirectory, but cannot enter the others.
 	if err := errors.Join(os.MkdirAll(n.opt.MachinesDir(), 0o711), os.Chmod(n.opt.MachinesDir(), 0o711)); err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (n *Node) Start() (err error) {
 	n.cleanup = append(n.cleanup, func() { n.san.Close() })
 	if made, err := os.ReadFile(filepath.Join(n.opt.StateDir, "initiatorname")); err == nil && initiator != "" {
 		if was := strings.TrimSpace(string(made)); was != n.san.InitiatorName() {
-			n.log.Warn("this server's iSCSI name now comes from its configuration, and was a different one before: the SAN must admit it",
+			n.log.Warn("this server's iSCSI initiator name now comes from its configuration and has changed: allow the new name on the SAN",
 				zap.String("name", n.san.InitiatorName()), zap.String("before", was))
 		}
 	}
@@ -127,13 +127,13 @@ func (n *Node) Start() (err error) {
 	id, err := trust.Load(n.opt.IdentityDir())
 	switch {
 	case errors.Is(err, trust.ErrUnjoined):
-		n.log.Info("this node is in no cluster: enrol it with `clusterctl node enroll`")
+		n.log.Info("this node is not in a cluster: enrol it with `clusterctl node enroll`")
 	case err != nil:
 		return err
 	default:
-		switch err := n.become(id, nil); {
-		case errors.Is(err, cluster.ErrTooNew): // and says so to whoever asks
-			n.log.Error("this node cannot take part in its cluster; its machines continue to run", zap.Error(err))
+		switch err := n.startMembership(id, nil); {
+		case errors.Is(err, cluster.ErrTooNew): // the node keeps running, to report the error to clients
+			n.log.Error("this node cannot take part in its cluster; its VMs continue to run", zap.Error(err))
 			n.fault = err
 		case isDiskFault(err):
 			n.log.Error("this node does not take part in its cluster until it can write its log", zap.Error(err))
@@ -157,7 +157,7 @@ func (n *Node) listen() error {
 	strangers := listen.TLSHTTP(access.Guard(services, n.enroll.Caller))
 	strangers.IdleTimeout = listen.StrangersIdle
 	members := listen.TLSHTTP(access.Guard(services, n.api.Certified))
-	members.ConnState = n.followUser
+	members.ConnState = n.trackUserConn
 	root := listen.PlainHTTP(access.Guard(services, access.LocalRoot))
 	sock, err := listen.Unix(n.opt.SocketPath())
 	if err != nil {
@@ -176,12 +176,12 @@ func (n *Node) listen() error {
 	}
 	n.srv.Run()
 	n.cleanup = append(n.cleanup, n.metrics.Serve(n.opt.Metrics, n.log.Named("metrics")), n.console.Serve(n.opt.Console))
-	n.log.Info("clusterd runs", zap.String("listen", n.opt.Listen), zap.String("socket", n.opt.SocketPath()))
+	n.log.Info("clusterd is running", zap.String("listen", n.opt.Listen), zap.String("socket", n.opt.SocketPath()))
 	return nil
 }
 
-// tlsConfig picks the identity by what the client wants: strangers enrol with
-// the self-signed certificate, members show theirs.
+// tlsConfig selects the certificate by the client's ALPN protocol: the self-signed certificate for enrolment,
+// and the node's cluster certificate for members.
 func (n *Node) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if listen.Offers(hello, peer.ALPNEnroll) {
 		return n.self.ServerTLS(peer.ALPNEnroll), nil
@@ -194,13 +194,13 @@ func (n *Node) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return nil, trust.ErrUnjoined
 	}
 	conf := m.id.APIServerTLS([]string{peer.ALPNHTTP2, peer.ALPNHTTP1}, peer.ALPNRaft, peer.ALPNMigrate)
-	conf.DynamicRecordSizingDisabled = true // migrations send large records alone
+	conf.DynamicRecordSizingDisabled = true // migrations send only large records
 	return conf, nil
 }
 
-// followUser has the connections of users end when their certificates are revoked: a console could
-// otherwise stay open.
-func (n *Node) followUser(conn net.Conn, state http.ConnState) {
+// trackUserConn tracks user connections so that they are closed when their certificates are revoked. Otherwise a
+// console session could stay open.
+func (n *Node) trackUserConn(conn net.Conn, state http.ConnState) {
 	m, c := n.current(), (*tls.Conn)(nil)
 	if m != nil {
 		c, _ = conn.(*tls.Conn)
@@ -220,7 +220,7 @@ func (n *Node) followUser(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// serveStream takes a connection over that is not HTTP.
+// serveStream handles a connection whose protocol is not HTTP.
 func (n *Node) serveStream(proto string, conn *tls.Conn) {
 	if proto == sitelink.ALPN {
 		n.api.ServePeer(conn)
@@ -249,7 +249,7 @@ func (n *Node) serveStream(proto string, conn *tls.Conn) {
 	}
 }
 
-// current is the membership, or nil.
+// current returns the node's active membership, or nil.
 func (n *Node) current() *part {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -266,11 +266,11 @@ func (n *Node) Joined() (*member.Member, error) {
 	return n.part.admin, nil
 }
 
-// Stop ends everything, in the reverse order. It may be called twice.
+// Stop shuts everything down in reverse start order. It may be called more than once.
 func (n *Node) Stop() {
 	n.stopped.Do(func() {
 		close(n.ended)
-		// Leadership first, so that nobody has to find out.
+		// Transfer leadership first, so that the other nodes need not wait for an election timeout.
 		if m := n.current(); m != nil {
 			m.handOver()
 		}

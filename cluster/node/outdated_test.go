@@ -18,8 +18,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// alone is a clusterd without a noded, in folders and at ports of its own.
-func alone(t *testing.T, dir string) *Node {
+// startUnjoinedNode starts a clusterd without a noded, with its own directories and ports.
+func startUnjoinedNode(t *testing.T, dir string) *Node {
 	t.Helper()
 	port := func() int {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -32,7 +32,7 @@ func alone(t *testing.T, dir string) *Node {
 	n, err := New(options.Node{
 		Name: "s1", StateDir: filepath.Join(dir, "state"), RunDir: filepath.Join(dir, "run"), EtcDir: dir, StorageDir: dir,
 		Listen: fmt.Sprintf("127.0.0.1:%d", port()), KeeperPort: port(), GossipPort: port(), Profile: "fast",
-		Accel:      vm.AccelTCG, // the probe takes seconds where /dev/kvm runs no guest
+		Accel:      vm.AccelTCG, // the probe takes seconds if /dev/kvm cannot run guests
 		ShareGuard: func(string) error { return nil },
 	})
 	if err != nil {
@@ -45,8 +45,7 @@ func alone(t *testing.T, dir string) *Node {
 	return n
 }
 
-// isTooOld waits until a node says that it must be upgraded, and has no part in the
-// cluster.
+// isTooOld waits until a node reports that it must be upgraded and has stopped participating in the cluster.
 func isTooOld(t *testing.T, n *Node) {
 	t.Helper()
 	var err error
@@ -58,12 +57,11 @@ func isTooOld(t *testing.T, n *Node) {
 	}
 }
 
-// TestNodeThatIsTooOldSaysSo: a command and a database of a later version end a node's
-// part in the cluster and not its clusterd, which says what is to be done; so it does
-// after a restart.
-func TestNodeThatIsTooOldSaysSo(t *testing.T) {
+// TestOutdatedNodeAsksForUpgrade checks that a command or database from a later version stops the node's
+// membership but not clusterd, which reports the remedy, also after a restart.
+func TestOutdatedNodeAsksForUpgrade(t *testing.T) {
 	dir := t.TempDir()
-	n := alone(t, dir)
+	n := startUnjoinedNode(t, dir)
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -87,11 +85,11 @@ func TestNodeThatIsTooOldSaysSo(t *testing.T) {
 	}
 	isTooOld(t, n)
 	n.Stop()
-	isTooOld(t, alone(t, dir))
+	isTooOld(t, startUnjoinedNode(t, dir))
 
 	// The same with a snapshot.
 	dir = t.TempDir()
-	n = alone(t, dir)
+	n = startUnjoinedNode(t, dir)
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -105,12 +103,13 @@ func TestNodeThatIsTooOldSaysSo(t *testing.T) {
 	if err := prepareLog(t.Context(), n.opt.LogPath(), logOptions(id), snap); err != nil {
 		t.Fatal(err)
 	}
-	isTooOld(t, alone(t, dir))
+	isTooOld(t, startUnjoinedNode(t, dir))
 }
 
-// TestClusterBeginsInTheFormatThatItIsGiven, so that nodes of an older version can join.
+// TestClusterBeginsInTheFormatThatItIsGiven checks that a cluster can be created with an older format, so
+// that older nodes can join.
 func TestClusterBeginsInTheFormatThatItIsGiven(t *testing.T) {
-	n := alone(t, t.TempDir())
+	n := startUnjoinedNode(t, t.TempDir())
 	if err := n.Found(t.Context(), "c", cluster.OldestFormat); err != nil {
 		t.Fatal(err)
 	}

@@ -7,9 +7,9 @@ import (
 	"quorate/cluster/options"
 )
 
-// TestRestartedFounderWaitsNoLongerThanBefore: a voter gives no vote for ten ticks
-// after its start, and where it does not know by what it waited those are the
-// longest, longer than a lease: the founder has to know it as the others do.
+// TestRestartedFounderWaitsNoLongerThanBefore checks that the founding node records its profile like the
+// others. A voter does not vote for ten ticks after its start, and without a recorded profile those ticks
+// last longer than a lease.
 func TestRestartedFounderWaitsNoLongerThanBefore(t *testing.T) {
 	normal, err := cluster.ProfileNamed("normal")
 	if err != nil {
@@ -18,8 +18,8 @@ func TestRestartedFounderWaitsNoLongerThanBefore(t *testing.T) {
 	n := &Node{opt: options.Node{StateDir: t.TempDir()}}
 	begun := func(fresh bool) cluster.Profile {
 		t.Helper()
-		m := &part{n: n, named: normal}
-		if err := m.beginPace(fresh); err != nil {
+		m := &part{n: n, defaultProfile: normal}
+		if err := m.initTimings(fresh); err != nil {
 			t.Fatal(err)
 		}
 		return m.timings().Long

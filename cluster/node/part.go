@@ -33,22 +33,22 @@ import (
 	"quorate/disk/journal"
 )
 
-// logSize is that of raft's log on the node's own disk, in bytes. It is taken at
-// once, so that a disk that fills up later does not stop the cluster.
+// logSize is the size in bytes of the raft log on the node's local disk. It is preallocated, so that a disk
+// that fills up later does not stop the cluster.
 const logSize = 64 << 20
 
-// guardTicks is for how long a voter that has just started gives no vote.
+// guardTicks is the number of ticks after its start during which a voter refuses to vote.
 const guardTicks = 10
 
-// part is the node's part in its cluster.
+// part holds everything that runs while the node is an active member of a cluster.
 type part struct {
-	n       *Node
-	id      *trust.Identity
-	log     *zap.Logger
-	named   cluster.Profile // what a database that names no sensitivity stands for
-	pace    atomic.Pointer[cluster.Timings]
-	patient atomic.Pointer[patience]
-	// incarnation is the cluster's: see Node.force.
+	n              *Node
+	id             *trust.Identity
+	log            *zap.Logger
+	defaultProfile cluster.Profile // the default if the database sets no sensitivity
+	pace           atomic.Pointer[cluster.Timings]
+	activeProfile  atomic.Pointer[profileSince]
+	// incarnation is the cluster's incarnation; see Node.force.
 	incarnation uint64
 	// stopping is set by AnnounceStop.
 	stopping atomic.Bool
@@ -62,8 +62,8 @@ type part struct {
 	leases    *leases
 	agent     *agent.Agent
 	admin     *member.Member
-	load      heardLoad // what the leader goes by
-	// whereabouts are where nodes are that the database has elsewhere.
+	load      loadReports // input for the leader's load balancing
+	// whereabouts holds node addresses that differ from those in the database.
 	whereabouts whereabouts
 	follower    *keys.Follower
 	links       links
@@ -77,7 +77,7 @@ func logOptions(id *trust.Identity) journal.Options {
 	return journal.Options{Size: logSize, Owner: fmt.Sprintf("%s/%d", id.ClusterID, id.NodeID)}
 }
 
-// foundingSnapshot is the beginning of a new cluster: one voter, one node.
+// foundingSnapshot returns the initial snapshot of a new cluster, with one node as its only voter.
 func foundingSnapshot(db *cluster.Database, first uint64) (*raftpb.Snapshot, error) {
 	data, err := db.Snapshot()
 	if err != nil {
@@ -88,9 +88,8 @@ func foundingSnapshot(db *cluster.Database, first uint64) (*raftpb.Snapshot, err
 	}}, nil
 }
 
-// prepareLog lays an empty log down for a node that is about to join, or the
-// founding one. It comes before the identity: a member without a log would not
-// know what it has promised.
+// prepareLog creates the raft log of a joining or founding node. It must precede the identity: a member
+// without a log would not know what it has promised to other voters.
 func prepareLog(ctx context.Context, path string, opt journal.Options, snap *raftpb.Snapshot) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -104,23 +103,23 @@ func prepareLog(ctx context.Context, path string, opt journal.Options, snap *raf
 		snap = &raftpb.Snapshot{}
 	}
 	if err := dev.Fill(ctx); err != nil {
-		return fmt.Errorf("take %d MiB for the log: %w", logSize>>20, err)
+		return fmt.Errorf("allocate %d MiB for the log: %w", logSize>>20, err)
 	}
 	_, _, err = consensus.CreateLog(ctx, dev, opt, snap)
 	return err
 }
 
-// become starts the node's part in its cluster. fresh is set by its founder.
-func (n *Node) become(id *trust.Identity, fresh *bool) error {
+// startMembership starts the node's membership in its cluster. fresh is set by the founding node.
+func (n *Node) startMembership(id *trust.Identity, fresh *bool) error {
 	ctx, cancel := context.WithCancel(context.Background())
-	m := &part{n: n, id: id, log: n.log, named: n.opt.Timings(), db: replica.New(), ctx: ctx, cancel: cancel}
+	m := &part{n: n, id: id, log: n.log, defaultProfile: n.opt.Timings(), db: replica.New(), ctx: ctx, cancel: cancel}
 	err := m.start(fresh != nil && *fresh)
 	if err != nil {
 		m.stop()
 	}
-	if errors.Is(err, cluster.ErrSuperseded) { // the promise was kept, the log not yet put aside
-		if err = putAside(context.Background(), n.opt.LogPath(), logOptions(id)); err == nil {
-			return n.become(id, nil)
+	if errors.Is(err, cluster.ErrSuperseded) { // the new incarnation was recorded, but the old log is not archived yet
+		if err = archiveLog(context.Background(), n.opt.LogPath(), logOptions(id)); err == nil {
+			return n.startMembership(id, nil)
 		}
 	}
 	if err != nil {
@@ -135,8 +134,7 @@ func (n *Node) become(id *trust.Identity, fresh *bool) error {
 func (m *part) start(fresh bool) error {
 	opt := m.n.opt
 	if _, err := os.Stat(opt.LogPath()); err != nil {
-		return fmt.Errorf("the log %s is missing, and with it what this node has promised the others: "+
-			"evict the node on another one (`clusterctl node evict`), delete %s, start clusterd and add the node again: %w", opt.LogPath(), opt.IdentityDir(), err)
+		return fmt.Errorf("the log %s is missing, and with it this node's votes and committed entries: evict the node from another node (`clusterctl node evict`), delete %s, start clusterd and add the node again: %w", opt.LogPath(), opt.IdentityDir(), err)
 	}
 	var err error
 	if m.logFile, err = file.Open(opt.LogPath(), 0); err != nil {
@@ -146,7 +144,7 @@ func (m *part) start(fresh bool) error {
 	if err != nil {
 		return err
 	}
-	if err := m.beginPace(fresh); err != nil {
+	if err := m.initTimings(fresh); err != nil {
 		return err
 	}
 	if m.incarnation, err = m.n.incarnationOf(state); err != nil {
@@ -161,40 +159,40 @@ func (m *part) start(fresh bool) error {
 		return err
 	}
 	m.leases = newLeases(m)
-	if m.agent, err = agent.New(m.ctx, agent.Config{Cluster: m, Server: m.n.server, ID: m.id, DB: m.db, Profile: m.named, Log: m.log, Moved: m.n.metrics.Moved}); err != nil {
+	if m.agent, err = agent.New(m.ctx, agent.Config{Cluster: m, Server: m.n.server, ID: m.id, DB: m.db, Profile: m.defaultProfile, Log: m.log, Moved: m.n.metrics.Moved}); err != nil {
 		return err
 	}
 	m.admin = &member.Member{Cluster: m, Agent: m.agent, Incarnation: m.incarnation, Raft: m.raft, Witness: m.hosting, Local: m.n.api}
-	m.follower = keys.NewFollower(m.admin, func() bool { return m.leading().IsLeader })
+	m.follower = keys.NewFollower(m.admin, func() bool { return m.leaderStatus().IsLeader })
 	m.admin.Keys = m.follower
 	m.agent.Start()
-	m.wg.Go(m.follow)
+	m.wg.Go(m.syncPeers)
 	m.wg.Go(m.follower.Run)
 	m.wg.Go(m.findLost)
-	m.wg.Go(m.keepPace)
-	m.wg.Go(m.lead)
+	m.wg.Go(m.syncTimings)
+	m.wg.Go(m.runLeader)
 	m.wg.Go(m.hosting.run)
 	m.wg.Go(m.watchReplica)
-	m.wg.Go(m.describe)
+	m.wg.Go(m.reportFacts)
 	m.wg.Go(m.watchPaths)
-	m.wg.Go(m.followLoad)
-	m.wg.Go(m.watchStanding)
+	m.wg.Go(m.pollLoad)
+	m.wg.Go(m.watchRemoval)
 	m.wg.Go(m.spendEnrollKey)
 	m.wg.Go(func() { protect.EndTrials(m.ctx, m.admin) })
-	m.wg.Go(func() { protect.IdentifyTargets(m.ctx, m.admin, func() bool { return m.leading().IsLeader }) })
-	m.wg.Go(func() { site.Watch(m.ctx, m.admin, func() bool { return m.leading().IsLeader }) })
-	// Nobody waits for these three: their directories may be on a file server that hangs.
-	go m.backUp()
+	m.wg.Go(func() { protect.IdentifyTargets(m.ctx, m.admin, func() bool { return m.leaderStatus().IsLeader }) })
+	m.wg.Go(func() { site.Watch(m.ctx, m.admin, func() bool { return m.leaderStatus().IsLeader }) })
+	// Shutdown does not wait for these three goroutines: their directories may be on a hung file server.
+	go m.runDailyBackups()
 	go m.learnDirectory(opt.BackupDir)
 	go m.learnDirectory(opt.MediaDir)
 	m.wg.Go(func() { notifier.Journal(m.ctx, m, m.db, opt.EventsPath(), m.log.Named("events")) })
-	notices := &notifier.Notifier{Cluster: m, DB: m.db, Leads: func() bool { return m.leading().IsLeader }, Log: m.log.Named("notify")}
+	notices := &notifier.Notifier{Cluster: m, DB: m.db, Leads: func() bool { return m.leaderStatus().IsLeader }, Log: m.log.Named("notify")}
 	m.wg.Go(func() { notices.Run(m.ctx) })
 	return nil
 }
 
-// startTransport opens the ways to the others. A node that has not yet got the
-// database finds them as it was told when it joined.
+// startTransport starts the raft transport. A node that has not received the database yet uses the peer
+// addresses that it was given when it joined.
 func (m *part) startTransport(state consensus.State) error {
 	m.transport = consensus.NewTransport(consensus.TransportOptions{
 		Self: m.id.NodeID, KeepAlive: m.timings().Short.Tick, Log: m.log.Named("transport"),
@@ -233,10 +231,9 @@ func (m *part) startReplica(log *consensus.Log, state consensus.State, fresh boo
 	return err
 }
 
-// watchReplica begins the node's part anew where the replica ended by itself: a
-// write to its log failed, so that what is on the disk is unknown until it is read
-// again. Until then the node has no voice. A node that is too old for its cluster's
-// database has none until it is upgraded.
+// watchReplica restarts the membership if the replica stops on its own. That happens after a failed log
+// write, when the contents of the disk are unknown until they are read again; meanwhile the node does not
+// vote. A node that is too old for the cluster's database does not vote until it is upgraded.
 func (m *part) watchReplica() {
 	select {
 	case <-m.ctx.Done():
@@ -244,16 +241,16 @@ func (m *part) watchReplica() {
 		err := m.raft.Err()
 		switch {
 		case errors.Is(err, cluster.ErrTooNew):
-			m.log.Error("this node can no longer take part in its cluster; its machines continue to run", zap.Error(err))
+			m.log.Error("this node can no longer take part in its cluster; its VMs continue to run", zap.Error(err))
 			go m.n.detach(m, fmt.Errorf("this node cannot take part in its cluster until it is upgraded: %w", err))
 		case err != nil:
 			m.log.Error("cannot write the log: this node does not take part in the cluster until it can", zap.String("log", m.n.opt.LogPath()), zap.Error(err))
-			go m.n.again(m, m.n.logFault(err))
+			go m.n.restartMembership(m, m.n.logFault(err))
 		}
 	}
 }
 
-// deliver gives a message to the voter that it is for.
+// deliver passes a raft message to the addressed voter.
 func (m *part) deliver(msg *raftpb.Message, generation uint64) {
 	if msg.GetTo() >= consensus.FirstWitness {
 		m.hosting.deliver(msg, generation)
@@ -264,8 +261,8 @@ func (m *part) deliver(msg *raftpb.Message, generation uint64) {
 	}
 }
 
-// follow keeps peers and gossip as the database has them.
-func (m *part) follow() {
+// syncPeers keeps the raft peers and the gossip members in sync with the database.
+func (m *part) syncPeers() {
 	joined := 0
 	for {
 		next := m.db.Next()
@@ -276,7 +273,7 @@ func (m *part) follow() {
 		if len(peers) > 0 {
 			m.transport.SetPeers(peers)
 		}
-		m.links.expel(m.admits)
+		m.links.closeUnauthorized(m.admits)
 		if m.rekeyGossip() && m.gossip.Load() == nil && len(gossip) > 0 {
 			m.startGossip()
 		}
@@ -294,7 +291,7 @@ func (m *part) follow() {
 	}
 }
 
-// handOver passes leadership and the witness on before the end.
+// handOver transfers leadership to another node before shutdown.
 func (m *part) handOver() {
 	st := m.raft.Status()
 	if !st.IsLeader {
@@ -302,9 +299,9 @@ func (m *part) handOver() {
 	}
 	ctx, cancel := context.WithTimeout(m.ctx, m.timings().Long.Election)
 	defer cancel()
-	for _, other := range st.Members { // by their numbers
+	for _, other := range st.Members { // in ID order
 		if id := other.ID; id != m.id.NodeID && id < consensus.FirstWitness && other.Active && slices.Contains(st.Voters, id) {
-			m.passOn(ctx, id)
+			m.transferLeadership(ctx, id)
 			return
 		}
 	}

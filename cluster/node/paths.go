@@ -12,11 +12,10 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// pathsInterval is how often it is looked which ways to other nodes are whole.
+// pathsInterval is how often the network paths to other nodes are checked.
 const pathsInterval = 500 * time.Millisecond
 
-// watchPaths tells the database which networks do not lead to which nodes, as seen
-// from here.
+// watchPaths reports to the database which nodes this node cannot reach over which networks.
 func (m *part) watchPaths() {
 	ticker := time.NewTicker(pathsInterval)
 	defer ticker.Stop()
@@ -35,7 +34,7 @@ func (m *part) watchPaths() {
 			}
 			p := m.timings().Long
 			p.Dead = m.lostAfter()
-			now := unreached(s, me, paths, time.Now(), p)
+			now := failedPaths(s, me, paths, time.Now(), p)
 			if !slices.EqualFunc(now, me.Unreached, func(a, b *pb.Unreached) bool { return proto.Equal(a, b) }) {
 				cmd = &pb.Command{Kind: &pb.Command_PathsReport{PathsReport: &pb.PathsReport{Node: me.Id, Epoch: me.Epoch, Unreached: now}}}
 			}
@@ -49,11 +48,10 @@ func (m *part) watchPaths() {
 	}
 }
 
-// unreached are the ways from a node to others that are silent for twice as long as
-// makes a node dead, while another way to the same node is whole: a node that is
-// silent on all of them is not a network's fault. One that is lost stays so until
-// it was heard again lately.
-func unreached(s *pb.State, me *pb.Node, paths map[uint64]map[string]time.Time, now time.Time, p cluster.Profile) []*pb.Unreached {
+// failedPaths returns the paths from a node to others that have been silent for twice the dead timeout while
+// another path to the same node works. A node that is silent on all paths does not indicate a network fault.
+// A failed path stays failed until it has recent traffic again.
+func failedPaths(s *pb.State, me *pb.Node, paths map[uint64]map[string]time.Time, now time.Time, p cluster.Profile) []*pb.Unreached {
 	var out []*pb.Unreached
 	for _, net := range cluster.Networks(s) {
 		for _, peer := range cluster.SortedNodes(s) {
@@ -74,7 +72,7 @@ func unreached(s *pb.State, me *pb.Node, paths map[uint64]map[string]time.Time, 
 	return out
 }
 
-// heardOn is when a peer was last heard on a network, if there is a path to it.
+// heardOn returns when a peer was last heard on a network, and whether there is a path to it.
 func heardOn(s *pb.State, subnet string, peer *pb.Node, paths map[string]time.Time) (time.Time, bool) {
 	for addr, at := range paths {
 		if host, _, err := net.SplitHostPort(addr); err == nil && cluster.OnNetwork(subnet, host) {

@@ -18,9 +18,9 @@ func addressed(hosts ...string) *pb.Node {
 	return n
 }
 
-// TestLostPathsAreThoseOfANodeThatLives: a network is complained of where another
-// one leads to the node, and until it has been heard there again.
-func TestLostPathsAreThoseOfANodeThatLives(t *testing.T) {
+// TestFailedPathsAreReportedOnlyForLiveNodes checks that a path is reported as failed only if another path to the
+// node works, and until it has traffic again.
+func TestFailedPathsAreReportedOnlyForLiveNodes(t *testing.T) {
 	s1, s2 := addressed("192.168.100.11", "192.168.101.11"), addressed("192.168.100.12", "192.168.101.12")
 	s1.Id, s2.Name = 1, "s2"
 	db := cluster.Found(&pb.Cluster{Id: "c", Name: "c"}, s1)
@@ -29,7 +29,7 @@ func TestLostPathsAreThoseOfANodeThatLives(t *testing.T) {
 	now := time.Now()
 	p, _ := cluster.ProfileNamed("normal")
 	look := func(a, b time.Duration) []*pb.Unreached {
-		return unreached(db.State(), s1, map[uint64]map[string]time.Time{2: {"192.168.100.12:7400": now.Add(-a), "192.168.101.12:7400": now.Add(-b)}}, now, p)
+		return failedPaths(db.State(), s1, map[uint64]map[string]time.Time{2: {"192.168.100.12:7400": now.Add(-a), "192.168.101.12:7400": now.Add(-b)}}, now, p)
 	}
 	if got := look(0, 0); len(got) != 0 {
 		t.Fatalf("all is well, and %v is lost", got)

@@ -14,9 +14,9 @@ import (
 	"quorate/resources"
 )
 
-// TestAdministratorsHaveNodesRunNothing: neither by a resource nor by a fence agent; the rest of
-// both they set as before.
-func TestAdministratorsHaveNodesRunNothing(t *testing.T) {
+// TestAdministratorsCannotRunProgramsOnNodes checks that administrators cannot run programs on nodes through a
+// resource or a fence agent, but can change the other settings of both.
+func TestAdministratorsCannotRunProgramsOnNodes(t *testing.T) {
 	n := soleMember(t)
 	m := n.current()
 	for _, cmd := range []*pb.Command{
@@ -61,7 +61,7 @@ func TestAdministratorsHaveNodesRunNothing(t *testing.T) {
 			t.Errorf("%s: %v; want a refusal that says %q", name, c.err, c.says)
 		}
 	}
-	// Its type is what the database has, whatever the request says.
+	// The resource's type comes from the database, not from the request.
 	if err := resource(admin, &apipb.ResourceSetRequest{Name: "web", Type: "name", Settings: map[string]string{"key": "x"}}); err == nil {
 		t.Error("a service is set as if it were a name")
 	}
@@ -77,7 +77,7 @@ func TestAdministratorsHaveNodesRunNothing(t *testing.T) {
 		"root: a command":           resource(root, add("service", map[string]string{"start": "true"})),
 	} {
 		if connect.CodeOf(err) == connect.CodePermissionDenied {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want the call to be permitted", name, err)
 		}
 	}
 }

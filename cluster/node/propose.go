@@ -20,16 +20,16 @@ import (
 	"quorate/quorum"
 )
 
-// Propose replicates a command and returns its result. The error is a
-// *QuorumError where a majority is missing, and a *RefusedError where the
-// database refused; anything else leaves it unknown whether it was committed.
+// Propose replicates a command and returns its result. The error is a *QuorumError if there is no majority,
+// and a *RefusedError if the database refused the command. After any other error it is unknown whether the
+// command was committed.
 func (m *part) Propose(ctx context.Context, cmd *pb.Command) (*pb.Result, error) {
 	cmd.Id = rand.Uint64() | 1
 	return m.ProposeAgain(ctx, cmd)
 }
 
-// ProposeAgain is propose for a command that has its id already: committed twice
-// it counts once.
+// ProposeAgain is like Propose for a command that already has an ID. A command that is committed twice is
+// applied once.
 func (m *part) ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, error) {
 	if cmd.AtMs == 0 {
 		cmd.AtMs = time.Now().UnixMilli()
@@ -53,7 +53,7 @@ func (m *part) ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, e
 	began := time.Now()
 	res, err := m.raft.Propose(ctx, cmd.Id, data)
 	if err != nil {
-		return nil, m.explain(err)
+		return nil, m.explainWaitError(err)
 	}
 	m.n.metrics.Committed(time.Since(began))
 	r := res.(*pb.Result)
@@ -63,8 +63,8 @@ func (m *part) ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, e
 	return r, nil
 }
 
-// explain turns a wait that ended into what an operator can use.
-func (m *part) explain(err error) error {
+// explainWaitError converts the error of a failed wait into a message that is useful to an operator.
+func (m *part) explainWaitError(err error) error {
 	if v := m.Votes(); v.Have < v.Needed {
 		return &replica.QuorumError{Votes: v}
 	}
@@ -78,17 +78,17 @@ func (m *part) explain(err error) error {
 type noLeaderError struct{}
 
 func (noLeaderError) Error() string {
-	return fmt.Sprintf("no answer from the cluster within %v: there is no leader at the moment, or it is overloaded; retry", replica.ProposeTimeout)
+	return fmt.Sprintf("no response from the cluster within %v: there is no leader at the moment, or it is overloaded; retry", replica.ProposeTimeout)
 }
 
 func (noLeaderError) Unwrap() error { return context.DeadlineExceeded }
 
-// Barrier makes what is read from the replica afterwards linearizable.
+// Barrier waits until the replica is current, so that subsequent reads are linearizable.
 func (m *part) Barrier(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, replica.ReadTimeout)
 	defer cancel()
 	if err := m.raft.Barrier(ctx); err != nil {
-		return m.explain(err)
+		return m.explainWaitError(err)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func (m *part) Votes() replica.Votes {
 	return v
 }
 
-// Standing is how the votes stand, as this node sees it.
+// Standing returns the raft configuration and the members that this node can reach.
 func (m *part) Standing() quorum.Standing {
 	st := m.raft.Status()
 	heard := m.transport.Heard()
@@ -124,8 +124,8 @@ func (m *part) Standing() quorum.Standing {
 	return s
 }
 
-// raftLogger gives raft's own words to zap, a level down: they are for those who
-// look for a fault.
+// raftLogger forwards raft's log messages to zap, one level lower, because they are only useful for
+// debugging.
 type raftLogger struct{ s *zap.SugaredLogger }
 
 func (l raftLogger) Debug(v ...any) { l.s.Debug(v...) }

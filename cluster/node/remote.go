@@ -16,7 +16,7 @@ import (
 	"quorate/internal/rpcerr"
 )
 
-// HTTPTo is the way to a member, over any of its addresses.
+// HTTPTo returns an HTTP client and base URL for a member. The client tries each of the member's addresses.
 func (m *part) HTTPTo(id uint64) (*http.Client, string, error) {
 	var addrs []string
 	var name string
@@ -48,7 +48,7 @@ func (m *part) HTTPTo(id uint64) (*http.Client, string, error) {
 	return &http.Client{Transport: access.PassOn{Transport: t, Node: m.id.NodeName}}, "https://" + name, nil
 }
 
-// RemoteTo is a member to ask.
+// RemoteTo returns an RPC client for a member, and a function that closes it.
 func (m *part) RemoteTo(id uint64) (*peer.Node, func(), error) {
 	hc, url, err := m.HTTPTo(id)
 	if err != nil {

@@ -15,12 +15,12 @@ import (
 	"quorate/quorum/witness"
 )
 
-// TestWitnessOnAShare: the witness goes to a share and away again, learns there,
-// and is found there after a restart; what cannot hold it is refused before anything is
-// written. The test vouches for its directory.
+// TestWitnessOnAShare checks that the witness can move to a share and away again, catches up there and
+// survives a restart, and that an unsuitable share is refused before anything is written. The test vouches
+// for its directory.
 func TestWitnessOnAShare(t *testing.T) {
 	dir, share := t.TempDir(), t.TempDir()
-	n := alone(t, dir)
+	n := startUnjoinedNode(t, dir)
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -33,22 +33,22 @@ func TestWitnessOnAShare(t *testing.T) {
 	}
 	for _, bad := range []string{"", "relative"} {
 		if err := set("node-and-share-majority", bad); connect.CodeOf(err) != connect.CodeInvalidArgument {
-			t.Fatalf("%q: %v", bad, err)
+			t.Fatalf("setting share %q = %v, want InvalidArgument", bad, err)
 		}
 	}
 	guard := n.server.Opt.ShareGuard
 	n.server.Opt.ShareGuard = nil
 	if err := set("node-and-share-majority", share); !errors.Is(err, witness.ErrUnguarded) {
-		t.Fatal(err)
+		t.Fatalf("setting an unguarded share = %v, want ErrUnguarded", err)
 	}
 	n.server.Opt.ShareGuard = guard
 	if left, err := os.ReadDir(share); err != nil || len(left) > 0 {
-		t.Fatalf("%v, %v", left, err)
+		t.Fatalf("refused share contains %v (error %v), want it empty", left, err)
 	}
 	if err := set("node-and-share-majority", share); err != nil {
 		t.Fatal(err)
 	}
-	// One node needs no witness to have quorum: it learns, and waits for its vote.
+	// A single node has quorum without the witness, so the witness stays a learner.
 	online := func() {
 		t.Helper()
 		m := n.current()
@@ -61,29 +61,29 @@ func TestWitnessOnAShare(t *testing.T) {
 			t.Fatalf("the witness has not learned what the node knows: %+v, %+v, %+v", w, m.hosting.statuses(), m.raft.Status())
 		}
 		if w := m.admin.Status().Quorum.Witness; w.State != "online" || w.Host != "s1" || w.Disk != "" || filepath.Dir(w.Share) != share {
-			t.Fatalf("%v", w)
+			t.Fatalf("witness status = %v, want online on s1 in %s", w, share)
 		}
 	}
 	online()
-	if err := set("node-and-share-majority", ""); err != nil { // it is there already
+	if err := set("node-and-share-majority", ""); err != nil { // the share is already set
 		t.Fatal(err)
 	}
 	n.Stop()
-	n = alone(t, dir)
+	n = startUnjoinedNode(t, dir)
 	online()
 	if err := set("node-majority", ""); err != nil {
 		t.Fatal(err)
 	}
 	if q := n.current().admin.Status().Quorum; q.Witness.State != "none" || q.Total != 1 {
-		t.Fatalf("%v", q)
+		t.Fatalf("quorum = %v, want no witness and 1 vote", q)
 	}
 }
 
-// TestCreateWithAShare: a cluster begins with its witness on a share; a request that
-// cannot be met founds none.
+// TestCreateWithAShare checks that a cluster can be created with its witness on a share, and that an invalid
+// request creates no cluster.
 func TestCreateWithAShare(t *testing.T) {
 	share := t.TempDir()
-	n := alone(t, t.TempDir())
+	n := startUnjoinedNode(t, t.TempDir())
 	create := func(r *apipb.CreateRequest) error {
 		return n.api.CreateCluster(t.Context(), r, func(*apipb.Progress) error { return nil })
 	}
@@ -94,13 +94,13 @@ func TestCreateWithAShare(t *testing.T) {
 		"invalid quorum mode":  {Name: "c", Quorum: "most"},
 	} {
 		if err := create(r); connect.CodeOf(err) != connect.CodeInvalidArgument || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v: %v", r, err)
+			t.Errorf("create(%v) = %v, want InvalidArgument with %q", r, err, want)
 		}
 	}
 	guard := n.server.Opt.ShareGuard
 	n.server.Opt.ShareGuard = nil
 	if err := create(&apipb.CreateRequest{Name: "c", Share: share}); !errors.Is(err, witness.ErrUnguarded) {
-		t.Error(err)
+		t.Errorf("create with an unguarded share = %v, want ErrUnguarded", err)
 	}
 	n.server.Opt.ShareGuard = guard
 	if n.current() != nil {
@@ -111,6 +111,6 @@ func TestCreateWithAShare(t *testing.T) {
 		t.Fatal(err)
 	}
 	if q := n.current().admin.Status().Quorum; q.Mode != "node-and-share-majority" || filepath.Dir(q.Witness.Share) != share {
-		t.Fatalf("%v", q)
+		t.Fatalf("quorum = %v, want node-and-share-majority in %s", q, share)
 	}
 }

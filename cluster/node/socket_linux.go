@@ -6,8 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout makes a connection fail when the other side is gone without a
-// word (RFC 5482).
+// setUserTimeout makes a connection fail when the peer disappears without closing it (RFC 5482).
 func setUserTimeout(_, _ string, c syscall.RawConn) error {
 	var err error
 	if cerr := c.Control(func(fd uintptr) {

@@ -19,30 +19,30 @@ import (
 	"quorate/cluster/trust"
 )
 
-// Bounds of a membership that ends or begins again.
+// Intervals for detecting that a membership has ended, and for restarting it.
 const (
-	// standingInterval is how often a node looks whether it is still a member.
-	standingInterval = time.Second
-	// lonely is for how long no leader must be heard before others are asked.
-	lonely = 5 * time.Second
-	// againAfter is how long a node waits before it reads its log again.
-	againAfter = 5 * time.Second
+	// removalCheckInterval is how often a node checks that it is still a member.
+	removalCheckInterval = time.Second
+	// leaderlessTimeout is how long a node must be without a leader before it asks the others whether it was removed.
+	leaderlessTimeout = 5 * time.Second
+	// rejoinDelay is how long a node waits before it reads its log again.
+	rejoinDelay = 5 * time.Second
 )
 
-// watchStanding ends the membership of a node that was removed: as its own replica
-// has it, or, where no leader is heard, as another node says.
-func (m *part) watchStanding() {
-	ticker := time.NewTicker(standingInterval)
+// watchRemoval ends the membership once the node has been removed, according to its own replica or, if there
+// is no leader, according to another node.
+func (m *part) watchRemoval() {
+	ticker := time.NewTicker(removalCheckInterval)
 	defer ticker.Stop()
-	led := time.Now() // when there was a leader last
+	led := time.Now() // when a leader was last known
 	for {
 		var out bool
 		m.db.View(func(s *pb.State) { out = cluster.Removed(s, m.id.NodeID) })
 		if m.raft.Status().Leader != 0 {
 			led = time.Now()
 		}
-		if out || time.Since(led) > lonely && m.othersSayRemoved() {
-			go m.n.depart(m)
+		if out || time.Since(led) > leaderlessTimeout && m.othersSayRemoved() {
+			go m.n.leaveCluster(m)
 			return
 		}
 		select {
@@ -53,7 +53,7 @@ func (m *part) watchStanding() {
 	}
 }
 
-// othersSayRemoved asks every other node.
+// othersSayRemoved reports whether any other node considers this node removed.
 func (m *part) othersSayRemoved() bool {
 	var ids []uint64
 	m.db.View(func(s *pb.State) {
@@ -71,8 +71,8 @@ func (m *part) othersSayRemoved() bool {
 	return false
 }
 
-// detach takes a membership off the node and ends it. It returns false where that
-// was done already.
+// detach removes a membership from the node and stops it. It returns false if the membership was already
+// detached.
 func (n *Node) detach(m *part, why error) bool {
 	n.mu.Lock()
 	if m == nil || n.part != m {
@@ -88,24 +88,24 @@ func (n *Node) detach(m *part, why error) bool {
 // Leave implements api.Node.
 func (n *Node) Leave(m *member.Member) {
 	if p := n.current(); p != nil && p.admin == m {
-		n.depart(p)
+		n.leaveCluster(p)
 	}
 }
 
-// depart makes the node one that is in no cluster: it was removed from its own.
-func (n *Node) depart(m *part) {
+// leaveCluster returns the node to the unjoined state after it was removed from its cluster.
+func (n *Node) leaveCluster(m *part) {
 	if !n.detach(m, nil) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), agent.AttachTimeout)
 	defer cancel()
 	if _, err := n.server.Keeper().Release(ctx, connect.NewRequest(&keeperpb.ReleaseRequest{})); err != nil {
-		n.log.Warn("noded does not report that it has stopped", zap.Error(err))
+		n.log.Warn("noded did not confirm that it has stopped", zap.Error(err))
 	}
 	if err := m.agent.Roles.Host.Guard(ctx, nil); err != nil {
 		n.log.Warn("systemd may still wait for the cluster to start a unit: see /etc/systemd/system/*.d", zap.Error(err))
 	}
-	// The identity first: a log without it is nobody's.
+	// Remove the identity first: a log without an identity is never used.
 	err := n.self.Leave()
 	if err == nil {
 		err = os.Rename(n.opt.LogPath(), n.opt.LogPath()+".left")
@@ -117,11 +117,11 @@ func (n *Node) depart(m *part) {
 		n.log.Error("the node was removed from its cluster, but its state cannot be archived", zap.Error(err))
 		return
 	}
-	n.log.Warn("this node was removed from its cluster, and is now in none", zap.String("cluster", m.id.ClusterID), zap.Uint64("node", m.id.NodeID))
+	n.log.Warn("this node was removed from its cluster, and is now unjoined", zap.String("cluster", m.id.ClusterID), zap.Uint64("node", m.id.NodeID))
 }
 
-// again begins a membership anew, from the disk, until that works.
-func (n *Node) again(m *part, why error) {
+// restartMembership restarts a membership from the state on disk, and retries until it succeeds.
+func (n *Node) restartMembership(m *part, why error) {
 	if n.detach(m, why) {
 		n.rejoin()
 	}
@@ -132,27 +132,27 @@ func isDiskFault(err error) bool {
 	return errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EIO)
 }
 
-// logFault is what a node that cannot write its log responds to requests.
+// logFault returns the error for requests to a node that cannot write its log.
 func (n *Node) logFault(err error) error {
 	return fmt.Errorf("cannot write the log %s: check its disk: %w", n.opt.LogPath(), err)
 }
 
-// rejoin retries to start the node's part in its cluster until that works or the node stops.
+// rejoin retries starting the node's membership until it succeeds or the node stops.
 func (n *Node) rejoin() {
 	for {
 		select {
 		case <-n.ended:
 			return
-		case <-time.After(againAfter):
+		case <-time.After(rejoinDelay):
 		}
 		id, err := trust.Load(n.opt.IdentityDir())
 		if err == nil {
-			err = n.become(id, nil)
+			err = n.startMembership(id, nil)
 		}
 		if err == nil {
 			n.log.Info("this node takes part in its cluster again")
 			select {
-			case <-n.ended: // and Stop did not see it
+			case <-n.ended: // Stop ran before the membership was set
 				n.detach(n.current(), nil)
 			default:
 			}

@@ -11,10 +11,10 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestWhoStopsAMachineIsAskedBeforeItsPowerIsCut: the answer comes when the guest's time is over, and the
-// machine's node lets it be for as long as somebody may think about it.
-func TestWhoStopsAMachineIsAskedBeforeItsPowerIsCut(t *testing.T) {
-	n := alone(t, t.TempDir())
+// TestStopAsksBeforePowerOff checks that the stop call returns when the guest's shutdown
+// timeout expires, and that the node keeps the VM running while the user decides.
+func TestStopAsksBeforePowerOff(t *testing.T) {
+	n := startUnjoinedNode(t, t.TempDir())
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestWhoStopsAMachineIsAskedBeforeItsPowerIsCut(t *testing.T) {
 		})
 	}
 	if res := stop(&apipb.VmStopRequest{AskMs: 300_000, WaitMs: 1000}); res.TimeoutMs != 60_000 || res.Group.State == "offline" {
-		t.Errorf("%v", res)
+		t.Errorf("stop = %v, want a timeout of 60000 ms and a group that is not offline", res)
 	}
 	has(6 * time.Minute)
 	if res := stop(&apipb.VmStopRequest{AskMs: 300_000, TimeoutMs: 120_000, WaitMs: 1000}); res.TimeoutMs != 120_000 {
@@ -61,12 +61,12 @@ func TestWhoStopsAMachineIsAskedBeforeItsPowerIsCut(t *testing.T) {
 	if _, err := n.api.VmStop(t.Context(), connect.NewRequest(&apipb.VmStopRequest{Name: "web"})); err != nil {
 		t.Fatal(err)
 	}
-	has(7 * time.Minute) // a script that stops it as well takes nothing from whom was given more
+	has(7 * time.Minute) // a second stop from a script does not shorten the longer timeout
 	if _, err := m.Propose(t.Context(), state(pb.GroupState_GROUP_STATE_OFFLINE, pb.Ending_ENDING_GUEST)); err != nil {
 		t.Fatal(err)
 	}
 	if res := stop(&apipb.VmStopRequest{TimeoutMs: 1000}); res.TimeoutMs != 0 || res.Group.Ended != "guest" {
 		t.Errorf("it has shut down: %v", res)
 	}
-	has(0) // less than its settings say counts for nothing
+	has(0) // a timeout shorter than the VM's setting is ignored
 }

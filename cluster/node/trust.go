@@ -12,9 +12,9 @@ import (
 	"quorate/cluster/trust"
 )
 
-// admitsNew is admits for a connection that is being made. While this node hears a leader that it
-// knows, its database has all members but for the last moment; one that was away must let in
-// nodes that were added since, to hear of them.
+// admitsNew is like admits, for a new connection. While this node follows a known leader, its database lists
+// all but the very newest members. A node that was offline must accept nodes that were added since, in order
+// to learn about them.
 func (m *part) admitsNew(cert *x509.Certificate) error {
 	if err := m.admits(cert); err != nil {
 		return err
@@ -30,8 +30,8 @@ func (m *part) admitsNew(cert *x509.Certificate) error {
 	return m.db.Knows(node)
 }
 
-// admits refuses who has a good certificate, and yet is not let in: nodes that are no members,
-// and administrators whose certificates were taken back.
+// admits rejects valid certificates that are no longer authorized: those of nodes that are not members, and
+// revoked administrator certificates.
 func (m *part) admits(cert *x509.Certificate) (err error) {
 	_, node, nodeErr := trust.PeerNode(cert)
 	if nodeErr == nil {
@@ -49,7 +49,7 @@ func (m *part) admits(cert *x509.Certificate) (err error) {
 			authorities = keys.CertificatesOf(s.Cluster.Trust)
 		}
 	})
-	if err == nil { // who has signed a certificate that is listed does not matter, and takes long to find out
+	if err == nil { // the signer of a listed certificate is irrelevant, and expensive to determine
 		return nil
 	}
 	signed := trust.SignedBy(cert.Raw, authorities)

@@ -26,8 +26,8 @@ import (
 	"quorate/internal/testkit/wait"
 )
 
-// signing is node 1 of three, which has the authority's key.
-func signing(t testing.TB) (*part, *trust.Authority) {
+// signingNode returns node 1 of three, which holds the CA key.
+func signingNode(t testing.TB) (*part, *trust.Authority) {
 	t.Helper()
 	a, err := trust.NewAuthority("c1")
 	if err != nil {
@@ -74,9 +74,10 @@ func signing(t testing.TB) (*part, *trust.Authority) {
 	return m, a
 }
 
-// TestWhoGetsACertificate: a member for itself and its own key, and a node that is being added.
+// TestWhoGetsACertificate checks that certificates are issued only to a member for its own key, and to a node
+// that is being added.
 func TestWhoGetsACertificate(t *testing.T) {
-	m, _ := signing(t)
+	m, _ := signingNode(t)
 	csr, _, err := trust.NewRequest()
 	if err != nil {
 		t.Fatal(err)
@@ -97,7 +98,7 @@ func TestWhoGetsACertificate(t *testing.T) {
 		c.r.SigningRequest = csr
 		res, err := m.admin.Sign(c.r, c.by)
 		if c.code == 0 && (err != nil || res.Authority != 1) || c.code != 0 && connect.CodeOf(err) != c.code {
-			t.Errorf("%s: %v, %v", name, res, err)
+			t.Errorf("%s: Sign = %v, %v, want code %v (0: signed by CA 1)", name, res, err, c.code)
 		}
 	}
 	if _, err := m.admin.Sign(&apipb.CertifyRequest{SigningRequest: []byte("no request")}, 3); err == nil {
@@ -105,9 +106,10 @@ func TestWhoGetsACertificate(t *testing.T) {
 	}
 }
 
-// TestWhoGetsTheKeys: the authority's the two nodes that sign, gossip's every member.
+// TestWhoGetsTheKeys checks that only the two signing nodes get the CA key, and that every member gets the
+// gossip key.
 func TestWhoGetsTheKeys(t *testing.T) {
-	m, a := signing(t)
+	m, a := signingNode(t)
 	_, want, err := a.PEM()
 	if err != nil {
 		t.Fatal(err)
@@ -127,11 +129,11 @@ func TestWhoGetsTheKeys(t *testing.T) {
 	}
 }
 
-// TestNodeFollowsNothingOfBefore: a node that is restarted reads an old database at first. By that
-// it must not forget an authority whose certificates the others show by now, nor delete a key.
-func TestNodeFollowsNothingOfBefore(t *testing.T) {
+// TestNodeIgnoresStaleTrustSettings checks that the stale database that a restarted node reads first makes it
+// neither forget a CA that the others now use, nor delete a key.
+func TestNodeIgnoresStaleTrustSettings(t *testing.T) {
 	dir := t.TempDir()
-	n := alone(t, dir)
+	n := startUnjoinedNode(t, dir)
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +146,7 @@ func TestNodeFollowsNothingOfBefore(t *testing.T) {
 	if err := id.SetAuthorities([][]byte{own, later.Certificate()}); err != nil {
 		t.Fatal(err)
 	}
-	n = alone(t, dir)
+	n = startUnjoinedNode(t, dir)
 	m := n.current()
 	for m.raft.Status().Leader == 0 {
 		if got := len(m.id.Authorities()); got != 2 && m.raft.Status().Leader == 0 {
@@ -157,11 +159,11 @@ func TestNodeFollowsNothingOfBefore(t *testing.T) {
 	}
 }
 
-// TestEveryNodeOfAClusterOfBeforeHasTheAuthoritysKey: what is added to one whose database names no
-// authority gets the key too. Otherwise the last node that has it might leave.
-func TestEveryNodeOfAClusterOfBeforeHasTheAuthoritysKey(t *testing.T) {
+// TestEveryNodeOfLegacyClusterGetsCAKey checks that a node added to an older cluster, whose
+// database lists no CA, gets the CA key. Otherwise the last node with the key might leave.
+func TestEveryNodeOfLegacyClusterGetsCAKey(t *testing.T) {
 	for name, named := range map[string]bool{"of before": false, "whose database names the authority": true} {
-		m, _ := signing(t)
+		m, _ := signingNode(t)
 		if !named {
 			m.db.Read(func(d *cluster.Database) { d.State().Cluster.Trust = nil })
 		}
@@ -179,13 +181,13 @@ func TestEveryNodeOfAClusterOfBeforeHasTheAuthoritysKey(t *testing.T) {
 	}
 }
 
-// TestWhatWaitsForCertificatesAndKeys: whoever needs a certificate of the newest authority, until all
-// nodes trust that, and the removal of a node that alone has its key.
+// TestWhatWaitsForCertificatesAndKeys checks that issuing a certificate waits until all nodes trust the
+// newest CA, and that removing the only holder of the CA key waits too.
 func TestWhatWaitsForCertificatesAndKeys(t *testing.T) {
-	m, _ := signing(t)
+	m, _ := signingNode(t)
 	m.admin.Ctx = t.Context()
 	over, cancel := context.WithCancel(t.Context())
-	cancel() // the wait is over at once
+	cancel() // so that the wait returns immediately
 	nodes := map[uint64]*pb.Node{}
 	m.db.View(func(s *pb.State) {
 		s.Cluster.Trust.Authorities = append(s.Cluster.Trust.Authorities, &pb.Authority{Id: 2})
@@ -209,7 +211,7 @@ func TestWhatWaitsForCertificatesAndKeys(t *testing.T) {
 	}
 }
 
-// stuck is a connection whose other side takes nothing any more.
+// stuck is a connection whose peer has stopped reading.
 type stuck struct {
 	net.Conn
 	closing chan struct{}
@@ -220,14 +222,15 @@ func (s stuck) Close() error {
 	select {}
 }
 
-// TestConnectionsOfRemovedNodesEnd without keeping anybody who waits for the others'.
+// TestConnectionsOfRemovedNodesEnd checks that the connections of removed nodes are closed without blocking
+// the caller.
 func TestConnectionsOfRemovedNodesEnd(t *testing.T) {
 	var l links
 	gone, stays := &x509.Certificate{}, &x509.Certificate{}
 	conn, other := stuck{closing: make(chan struct{})}, stuck{closing: make(chan struct{})}
 	l.add(conn, gone)
 	l.add(other, stays)
-	l.expel(func(c *x509.Certificate) error {
+	l.closeUnauthorized(func(c *x509.Certificate) error {
 		if c == gone {
 			return trust.ErrRemoved
 		}
@@ -239,16 +242,17 @@ func TestConnectionsOfRemovedNodesEnd(t *testing.T) {
 	}
 }
 
-// TestNodedHasOneClient: each would leave a connection open.
+// TestNodedHasOneClient checks that the noded client is shared, because each client would leave a connection
+// open.
 func TestNodedHasOneClient(t *testing.T) {
-	if n := alone(t, t.TempDir()); n.server.Keeper() != n.server.Keeper() {
+	if n := startUnjoinedNode(t, t.TempDir()); n.server.Keeper() != n.server.Keeper() {
 		t.Error("there are two")
 	}
 }
 
-// BenchmarkAdmits is what a handshake and each request at the API cost in a cluster of 64 nodes.
+// BenchmarkAdmits measures the admission check of each handshake and API request in a cluster of 64 nodes.
 func BenchmarkAdmits(b *testing.B) {
-	m, a := signing(b)
+	m, a := signingNode(b)
 	m.db.Read(func(d *cluster.Database) {
 		for id := uint64(5); id <= 64; id++ {
 			d.State().Nodes[id] = &pb.Node{Id: id, Facts: &pb.NodeFacts{Trust: &pb.NodeTrust{Key: make([]byte, 32)}}}

@@ -26,8 +26,8 @@ import (
 	"quorate/cluster/trust"
 )
 
-// dated writes the access file of an operator whose certificate is valid from one time to another.
-func dated(t *testing.T, n *Node, name string, from, until time.Time) (file client.Config, dir string) {
+// writeDatedAccessFile writes the access file of an operator whose certificate has the given validity period.
+func writeDatedAccessFile(t *testing.T, n *Node, name string, from, until time.Time) (file client.Config, dir string) {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
@@ -86,12 +86,12 @@ func note(t *testing.T, c *client.Client, text string) error {
 	return err
 }
 
-// TestUsersCertificateIsRenewed in its own file when it is time, with the same role. The one before
-// stays valid, and a revocation ends both.
+// TestUsersCertificateIsRenewed checks that a certificate is renewed in its file when due, with the same
+// role. The old certificate stays valid, and a revocation invalidates both.
 func TestUsersCertificateIsRenewed(t *testing.T) {
 	n := soleMember(t)
 	now := time.Now()
-	file, dir := dated(t, n, "otto", now.Add(-300*24*time.Hour), now.Add(65*24*time.Hour))
+	file, dir := writeDatedAccessFile(t, n, "otto", now.Add(-300*24*time.Hour), now.Add(65*24*time.Hour))
 	old := using(t, file)
 	if err := file.Renew(t.Context(), old, now.Add(-100*24*time.Hour)); err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 	renewed := using(t, next)
 	for text, c := range map[string]*client.Client{"by the old one": old, "by the new one": renewed} {
 		if err := note(t, c, text); err != nil {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("adding the note %q = %v, want success", text, err)
 		}
 	}
 	if _, err := renewed.Cluster.NetworkSet(t.Context(), connect.NewRequest(&apipb.NetworkSetRequest{})); connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "only for users with the role admin") {
@@ -124,7 +124,7 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 	}
 	stream, err := renewed.Cluster.Events(t.Context(), connect.NewRequest(&apipb.EventsRequest{Follow: true}))
 	if err != nil || !stream.Receive() {
-		t.Fatalf("%v, %v", err, stream)
+		t.Fatalf("Events = %v, %v, want a stream with an event", stream, err)
 	}
 	if _, err := n.api.ConfigRevoke(t.Context(), connect.NewRequest(&apipb.ConfigRevokeRequest{User: "otto"})); err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 	_ = stream.Close()
 	for text, c := range map[string]*client.Client{"by the old one": old, "by the new one": renewed} {
 		err := note(t, c, text)
-		for connect.CodeOf(err) == connect.CodeUnavailable || errors.Is(err, syscall.EPIPE) { // a connection that ends just now
+		for connect.CodeOf(err) == connect.CodeUnavailable || errors.Is(err, syscall.EPIPE) { // the connection is just being closed
 			err = note(t, c, text)
 		}
 		if connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "was revoked: get another with `clusterctl user add`") {
@@ -146,16 +146,17 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 	}
 }
 
-// TestExpiredCertificateIsRefused with what to do, also for requests of a connection that exists.
+// TestExpiredCertificateIsRefused checks that an expired certificate is refused with a remedy, also on an
+// existing connection.
 func TestExpiredCertificateIsRefused(t *testing.T) {
 	n := soleMember(t)
 	now := time.Now()
 	for name, until := range map[string]time.Time{"long ago": now.Add(-24 * time.Hour), "just now": now.Add(-time.Second)} {
-		file, _ := dated(t, n, "otto", now.Add(-300*24*time.Hour), until)
+		file, _ := writeDatedAccessFile(t, n, "otto", now.Add(-300*24*time.Hour), until)
 		c := using(t, file)
 		for range 2 {
 			if err := note(t, c, "x"); connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "expired on "+until.UTC().Format(time.DateOnly)+": get another with `clusterctl user add`") {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: request = %v, want PermissionDenied with the expiry date and the remedy", name, err)
 			}
 		}
 		csr, _, err := trust.NewRequest()
@@ -168,8 +169,8 @@ func TestExpiredCertificateIsRefused(t *testing.T) {
 	}
 }
 
-// TestEventsNameWhoAsked: users by their names, and root with the node.
-func TestEventsNameWhoAsked(t *testing.T) {
+// TestEventsNameRequester checks that events name the requester: a user by name, and root with its node.
+func TestEventsNameRequester(t *testing.T) {
 	n := soleMember(t)
 	for name, c := range map[string]apipbconnect.ClusterServiceClient{
 		"Анна":               apipbconnect.NewClusterServiceClient(asUser(t, n, "Анна", "operator"), "https://s1"),

@@ -20,32 +20,30 @@ import (
 	"quorate/internal/rpcerr"
 )
 
-// resolveInterval is how often the names of nodes are resolved that are not heard at their
-// addresses.
+// resolveInterval is how often the names of nodes that are unreachable at their recorded addresses are
+// resolved.
 const resolveInterval = 10 * time.Second
 
-// tellInterval is how often it is looked whether a node was found that others may not hear.
-const tellInterval = 2 * time.Second
+// reportFoundInterval is how often this node checks whether it has found a node that others may not reach.
+const reportFoundInterval = 2 * time.Second
 
-// whereabouts are addresses of nodes that the database does not have. Where all servers get
-// new addresses while they are off, no majority can record them before some have met. They
-// are used until a node is heard at an address of the database's again: its certificate says
-// that it is the one.
+// whereabouts holds node addresses that are not in the database. If all servers get new addresses while they
+// are off, some must find each other before a majority can record the change. These addresses are used until
+// the node responds at a recorded address again. Its certificate proves its identity.
 type whereabouts struct {
 	mu sync.Mutex
-	// hosts are guarded by mu: by node, how it is known and where it is. The latest of a
-	// kind count.
+	// hosts holds the latest addresses by node and by source. It is guarded by mu.
 	hosts map[uint64]map[string][]string
 }
 
-// The ways by which an address is known.
+// The sources of an address.
 const (
 	cameFrom = "it connected from there"
 	resolved = "its name resolves to it"
 	toldBy   = "an administrator set it"
 )
 
-// set takes in where a node is: hosts, or from the administrator host:port.
+// set records the addresses of a node from one source: hosts, or host:port if an administrator gave them.
 func (w *whereabouts) set(node uint64, how string, hosts ...string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -58,16 +56,16 @@ func (w *whereabouts) set(node uint64, how string, hosts ...string) {
 	w.hosts[node][how] = hosts
 }
 
-// of are the addresses of a node, host:port. Where an administrator has the cluster leave a
-// network alone, it is used only when he names an address there.
-func (w *whereabouts) of(s *pb.State, node *pb.Node) []string {
+// addresses returns the addresses of a node as host:port. An address on a network that is excluded from cluster use
+// is returned only if an administrator gave it.
+func (w *whereabouts) addresses(s *pb.State, node *pb.Node) []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var out []string
 	for _, how := range slices.Sorted(maps.Keys(w.hosts[node.Id])) {
 		for _, addr := range w.hosts[node.Id][how] {
 			if how != toldBy {
-				if leftAlone(s, addr) {
+				if onExcludedNetwork(s, addr) {
 					continue
 				}
 				addr = net.JoinHostPort(addr, strconv.FormatUint(node.ApiPort, 10))
@@ -80,10 +78,9 @@ func (w *whereabouts) of(s *pb.State, node *pb.Node) []string {
 	return out
 }
 
-// leftAlone tells whether a host is on a network that the cluster does not use, though it has
-// another. With one network for everything that is used, also where it leads to the SAN
-// (cluster.Addresses).
-func leftAlone(s *pb.State, host string) bool {
+// onExcludedNetwork reports whether a host is on a network that is excluded from cluster use while another network is
+// available. If there is only one network, it is used even if it leads to the SAN (cluster.Addresses).
+func onExcludedNetwork(s *pb.State, host string) bool {
 	there, another := false, false
 	for _, n := range s.Networks {
 		if n.Role != pb.NetworkRole_NETWORK_ROLE_NONE {
@@ -95,14 +92,14 @@ func leftAlone(s *pb.State, host string) bool {
 	return there && another
 }
 
-// lostAfter is for how long a node that is well can be silent to another one: two that both do
-// not lead hear each other less often than the leader, the less the more nodes there are.
+// lostAfter returns the longest time for which a healthy node may be silent to another node. Followers hear
+// from each other less often than from the leader, and the interval grows with the cluster size.
 func (m *part) lostAfter() time.Duration {
 	return max(m.timings().Long.Dead, 4*m.transport.Idle())
 }
 
-// peers are where raft reaches each node: its addresses of the database's, and where it is
-// heard at none of them, whatever else is known of it.
+// peers returns the raft addresses of each node: those in the database and, if the node responds at none of
+// them, any other known addresses.
 func (m *part) peers(s *pb.State, heard map[uint64]map[string]time.Time) map[uint64][]string {
 	out := map[uint64][]string{}
 	since := time.Now().Add(-m.lostAfter())
@@ -112,7 +109,7 @@ func (m *part) peers(s *pb.State, heard map[uint64]map[string]time.Time) map[uin
 		if id == m.id.NodeID || slices.ContainsFunc(known, func(addr string) bool { return heard[id][addr].After(since) }) {
 			continue
 		}
-		for _, addr := range m.whereabouts.of(s, node) {
+		for _, addr := range m.whereabouts.addresses(s, node) {
 			if !slices.Contains(known, addr) {
 				out[id] = append(out[id], addr)
 			}
@@ -121,11 +118,11 @@ func (m *part) peers(s *pb.State, heard map[uint64]map[string]time.Time) map[uin
 	return out
 }
 
-// findLost looks for nodes that are not heard at the addresses that the database has: by
-// their names, as DNS or /etc/hosts has them now. Where one is found, by whatever way, the
-// others are told by the database, once there is a majority to change it.
+// findLost searches for nodes that do not respond at their recorded addresses, by resolving their names in
+// DNS or /etc/hosts. An address found by any means is recorded in the database for the other nodes, once
+// there is quorum.
 func (m *part) findLost() {
-	resolve, tell := time.NewTicker(resolveInterval), time.NewTicker(tellInterval)
+	resolve, tell := time.NewTicker(resolveInterval), time.NewTicker(reportFoundInterval)
 	defer resolve.Stop()
 	defer tell.Stop()
 	for {
@@ -135,7 +132,7 @@ func (m *part) findLost() {
 		case <-resolve.C:
 			m.resolveLost()
 		case <-tell.C:
-			m.tellFound()
+			m.reportFoundAddresses()
 		}
 	}
 }
@@ -163,9 +160,9 @@ func (m *part) resolveLost() {
 	}
 }
 
-// tellFound records the address at which a node is heard that cannot record it by itself: it
-// may be heard here, and not by the leader.
-func (m *part) tellFound() {
+// reportFoundAddresses records the new address of a node that cannot record it itself, because it may reach this node
+// but not the leader.
+func (m *part) reportFoundAddresses() {
 	own, err := m.n.server.Addresses()
 	if err != nil {
 		return
@@ -175,7 +172,7 @@ func (m *part) tellFound() {
 	m.db.View(func(s *pb.State) {
 		for id, node := range s.Nodes {
 			if node.State == pb.NodeState_NODE_STATE_UP {
-				continue // the leader hears it, and so it can tell by itself
+				continue // the node reaches the leader, so it can report its own address
 			}
 			known := cluster.Endpoints(s, node, node.ApiPort)
 			for addr, at := range heard[id] {
@@ -191,12 +188,13 @@ func (m *part) tellFound() {
 	})
 	for _, r := range reports {
 		if _, err := m.Propose(m.ctx, &pb.Command{Kind: &pb.Command_NodeReport{NodeReport: r}}); err != nil && m.ctx.Err() == nil {
-			m.log.Debug("cannot record yet at which address a node answers", zap.Uint64("node", r.Node), zap.Error(err))
+			m.log.Debug("cannot record the new address of a node yet", zap.Uint64("node", r.Node), zap.Error(err))
 		}
 	}
 }
 
-// addressOn is an address, host:port, as one on a network that this server has too, or nil.
+// addressOn converts host:port to a NodeAddress on one of this server's networks. It returns nil if the host
+// is on none of them.
 func addressOn(own []*pb.NodeAddress, addr string) *pb.NodeAddress {
 	host, _, err := net.SplitHostPort(addr)
 	for _, a := range own {
@@ -207,14 +205,14 @@ func addressOn(own []*pb.NodeAddress, addr string) *pb.NodeAddress {
 	return nil
 }
 
-// Locate has this node look for another one at an address, once that has answered there.
-// The other learns by it where this one is.
+// Locate verifies that another node responds at an address, and makes this node use that address. The
+// connection also gives the other node this node's address.
 func (m *part) Locate(ctx context.Context, id uint64, name, address string) error {
 	invalid := func() error {
 		return rpcerr.Invalidf("%q is not an address: write it as 192.168.100.12 or 192.168.100.12:7400", address)
 	}
 	if id == m.id.NodeID {
-		return rpcerr.Invalidf("%s is the node that was asked, and knows its addresses: name another", name)
+		return rpcerr.Invalidf("%s is the node that received this request, and knows its own addresses: specify another node", name)
 	}
 	var port uint64
 	m.db.View(func(s *pb.State) { port = s.Nodes[id].GetApiPort() })

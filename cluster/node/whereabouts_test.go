@@ -17,25 +17,26 @@ import (
 	"quorate/cluster/trust"
 )
 
-// TestEveryAddressOfANameIsTried: the first may lie on a network that leads to the SAN.
+// TestEveryAddressOfANameIsTried checks that all addresses of a name are tried, because the first may be on
+// the SAN network.
 func TestEveryAddressOfANameIsTried(t *testing.T) {
 	san := &pb.Network{Subnet: "10.0.0.0/24", Role: pb.NetworkRole_NETWORK_ROLE_NONE}
 	s := &pb.State{Networks: map[string]*pb.Network{san.Subnet: san, "10.0.1.0/24": {Subnet: "10.0.1.0/24", Role: pb.NetworkRole_NETWORK_ROLE_CLUSTER}}}
 	var w whereabouts
 	w.set(2, resolved, "10.0.0.12", "10.0.1.12", "fd00::12")
 	w.set(2, cameFrom, "10.0.1.12")
-	if got := w.of(s, &pb.Node{Id: 2, ApiPort: 7400}); !slices.Equal(got, []string{"10.0.1.12:7400", "[fd00::12]:7400"}) {
+	if got := w.addresses(s, &pb.Node{Id: 2, ApiPort: 7400}); !slices.Equal(got, []string{"10.0.1.12:7400", "[fd00::12]:7400"}) {
 		t.Errorf("s2 is looked for at %v", got)
 	}
 	// Where there is no other network, the cluster uses that of the SAN.
 	s.Networks = map[string]*pb.Network{san.Subnet: san}
-	if got := w.of(s, &pb.Node{Id: 2, ApiPort: 7400}); !slices.Contains(got, "10.0.0.12:7400") {
+	if got := w.addresses(s, &pb.Node{Id: 2, ApiPort: 7400}); !slices.Contains(got, "10.0.0.12:7400") {
 		t.Errorf("with one network card s2 is looked for at %v", got)
 	}
 }
 
-// TestNodesOfALargeClusterAreNotLookedFor while they are well: most of them hear each other only
-// every few seconds.
+// TestNodesOfALargeClusterAreNotLookedFor checks that healthy nodes are not searched for, although most hear
+// from each other only every few seconds.
 func TestNodesOfALargeClusterAreNotLookedFor(t *testing.T) {
 	normal, err := cluster.ProfileNamed("normal")
 	if err != nil {

@@ -6,7 +6,8 @@ import (
 	"quorate/cluster/access"
 )
 
-// Caller tells who calls over a connection for enrolment: who shows a token has opened it.
+// Caller identifies the sender of a request on an enrolment connection. A sender with a valid token is the
+// creator.
 func (e *Enrolment) Caller(r *http.Request) (access.Caller, error) {
 	token := tokenOf(r.Header)
 	if token == "" {

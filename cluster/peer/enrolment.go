@@ -22,11 +22,11 @@ const (
 	maxChallenges = 64
 )
 
-// Enrolment is how an unjoined node lets a creator in: by its one-time secret,
-// or by a key that was laid down on both.
+// Enrolment authenticates a creator to an unjoined node, by the node's one-time secret or by a key that both
+// servers share.
 type Enrolment struct {
 	self *trust.Self
-	// load reads the shared key, or returns nil where there is none that can be used.
+	// load reads the shared key. It returns nil if there is no usable key.
 	load func() []byte
 
 	mu     sync.Mutex
@@ -34,16 +34,16 @@ type Enrolment struct {
 	secret []byte
 	nonces map[string]time.Time // handed out and not yet used
 	tokens map[string]time.Time
-	joined string // why it is closed, or empty
+	joined string // the reason why enrolment is closed, or empty
 }
 
-// NewEnrolment makes one with a new secret.
+// NewEnrolment returns an Enrolment with a new secret.
 func NewEnrolment(self *trust.Self, load func() []byte) (*Enrolment, error) {
 	secret, err := trust.NewSecret()
 	return &Enrolment{self: self, load: load, key: load(), secret: secret, nonces: map[string]time.Time{}, tokens: map[string]time.Time{}}, err
 }
 
-// Close refuses everyone from now on.
+// Close refuses all further enrolment requests with the given reason.
 func (e *Enrolment) Close(why string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -52,7 +52,7 @@ func (e *Enrolment) Close(why string) {
 	clear(e.tokens)
 }
 
-// Reopen lets a creator in again, after the node has left its cluster.
+// Reopen allows enrolment again, after the node has left its cluster.
 func (e *Enrolment) Reopen() error {
 	secret, err := trust.NewSecret()
 	if err != nil {
@@ -64,7 +64,7 @@ func (e *Enrolment) Reopen() error {
 	return nil
 }
 
-// Line is what root on the node hands to a creator.
+// Line returns the enrolment line, which root on the node passes to a creator.
 func (e *Enrolment) Line(name, address string) (string, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -132,7 +132,7 @@ func (e *Enrolment) Open(_ context.Context, r *connect.Request[apipb.OpenRequest
 	return connect.NewResponse(&apipb.OpenResponse{Token: token}), nil
 }
 
-// authorised tells whether a token is good.
+// authorised returns an error unless the token is valid.
 func (e *Enrolment) authorised(token string) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 	"quorate/internal/bounded"
 )
 
-// Limits of what one source address may try at an unjoined node. Secrets have 256 bits, so that
-// nobody guesses one; the limits keep strangers from taking the node's time, and from driving
-// out the challenges of others, of which the node keeps maxChallenges.
+// Rate limits per source address on an unjoined node. Secrets have 256 bits and cannot be guessed; the limits
+// keep unauthenticated clients from wasting the node's time and from evicting other clients' challenges, of
+// which the node keeps maxChallenges.
 const (
 	wrongProofsAtOnce = 10
 	wrongProofEvery   = 5 * time.Second
@@ -22,8 +22,8 @@ const (
 	challengeEvery    = time.Second
 )
 
-// LimitedEnrolment is the enrolment as strangers reach it. Wrong proofs delay only the address
-// that they come from: the line that an administrator has copied stays good.
+// LimitedEnrolment is an Enrolment with rate limits for unauthenticated clients. Wrong proofs delay only
+// their source address, and the enrolment line that an administrator has copied stays valid.
 type LimitedEnrolment struct {
 	*Enrolment
 	wrongProofs *bounded.Attempts
@@ -32,7 +32,7 @@ type LimitedEnrolment struct {
 	opening sync.Mutex
 }
 
-// LimitEnrolment bounds how often an enrolment can be tried, from one address and by all.
+// LimitEnrolment limits the rate of enrolment attempts, per address and in total.
 func LimitEnrolment(e *Enrolment) *LimitedEnrolment {
 	return &LimitedEnrolment{
 		Enrolment:   e,
@@ -66,7 +66,7 @@ func (l *LimitedEnrolment) Open(ctx context.Context, r *connect.Request[apipb.Op
 	return res, err
 }
 
-// tooMany is the refusal of a client that must wait; nil if it need not.
+// tooMany returns the error for a client that must wait, or nil if wait is 0.
 func tooMany(what, from string, wait time.Duration) error {
 	if wait == 0 {
 		return nil

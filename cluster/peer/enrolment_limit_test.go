@@ -12,7 +12,7 @@ import (
 	"quorate/cluster/trust"
 )
 
-// client asks a handler as if it had the given address.
+// client sends requests to a handler with a given source address.
 type client struct {
 	handler http.Handler
 	from    string
@@ -26,7 +26,7 @@ func (c client) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-// prove enrols by a secret, as a creator does that connects from an address.
+// prove enrols with a secret from the given source address.
 func prove(t *testing.T, h http.Handler, from string, line trust.Line, secret []byte) error {
 	t.Helper()
 	e := apipbconnect.NewEnrolmentServiceClient(&http.Client{Transport: client{h, from}}, "http://s1")
@@ -44,8 +44,9 @@ func prove(t *testing.T, h http.Handler, from string, line trust.Line, secret []
 	return err
 }
 
-// TestWrongProofsLeaveTheLineGood: whoever guesses has to wait, and nobody else notices.
-func TestWrongProofsLeaveTheLineGood(t *testing.T) {
+// TestWrongProofsKeepLineValid checks that a client that guesses is delayed, and that other clients are
+// unaffected.
+func TestWrongProofsKeepLineValid(t *testing.T) {
 	self, err := trust.OpenSelf(t.TempDir(), "s1")
 	if err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ func open(t *testing.T, e *Enrolment, fingerprint string, secret []byte) error {
 	return e.authorised(res.Msg.Token)
 }
 
-func TestEnrolmentLetsInWhoKnowsTheSecret(t *testing.T) {
+func TestEnrolmentRequiresSecret(t *testing.T) {
 	self, err := trust.OpenSelf(t.TempDir(), "s1")
 	if err != nil {
 		t.Fatal(err)

@@ -14,11 +14,11 @@ import (
 // case, with or without a domain, or its address, with or without a port.
 type Named struct {
 	Host string // without a port
-	// ips are the addresses that host stands for, as far as that is known here.
+	// Ips are the addresses that Host resolves to on this server.
 	Ips []netip.Addr
 }
 
-// LookUp finds out for what a --node stands. A name that cannot be resolved is a name alone.
+// LookUp resolves the value of a --node flag. If the name cannot be resolved, only Host is set.
 func LookUp(ctx context.Context, spec string) Named {
 	host := spec
 	if line, err := trust.ParseLine(spec); err == nil {
@@ -34,14 +34,14 @@ func LookUp(ctx context.Context, spec string) Named {
 	}
 	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 	defer cancel()
-	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", w.Host) // where it fails, the name decides alone
+	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", w.Host) // on failure, only the name is compared
 	for _, ip := range ips {
 		w.Ips = append(w.Ips, ip.Unmap())
 	}
 	return w
 }
 
-// Is tells whether that is the server of this name, which has these addresses.
+// Is reports whether w refers to the server with the given name and addresses.
 func (w Named) Is(name string, addrs []string) bool {
 	if strings.EqualFold(w.Host, name) {
 		return true
@@ -57,7 +57,7 @@ func (w Named) Is(name string, addrs []string) bool {
 	return false
 }
 
-// HostsOf are addresses without their networks.
+// HostsOf returns the host part of each address.
 func HostsOf(addrs []*pb.NodeAddress) []string {
 	var out []string
 	for _, a := range addrs {

@@ -1,7 +1,8 @@
-// Package peer is the other servers as one of them sees them: how they are named, how they are
-// asked, and how one that is in no cluster is opened for enrolment, from both sides.
+// Package peer connects to the other nodes of this cluster; peer clusters at other sites are in packages
+// cluster/site and cluster/sitelink. It resolves server names, provides RPC clients, and implements both
+// sides of the enrolment of an unjoined server.
 //
-// It is called by cluster/api, cluster/member and cluster/node.
+// It is used by cluster/api, cluster/member and cluster/node.
 package peer
 
 import (
@@ -21,18 +22,18 @@ import (
 	"quorate/cluster/trust"
 )
 
-// DialTimeout bounds how long another server may take to answer at all.
+// DialTimeout bounds how long it may take to connect to another server.
 const DialTimeout = 3 * time.Second
 
-// Node is another node, or this one, as something to ask.
+// Node is an RPC client for a node, which may be this node.
 type Node struct {
 	apipbconnect.NodeServiceClient
 	Name string
 	Addr string
 }
 
-// notDialled says what to do about a server that was not reached.
-func notDialled(err error) error {
+// explainDialError adds a remedy to the error of a failed connection attempt.
+func explainDialError(err error) error {
 	var unknown *net.DNSError
 	if errors.As(err, &unknown) {
 		return fmt.Errorf("%w: use the address of the server, or add its name to DNS or /etc/hosts", err)
@@ -40,10 +41,9 @@ func notDialled(err error) error {
 	return fmt.Errorf("%w: is clusterd running there?", err)
 }
 
-// Open proves to the node that the secret is known, after it has proved
-// the same.
+// Open opens the enrolment of a node. The node proves that it knows the secret, and then the caller does.
 func Open(ctx context.Context, line trust.Line) (*Node, error) {
-	var seen string // the fingerprint that the node shows
+	var seen string // the fingerprint that the node presented
 	conf := trust.PinnedTLS(line.Fingerprint, ALPNEnroll)
 	check := conf.VerifyConnection
 	conf.VerifyConnection = func(cs tls.ConnectionState) error {
@@ -63,7 +63,7 @@ func Open(ctx context.Context, line trust.Line) (*Node, error) {
 			defer cancel()
 			raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", line.Address)
 			if err != nil {
-				return nil, notDialled(err)
+				return nil, explainDialError(err)
 			}
 			c := tls.Client(raw, conf)
 			if err := c.HandshakeContext(ctx); err != nil {
@@ -85,7 +85,7 @@ func Open(ctx context.Context, line trust.Line) (*Node, error) {
 	}
 	want := trust.Proof(line.Secret, trust.NewNode, seen, nonce, ch.Msg.NodeNonce)
 	if !trust.ProofValid(ch.Msg.SecretProof, want) && !trust.ProofValid(ch.Msg.KeyProof, want) {
-		return nil, errors.New("it does not know the secret of the line, or the shared enrolment key: get a new line with `clusterctl node enroll` there, or copy the same key to both servers. The key is not accepted by a server that was in a cluster before")
+		return nil, errors.New("the server does not know the secret of the line, or the shared enrolment key: get a new line with `clusterctl node enroll` there, or copy the same key to both servers. The key is not accepted by a server that was in a cluster before")
 	}
 	op, err := e.Open(ctx, connect.NewRequest(&apipb.OpenRequest{
 		NodeNonce: ch.Msg.NodeNonce, CreatorNonce: nonce, Proof: trust.Proof(line.Secret, trust.Creator, seen, nonce, ch.Msg.NodeNonce),

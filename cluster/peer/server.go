@@ -1,6 +1,6 @@
 package peer
 
-// Protocols on the one TLS port, told apart by ALPN (RFC 7301).
+// Protocols on the shared TLS port, distinguished by ALPN (RFC 7301).
 const (
 	ALPNRaft    = "quorate-raft"
 	ALPNMigrate = "quorate-migration"

@@ -11,13 +11,13 @@ import (
 	"quorate/cluster/trust"
 )
 
-// Trust is what the database says of certificates and keys, as a copy.
+// Trust returns a copy of the database's certificate and key settings.
 func (r *Database) Trust() (t *pb.Trust) {
 	r.View(func(s *pb.State) { t = proto.CloneOf(s.GetCluster().GetTrust()) })
 	return t
 }
 
-// Others are the members beside one, those that are up first.
+// Others returns the IDs of all members except self, with nodes that are up first.
 func (r *Database) Others(self uint64) (ids []uint64) {
 	r.View(func(s *pb.State) {
 		ids = slices.DeleteFunc(slices.Sorted(maps.Keys(s.Nodes)), func(id uint64) bool { return id == self })
@@ -26,7 +26,7 @@ func (r *Database) Others(self uint64) (ids []uint64) {
 	return ids
 }
 
-// Knows refuses nodes that are not in the database of this node.
+// Knows returns an error if the node is not in the local database.
 func (r *Database) Knows(node uint64) (err error) {
 	r.View(func(s *pb.State) {
 		members := trust.Members{Next: s.NextNode}
@@ -38,8 +38,8 @@ func (r *Database) Knows(node uint64) (err error) {
 	return err
 }
 
-// Allowed refuses a command that the database's format does not have yet, before
-// anything is done for it.
+// Allowed returns an error if the database's format does not support the command yet. Call it before doing
+// any work for the command.
 func (r *Database) Allowed(cmd *pb.Command) error {
 	var early error
 	r.View(func(s *pb.State) { early = cluster.Allowed(s, cmd) })

@@ -11,13 +11,13 @@ import (
 // ProposeTimeout bounds the wait until a command is committed.
 const ProposeTimeout = 6 * time.Second
 
-// ReadTimeout bounds the wait until a read is linearizable, and the question to another node.
+// ReadTimeout bounds the wait for a linearizable read, and a request to another node.
 const ReadTimeout = 3 * time.Second
 
-// Votes is how many votes there are, as this node sees it.
+// Votes is the vote count as this node sees it.
 type Votes struct{ Have, Needed, Total int }
 
-// QuorumError says that a command was not committed for want of votes.
+// QuorumError reports that a command was not committed because there is no quorum.
 type QuorumError struct{ Votes }
 
 func (e *QuorumError) Error() string {
@@ -29,7 +29,7 @@ type RefusedError struct{ *pb.Result }
 
 func (e *RefusedError) Error() string { return e.Message }
 
-// IsRefused tells whether an error means that a command was not carried out for sure.
+// IsRefused reports whether an error means that the command was definitely not applied.
 func IsRefused(err error) bool {
 	var r *RefusedError
 	return errors.As(err, &r)

@@ -1,9 +1,10 @@
-// Package replica is the database as a node has it: consensus changes it, and everybody on the node
-// reads it and waits for its changes. It also has the errors with which a command is refused.
+// Package replica is this node's local copy of the cluster database; replicas of VMs at a second site are in
+// package cluster/site. Consensus applies commands to the copy, and the rest of the node reads it and waits
+// for changes. The package also defines the errors for refused commands.
 //
-// It is called by all that belongs to clusterd.
+// It is used throughout clusterd.
 //
-// Traps: a replica may be behind. Who has to know waits for a barrier first.
+// Caveats: the local copy may be stale. Call Barrier before a read that must be current.
 package replica
 
 import (
@@ -16,25 +17,25 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Database is the database as consensus drives it, readable by everyone.
+// Database is the local copy of the database. Consensus updates it, and it is safe for concurrent reads.
 type Database struct {
 	mu sync.RWMutex
 	db *cluster.Database
-	// Both are closed and replaced: changed at each change of anything but the
-	// events, told at each command.
-	changed, told chan struct{}
+	// Both channels are closed and replaced: changed on every change other than events, told on every
+	// command.
+	changed, applied chan struct{}
 }
 
-// New is a replica that knows nothing yet.
+// New returns an empty replica.
 func New() *Database {
-	return &Database{db: cluster.NewDatabase(), changed: make(chan struct{}), told: make(chan struct{})}
+	return &Database{db: cluster.NewDatabase(), changed: make(chan struct{}), applied: make(chan struct{})}
 }
 
 // Apply implements consensus.Machine.
 func (r *Database) Apply(index, term uint64, data []byte) (uint64, any, error) {
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(data, cmd); err != nil {
-		// Every node finds the same, so the replicas stay equal.
+		// Every node gets the same result, so the replicas stay identical.
 		return 0, &pb.Result{Code: pb.Code_CODE_INVALID, Message: fmt.Sprintf("entry %d is not a command: %v", index, err)}, nil
 	}
 	res, err := r.Commit(cmd, term)
@@ -44,7 +45,7 @@ func (r *Database) Apply(index, term uint64, data []byte) (uint64, any, error) {
 	return cmd.Id, res, nil
 }
 
-// Commit applies a command that is committed, and wakes those who wait for a change.
+// Commit applies a committed command, and wakes goroutines that wait for a change.
 func (r *Database) Commit(cmd *pb.Command, term uint64) (*pb.Result, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,9 +54,9 @@ func (r *Database) Commit(cmd *pb.Command, term uint64) (*pb.Result, error) {
 		return nil, err
 	}
 	if cmd.GetNote() == nil && res.Code == pb.Code_CODE_OK {
-		r.changed = renewed(r.changed)
+		r.changed = notifyAndReplace(r.changed)
 	}
-	r.told = renewed(r.told)
+	r.applied = notifyAndReplace(r.applied)
 	return res, nil
 }
 
@@ -70,17 +71,18 @@ func (r *Database) Snapshot() ([]byte, error) {
 func (r *Database) Restore(data []byte) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	defer func() { r.changed, r.told = renewed(r.changed), renewed(r.told) }()
+	defer func() { r.changed, r.applied = notifyAndReplace(r.changed), notifyAndReplace(r.applied) }()
 	return r.db.Restore(data)
 }
 
-// renewed wakes those who wait on a channel, and makes the next one.
-func renewed(c chan struct{}) chan struct{} {
+// notifyAndReplace closes a channel to wake its waiters, and returns a new channel.
+func notifyAndReplace(c chan struct{}) chan struct{} {
 	close(c)
 	return make(chan struct{})
 }
 
-// Force makes the state that of a new incarnation of the cluster, which has one node.
+// Force starts a new incarnation of the cluster from the current state, with the given node as its only
+// voter.
 func (r *Database) Force(node uint64, atMs int64) { r.db.Force(node, atMs) }
 
 // View calls f with the state, which f must neither change nor keep.
@@ -88,7 +90,7 @@ func (r *Database) View(f func(*pb.State)) {
 	r.Read(func(d *cluster.Database) { f(d.State()) })
 }
 
-// Read is view for whoever asks more of the database: f must not change it.
+// Read is like View, but passes the whole database. f must not modify it.
 func (r *Database) Read(f func(*cluster.Database)) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -110,9 +112,9 @@ func (r *Database) Next() <-chan struct{} {
 	return r.changed
 }
 
-// NextEvent returns one that is closed when there may be another event.
+// NextEvent returns a channel that is closed when there may be a new event.
 func (r *Database) NextEvent() <-chan struct{} {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.told
+	return r.applied
 }
