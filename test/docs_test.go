@@ -33,7 +33,7 @@ func documents(t *testing.T) []string {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no documents: %v", err)
 	}
-	return append(pages, "../README.md", "../CHANGELOG.md")
+	return append(pages, "../README.md", "../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md", "../migration/DESIGN.md")
 }
 
 func TestDocumentsNameTestsThatExist(t *testing.T) {
