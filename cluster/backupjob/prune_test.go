@@ -27,7 +27,7 @@ func TestOnlyPointsOfTheSchedulesExpire(t *testing.T) {
 	if got := expired(points, "cl", keepers); !slices.Equal(got, []string{"old", "morning"}) {
 		t.Errorf("%q expire", got)
 	}
-	keepers[0].Zone = "Asia/Tokyo" // where the five points before the last lie on two days
+	keepers[0].Zone = "Asia/Tokyo" // in this zone, the five restore points before the last span two days
 	if got := expired(points, "cl", keepers); !slices.Equal(got, []string{"the night before", "morning"}) {
 		t.Errorf("in Tokyo, %q expire", got)
 	}

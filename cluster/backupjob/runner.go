@@ -166,7 +166,7 @@ func (r *Runner) end(ctx context.Context, end *pb.BackupEnd, off bool) error {
 		if err := r.Data.Clean(clean, end.Machine); errors.Is(err, capture.ErrFrozen) {
 			r.emitEvent(ctx, cluster.Error, "backup-not-thawed", end.Machine, fmt.Sprintf("the backup of %s could not thaw its guest: %v", end.Machine, err))
 		} else if err != nil {
-			return fmt.Errorf("remove what the backup of %s has left: %w", end.Machine, err)
+			return fmt.Errorf("clean up after the backup of %s: %w", end.Machine, err)
 		}
 	}
 	cmd := &pb.Command{Kind: &pb.Command_BackupEnd{BackupEnd: end}}
@@ -184,7 +184,7 @@ func (r *Runner) emitEvent(ctx context.Context, level, kind, machine, text strin
 	}
 }
 
-// describe returns what an attempt is to do. The replica has applied its beginning.
+// describe builds the Job of an attempt. The local replica must have applied the attempt's start.
 func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err error) {
 	r.DB.View(func(s *pb.State) {
 		g := s.Groups[act.Group]
@@ -212,7 +212,7 @@ func AddedAt(g *pb.Group) time.Time {
 	return time.Time{}
 }
 
-// interrupted returns why an attempt must end, by this replica.
+// interrupted returns the reason why an attempt must stop according to the local replica, or nil.
 func (r *Runner) interrupted(job Job, number uint64) (err error) {
 	r.DB.View(func(s *pb.State) {
 		g := s.Groups[job.Machine]
@@ -227,7 +227,8 @@ func (r *Runner) interrupted(job Job, number uint64) (err error) {
 	return err
 }
 
-// write makes the point, unless the attempt is interrupted. It completes the job with what a Locator finds.
+// write creates the restore point, unless the attempt is interrupted. It fills in the job's UUID and
+// Directory from a Locator.
 func (r *Runner) write(ctx context.Context, job *Job, id, number uint64) (_ *pb.BackupPoint, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -287,7 +288,7 @@ func (r *Runner) register(machine string, a *attempt) (undo func()) {
 	}
 }
 
-// Progress returns how far the jobs on this node are, by their numbers.
+// Progress returns the progress of this node's jobs, by job ID.
 func (r *Runner) Progress() map[uint64]protection.Progress {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,25 +14,25 @@ import (
 )
 
 const (
-	// mountTimeout is how long the server of a share may take until it is mounted.
+	// mountTimeout limits how long mounting a share may take.
 	mountTimeout = 20 * time.Second
-	// archivedChain is the number of increments after which a target with an archive gets a full point.
-	// Points are not merged in the archive, and a restore from there needs the whole chain.
+	// archivedChain is the number of increments after which a target with an archive gets a full backup.
+	// Restore points are not merged in the archive, and a restore from it needs the whole chain.
 	archivedChain = 30
 )
 
-// Targets reaches the targets from one node.
+// Targets gives one node access to the backup targets.
 type Targets struct {
-	// RunDir has the mounts of targets that are given as shares.
+	// RunDir holds the mount points of targets that are shares.
 	RunDir string
 }
 
-// Folder returns where this node has a target: its directory, or the mount of its share.
+// Folder returns the local path of a target: its directory, or the mount point of its share.
 func (n Targets) Folder(t *pb.BackupTarget) string {
 	if filepath.IsAbs(t.Directory) {
 		return t.Directory
 	}
-	run, err := filepath.EvalSymlinks(n.RunDir) // the table of mounts has no links
+	run, err := filepath.EvalSymlinks(n.RunDir) // the mount table has resolved paths
 	if err != nil {
 		run = n.RunDir
 	}

@@ -18,8 +18,8 @@ import (
 	"quorate/resources/vm/changes"
 )
 
-// TestCheckpointsInAnyOrder: whatever is made, deleted and returned to, while the machine runs or is off,
-// the machine and each checkpoint have what was written.
+// TestCheckpointsInAnyOrder checks that the VM and each checkpoint keep their data under any sequence of
+// creates, deletes and reverts, with the VM running or off.
 func TestCheckpointsInAnyOrder(t *testing.T) {
 	for seed := range uint64(2) {
 		r, random := newRig(t, vm.Hardware{}), rand.New(rand.NewPCG(seed, 1))
@@ -51,8 +51,8 @@ func TestCheckpointsInAnyOrder(t *testing.T) {
 	}
 }
 
-// TestWorkIsCutOff: clusterd ends before each of its commits, and the machine runs on or loses its power.
-// No write is lost, and the next piece of work completes or undoes what was begun.
+// TestWorkIsCutOff stops clusterd before each of its commits, while the VM keeps running or loses power. It
+// checks that no write is lost, and that the next operation completes or rolls back the interrupted one.
 func TestWorkIsCutOff(t *testing.T) {
 	r := newRig(t, vm.Hardware{})
 	r.start()
@@ -100,8 +100,9 @@ func TestWorkIsCutOff(t *testing.T) {
 	r.check()
 }
 
-// TestMergeYieldsToAMove: it ends with the machine on its layers, and is repeated afterwards.
-func TestMergeYieldsToAMove(t *testing.T) {
+// TestMergeYieldsToMigration checks that a migration interrupts a merge with the VM's layers intact, and that the
+// merge is retried afterwards.
+func TestMergeYieldsToMigration(t *testing.T) {
 	r := newRig(t, vm.Hardware{})
 	r.start()
 	id := r.create(false)
@@ -141,7 +142,8 @@ func (w whenFollowed) Index(ctx context.Context, folder string) (*pb.Checkpoints
 	return w.Folders.Index(ctx, folder)
 }
 
-// TestMachineTakesItsCheckpointsToAnotherVolume while it runs, and merges them there.
+// TestMachineTakesItsCheckpointsToAnotherVolume checks that a storage move of a running VM includes its
+// checkpoints, which can then be merged.
 func TestMachineTakesItsCheckpointsToAnotherVolume(t *testing.T) {
 	r, ctx := newRig(t, vm.Hardware{}), t.Context()
 	r.start()
@@ -173,8 +175,9 @@ func TestMachineTakesItsCheckpointsToAnotherVolume(t *testing.T) {
 	r.check()
 }
 
-// TestFolderKnowsItsCheckpoints: a database that has lost them takes them over before the machine starts.
-func TestFolderKnowsItsCheckpoints(t *testing.T) {
+// TestCheckpointsAreAdoptedFromIndex checks that a database that has lost a VM's checkpoints imports them from the
+// index before the VM starts.
+func TestCheckpointsAreAdoptedFromIndex(t *testing.T) {
 	r := newRig(t, vm.Hardware{})
 	r.start()
 	r.write(0, 1)
@@ -190,7 +193,8 @@ func TestFolderKnowsItsCheckpoints(t *testing.T) {
 	r.check()
 }
 
-// TestCheckpointHasVariablesAndTPM: both are as they were after a revert, also with the memory.
+// TestCheckpointHasVariablesAndTPM checks that a revert restores UEFI variables and TPM state, with and
+// without memory.
 func TestCheckpointHasVariablesAndTPM(t *testing.T) {
 	r := newRig(t, vm.Hardware{Firmware: vm.UEFI, TPM: new(true)})
 	r.start()
@@ -223,7 +227,8 @@ func TestCheckpointHasVariablesAndTPM(t *testing.T) {
 	}
 }
 
-// TestCloneHasSingleFiles: of a checkpoint while the machine runs, and of the present state when it is off.
+// TestCloneHasSingleFiles checks that a clone has flat disks, whether it is made from a checkpoint of a
+// running VM or from a stopped VM.
 func TestCloneHasSingleFiles(t *testing.T) {
 	r := newRig(t, vm.Hardware{})
 	r.start()
@@ -260,8 +265,8 @@ func TestCloneHasSingleFiles(t *testing.T) {
 	has(present, r.want)
 }
 
-// TestWhatCheckpointsRefuse: nothing is changed, and the reason has the remedy.
-func TestWhatCheckpointsRefuse(t *testing.T) {
+// TestCheckpointsBlockDiskChanges checks that disk changes are refused with a remedy while a VM has checkpoints.
+func TestCheckpointsBlockDiskChanges(t *testing.T) {
 	r := newRig(t, vm.Hardware{})
 	refused := func(want string) {
 		t.Helper()
@@ -283,7 +288,7 @@ func TestWhatCheckpointsRefuse(t *testing.T) {
 	for _, c := range []changes.Change{changes.AddDisk{Size: 1 << 20}, changes.GrowDisk{Disk: "disk0.raw", Size: 1 << 30}, changes.RemoveDisk{Disk: "disk0.raw", Delete: true}} {
 		_, err := changes.Run(t.Context(), r.host, r.folder, nil, c, func(_, _ vm.Settings) error { return nil })
 		if !errors.Is(err, changes.ErrRefused) || !strings.Contains(fmt.Sprint(err), "checkpoint delete web --all") {
-			t.Errorf("%T: %v", c, err)
+			t.Errorf("Run(%T) = %v, want ErrRefused with advice to delete the checkpoints", c, err)
 		}
 	}
 	r.check()

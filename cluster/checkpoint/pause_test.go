@@ -10,7 +10,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// timed measures how long a machine's QEMU takes to go to a new layer. Writes wait only for a part of that.
+// timed measures how long QEMU takes to switch to a new layer. Writes block for only part of that time.
 type timed struct {
 	checkpoint.Folders
 	took *time.Duration

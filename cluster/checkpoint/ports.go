@@ -1,12 +1,12 @@
-// Package checkpoint carries out on a machine's owner what the database wants of its checkpoints: it
-// makes them, returns to them, and merges those that were deleted.
+// Package checkpoint executes the checkpoint operations that the database requests, on the node that owns the
+// VM: it creates checkpoints, reverts to them, and merges deleted ones.
 //
-// It is called by cluster/agent. It reaches files and QEMU through the interfaces of this file, so that
-// the simulator runs it too.
+// It is called by cluster/agent. It accesses files and QEMU through the interfaces in this file, so that it
+// also runs in the simulator.
 //
-// Traps: the database is the authority, and the index in the machine's folder follows it before the
-// machine writes anything. Only a database that was restored or forced is behind the index, and then
-// adopts it. The answer to a proposal may be lost, so whatever fails is repaired by what is committed.
+// Caveats: the database is the source of truth, and the index in the VM's directory is updated from it before
+// the VM writes anything. Only a restored or forced database can be behind the index, and it then adopts the
+// index. The response to a proposal may be lost, so every failure is repaired from the committed state.
 package checkpoint
 
 import (
@@ -17,39 +17,40 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Progress is told how many of how many bytes were merged.
+// Progress receives the merged and the total number of bytes.
 type Progress func(done, total int64)
 
-// Folders are the folders of machines, with the files of their checkpoints. Each change is durable.
+// Folders accesses the checkpoint files in VM directories. Each change is durable.
 type Folders interface {
-	// Index returns what a folder has, or nil.
+	// Index returns the checkpoint index of a directory, or nil.
 	Index(ctx context.Context, folder string) (*pb.Checkpoints, error)
-	// WriteIndex makes the machine start with the present layers. If reverted is set, its TPM first gets
-	// the state of the current checkpoint.
+	// WriteIndex records the current layers for the VM's next start. If reverted is set, it first restores
+	// the TPM state of the current checkpoint.
 	WriteIndex(ctx context.Context, folder string, cp *pb.Checkpoints, reverted bool) error
-	// NewLayer makes the empty layer of the request and its other files, and returns the disks that it is of.
+	// NewLayer creates the empty layer and the other files of the pending request, and returns the disks that
+	// the layer covers.
 	NewLayer(ctx context.Context, g *pb.Group, folder string) ([]*pb.CheckpointDisk, error)
-	// Merge does a merge of layers that no process uses. It is also called after Process.Merge, for the
-	// layers that the process does not have.
+	// Merge merges layers that no process has open. It is also called after Process.Merge, for the layers
+	// that the process does not use.
 	Merge(ctx context.Context, folder string, cp *pb.Checkpoints, m cluster.Merge, merged bool, progress Progress) error
-	// Sweep removes the files that a machine does not need any more.
+	// Sweep removes the files that a VM no longer needs.
 	Sweep(ctx context.Context, g *pb.Group, folder string) error
 	// Used returns the space that the files take, in bytes.
 	Used(ctx context.Context, folder string) (int64, error)
-	// Process returns the process of a machine on this node, or nil.
+	// Process returns the QEMU process of a VM on this node, or nil.
 	Process(group string) Process
 }
 
-// Process is the QEMU of a machine.
+// Process is the QEMU process of a VM.
 type Process interface {
-	// Follow ends whatever earlier work has left, and makes it write to the top layer. That is the layer
-	// to which it writes now, or the one above it, which is empty or equal.
+	// Follow cleans up after earlier work, and switches the VM's writes to the top layer. The top layer is
+	// either the current write layer, or the one above it, which is empty or identical.
 	Follow(ctx context.Context, cp *pb.Checkpoints) error
-	// Remember is Follow for a new checkpoint with the machine's memory.
+	// Remember is like Follow, and also saves the VM's memory for a new checkpoint.
 	Remember(ctx context.Context, cp *pb.Checkpoints) (*pb.SavedState, error)
-	// Merge does a merge of layers that it uses. After one of the top layer it is paused.
+	// Merge merges layers that the process has open. After merging the top layer, the VM is paused.
 	Merge(ctx context.Context, cp *pb.Checkpoints, m cluster.Merge, progress Progress) error
-	// Resume continues the machine if one of the other methods has paused it.
+	// Resume resumes the VM if one of the other methods has paused it.
 	Resume(ctx context.Context) error
 	Gone() bool
 }
@@ -58,7 +59,7 @@ type Process interface {
 type Node interface {
 	Propose(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
 	ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
-	// GroupNow returns a copy of a group, with all that was committed before the call.
+	// GroupNow returns a copy of a group that reflects everything committed before the call.
 	GroupNow(ctx context.Context, name string) (*pb.Group, error)
 	HomeOf(group string) string
 }

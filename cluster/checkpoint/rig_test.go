@@ -39,14 +39,14 @@ type rig struct {
 	worker *checkpoint.Worker
 	// before is called before each proposal of the worker, and may fail it.
 	before func(*pb.Command) error
-	// want is what each disk must contain, and at what it contained at each checkpoint.
+	// want is the expected content of each disk, and at is its content at each checkpoint.
 	want map[string][]byte
 	at   map[uint64]map[string][]byte
 }
 
 func newRig(t *testing.T, hardware vm.Hardware) *rig {
 	t.Helper()
-	run, err := os.MkdirTemp("", "qc-") // short: sockets lie in it
+	run, err := os.MkdirTemp("", "qc-") // a short path, because it holds sockets
 	must(t, err)
 	t.Cleanup(func() {
 		_, err := vm.KillAll(context.Background(), run)
@@ -68,7 +68,7 @@ func newRig(t *testing.T, hardware vm.Hardware) *rig {
 	return r
 }
 
-// newDatabase makes one that has the machine, off and without checkpoints.
+// newDatabase creates a database with the VM, stopped and without checkpoints.
 func (r *rig) newDatabase() {
 	d := cluster.Found(&pb.Cluster{Name: "c", Format: cluster.Format}, &pb.Node{Id: 1, Name: "s1"})
 	d.State().Volumes = map[string]*pb.Volume{"v": {Name: "v"}}
@@ -93,7 +93,7 @@ func must(t *testing.T, err error) {
 func command(t *testing.T, args ...string) {
 	t.Helper()
 	if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v: %s", args, err, out)
+		t.Fatalf("running %v failed: %v: %s", args, err, out)
 	}
 }
 
@@ -161,7 +161,7 @@ func (r *rig) desire(d pb.Desire) {
 	r.commit(&pb.Command{Kind: &pb.Command_GroupDesire{GroupDesire: &pb.GroupDesire{Name: name, Desire: d}}})
 }
 
-// start starts the machine as the agent does.
+// start starts the VM as the agent does.
 func (r *rig) start() {
 	r.t.Helper()
 	ctx := r.t.Context()
@@ -184,7 +184,7 @@ func (r *rig) start() {
 	r.report(pb.GroupState_GROUP_STATE_ONLINE)
 }
 
-// kill cuts the machine's power.
+// kill powers the VM off.
 func (r *rig) kill() {
 	r.t.Helper()
 	if r.m != nil {
@@ -261,8 +261,8 @@ func (r *rig) settle() {
 	}
 }
 
-// check compares the present state and each checkpoint with what they must contain. They are read by the
-// headers of their files, as somebody without Quorate would.
+// check compares the current state and each checkpoint with their expected contents. It follows the qcow2
+// headers, as a tool other than Quorate would.
 func (r *rig) check() {
 	r.t.Helper()
 	cp := r.group().Checkpoints

@@ -20,11 +20,12 @@ import (
 	"quorate/resources/vm/overlay"
 )
 
-// Server is Folders with the volumes and the QEMU of a server.
+// Server implements Folders with a real server's volumes and QEMU.
 type Server struct {
-	// Machine returns the process of a machine on this node, or nil.
+	// Machine returns the QEMU process of a VM on this node, or nil.
 	Machine func(group string) *vm.Machine
-	// SavedBy returns what is kept of this node with the memory of a machine, or why that finds no room.
+	// SavedBy returns the node details that are stored with a VM's saved memory, or an error if there is not
+	// enough free space for the memory.
 	SavedBy func(ctx context.Context, s vm.Settings, folder string) (*pb.SavedBy, error)
 	// Discard puts what a revert has discarded into the trash of the machine's volume, as trash.Bin.Put
 	// does, if that is possible. It may be nil.
@@ -37,7 +38,7 @@ type index struct {
 	Checkpoints json.RawMessage     `json:"checkpoints"`
 }
 
-// DisksOf returns the disks that the checkpoints of the machine in folder are of.
+// DisksOf returns the disks covered by the checkpoints of the VM in folder.
 func DisksOf(folder string, cp *pb.Checkpoints) overlay.Disks {
 	d := overlay.Disks{Folder: folder}
 	for _, disk := range cp.GetDisks() {
@@ -111,8 +112,8 @@ func (s Server) NewLayer(ctx context.Context, g *pb.Group, folder string) ([]*pb
 	return out, err
 }
 
-// disks returns the disks of a new checkpoint. The machine's settings, its process and its other
-// checkpoints must agree on them.
+// disks returns the disks of a new checkpoint. The VM's settings, its process and its other checkpoints must
+// agree on them.
 func (s Server) disks(ctx context.Context, g *pb.Group, folder string) (overlay.Disks, error) {
 	settings, err := vm.Load(folder)
 	if err != nil {
@@ -121,7 +122,7 @@ func (s Server) disks(ctx context.Context, g *pb.Group, folder string) (overlay.
 	if m := s.Machine(g.Name); m != nil {
 		now, err := m.Now(ctx)
 		if err == nil && !sameDisks(now.Disks, settings.Disks) {
-			err = errors.New("the machine gets other disks at its next start: stop it and start it first")
+			err = errors.New("the VM has disk changes pending for its next start: stop it and start it first")
 		}
 		if err == nil && g.Checkpoints.Request.Memory {
 			_, err = s.SavedBy(ctx, now, folder)
@@ -135,7 +136,7 @@ func (s Server) disks(ctx context.Context, g *pb.Group, folder string) (overlay.
 	}
 	had := DisksOf(folder, g.Checkpoints)
 	if !sameDisks(had.All, settings.Disks) {
-		return overlay.Disks{}, errors.New("its settings name other disks than its checkpoints have: delete those first")
+		return overlay.Disks{}, errors.New("the VM's settings list different disks than its checkpoints: delete those checkpoints first")
 	}
 	return had, nil
 }

@@ -14,14 +14,14 @@ import (
 	"quorate/resources/vm/overlay"
 )
 
-// A revert discards the top layer. That layer and the checkpoint below it are the whole previous state,
-// so the trash gets the layer, and a later revert to that checkpoint can use it instead of an empty one.
+// A revert discards the top layer. That layer and the checkpoint below it make up the previous state, so the
+// layer is moved to the trash, and a later revert to that checkpoint can use it instead of an empty layer.
 //
-// The layer goes to the trash after the revert is committed, when the machine can never write to it again,
-// and before the index in the directory is replaced, which says what the layer was. A crash repeats the step.
+// The layer is moved after the revert is committed, when the VM can never write to it again, and before the
+// index that describes the layer is replaced. After a crash the step is repeated.
 
-// TrashID returns the ID of the entry that a revert of a machine makes in the trash. base is the checkpoint
-// on which the discarded state is based.
+// TrashID returns the ID of the trash entry that a revert creates. base is the checkpoint on which the
+// discarded state is based.
 func TrashID(machine string, base *pb.Checkpoint, revert uint64) string {
 	return trash.IDFor(fmt.Sprint(machine, "/", base.GetId(), "/", base.GetAtMs(), "/", revert))
 }
@@ -47,7 +47,7 @@ func (s Server) keepDiscarded(ctx context.Context, folder string, cp *pb.Checkpo
 		return nil
 	}
 	name := filepath.Base(folder)
-	settings, _ := vm.Load(folder) // without its UUID the machine is found by its name
+	settings, _ := vm.Load(folder) // without a UUID, the VM is identified by name
 	s.Discard(folder, trash.Entry{
 		ID: TrashID(name, base, cp.Reverted), Kind: trash.Reverted, Machine: name, UUID: settings.UUID,
 		Checkpoint: trash.CheckpointInfo{ID: base.Id, AtMS: base.AtMs, Name: base.Name},
@@ -55,8 +55,8 @@ func (s Server) keepDiscarded(ctx context.Context, folder string, cp *pb.Checkpo
 	return nil
 }
 
-// forgetRestored deletes the entry of the trash whose files have become the top layer: the machine is
-// about to write to them.
+// forgetRestored deletes the trash entry whose files have become the top layer, because the VM is about to
+// write to them.
 func forgetRestored(folder string, cp *pb.Checkpoints) error {
 	bin := trash.Bin{Volume: filepath.Dir(folder)}
 	entries, _ := bin.List() // nothing can have been restored from a trash that is unreadable
@@ -70,7 +70,7 @@ func forgetRestored(folder string, cp *pb.Checkpoints) error {
 	return nil
 }
 
-// finishRevert does what belongs to a committed revert before the machine can start.
+// finishRevert completes the file changes of a committed revert. It must run before the VM starts.
 func (s Server) finishRevert(ctx context.Context, folder string, cp *pb.Checkpoints) error {
 	if err := s.keepDiscarded(ctx, folder, cp); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (s Server) finishRevert(ctx context.Context, folder string, cp *pb.Checkpoi
 	return overlay.RestoreTPM(folder, tpm, folder)
 }
 
-// revertLayer makes the layer and the other files with which a machine continues after a revert.
+// revertLayer creates the layer and the other files that a VM uses after a revert.
 func revertLayer(ctx context.Context, folder string, cp *pb.Checkpoints, to *pb.Checkpoint) error {
 	r, disks := cp.Request, DisksOf(folder, cp)
 	if volume, id, restores := strings.Cut(r.Trash, "/"); restores {

@@ -28,7 +28,7 @@ func TestRevertIsUndone(t *testing.T) {
 	if dir, err := vm.TPMFolder(r.folder); err == nil {
 		tpm = filepath.Join(dir, filepath.Base(tpm))
 	}
-	// state writes to the disks and the TPM, and returns what the disks have then.
+	// state writes to the disks and the TPM, and returns the resulting disk contents.
 	state := func(value byte) map[string][]byte {
 		r.start()
 		r.write(int(value), value)
@@ -73,6 +73,6 @@ func TestRevertIsUndone(t *testing.T) {
 	r.askDelete(lowest)
 	r.settle()
 	undo(discarded, 4)
-	state(6) // it can be written to, which does not change the entry that the undo has made
+	state(6) // the restored layer is writable, and writes do not change the undo's trash entry
 	undo(afterRevert, 5)
 }

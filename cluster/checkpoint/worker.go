@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// retryAfter is how long the next attempt waits if work could not be ended.
+	// retryAfter is the delay before retrying work that could not be completed.
 	retryAfter = time.Second
-	// proposeAgainAfter is how long a step whose result is not known waits until it is proposed again.
+	// proposeAgainAfter is the delay before a step with an unknown outcome is proposed again.
 	proposeAgainAfter = 100 * time.Millisecond
-	// measureEvery is how often the space of a machine's checkpoints is measured.
+	// measureEvery is how often the disk usage of a VM's checkpoints is measured.
 	measureEvery = time.Minute
 )
 
-// Worker works on the checkpoints of the machines that its node owns.
+// Worker manages the checkpoints of the VMs that its node owns.
 type Worker struct {
 	Node    Node
 	DB      *replica.Database
@@ -34,10 +34,10 @@ type Worker struct {
 	Folders Folders
 
 	mu      sync.Mutex
-	merging map[string][2]int64 // by machine: bytes done, and total
+	merging map[string][2]int64 // by VM: bytes done, and total
 }
 
-// Merging returns how far the merge of a machine is, in bytes; zero if there is none on this node.
+// Merging returns the progress of a VM's merge in bytes, or zero if none runs on this node.
 func (w *Worker) Merging(group string) (done, total int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -55,8 +55,8 @@ func (w *Worker) setMerging(group string, done, total int64) {
 	}
 }
 
-// local returns a copy of a group as this node's replica has it, or nil.
-func (w *Worker) local(group string) (g *pb.Group) {
+// localGroup returns a copy of a group from the local replica, or nil.
+func (w *Worker) localGroup(group string) (g *pb.Group) {
 	w.DB.View(func(s *pb.State) {
 		if have := s.Groups[group]; have != nil {
 			g = proto.CloneOf(have)
@@ -65,30 +65,30 @@ func (w *Worker) local(group string) (g *pb.Group) {
 	return g
 }
 
-// Adopt makes the database take over the checkpoints in a machine's folder, if those are newer. It
-// returns the index of the folder. Any node can call it.
+// Adopt imports the checkpoints in a VM's directory into the database, if they are newer. It returns the
+// directory's index. Any node can call it.
 func (w *Worker) Adopt(ctx context.Context, group, folder string) (*pb.Checkpoints, error) {
 	index, err := w.Folders.Index(ctx, folder)
-	if err != nil || index.GetRevision() <= w.local(group).GetCheckpoints().GetRevision() {
+	if err != nil || index.GetRevision() <= w.localGroup(group).GetCheckpoints().GetRevision() {
 		return index, err
 	}
 	_, err = w.Node.Propose(ctx, &pb.Command{Kind: &pb.Command_CheckpointsAdopt{CheckpointsAdopt: &pb.CheckpointsAdopt{Group: group, Checkpoints: index}}})
 	return index, err
 }
 
-// Settle makes the database and the folder of a machine agree. The owner calls it after it has committed
-// that the machine starts, or that it works on its checkpoints: so its replica has the present layers.
+// Settle synchronizes a VM's checkpoint index with the database. The owner calls it after committing the VM's
+// start or the start of checkpoint work, so its replica has the current layers.
 func (w *Worker) Settle(ctx context.Context, group, folder string) error {
 	index, err := w.Adopt(ctx, group, folder)
 	if err != nil {
-		return fmt.Errorf("read its checkpoints: %w", err)
+		return fmt.Errorf("read the checkpoint index: %w", err)
 	}
-	cp := w.local(group).GetCheckpoints()
+	cp := w.localGroup(group).GetCheckpoints()
 	if cp.GetRevision() <= index.GetRevision() {
 		return nil
 	}
 	if err := w.Folders.WriteIndex(ctx, folder, cp, cp.Reverted != index.GetReverted()); err != nil {
-		return fmt.Errorf("write the list of its checkpoints: %w", err)
+		return fmt.Errorf("write the checkpoint index: %w", err)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (w *Worker) Settle(ctx context.Context, group, folder string) error {
 // Watch implements the action.
 func (w *Worker) Watch(ctx context.Context, act cluster.WatchCheckpoints) error {
 	used, err := w.Folders.Used(ctx, w.Node.HomeOf(act.Group))
-	if g := w.local(act.Group); err == nil && g != nil {
+	if g := w.localGroup(act.Group); err == nil && g != nil {
 		for _, cmd := range cluster.CheckpointWarnings(g, used, w.Clock.WallMS()) {
 			_, perr := w.Node.Propose(ctx, cmd)
 			err = errors.Join(err, perr)
@@ -105,14 +105,14 @@ func (w *Worker) Watch(ctx context.Context, act cluster.WatchCheckpoints) error 
 	return errors.Join(err, w.Clock.Wait(ctx, measureEvery, nil, nil))
 }
 
-// work is one piece of work on a machine's checkpoints.
+// work is one operation on a VM's checkpoints.
 type work struct {
 	*Worker
 	id      uint64
 	g       *pb.Group // as it was last read
 	folder  string
-	process Process // nil: the machine is off
-	// settled is the revision that the folder has.
+	process Process // nil if the VM is off
+	// settled is the revision of the index in the VM's directory.
 	settled uint64
 }
 
@@ -122,16 +122,16 @@ func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
 	if err != nil {
 		return err
 	}
-	// From here on the machine neither starts nor moves.
+	// From here on, the VM cannot start or migrate.
 	k := &work{Worker: w, id: res.Number, g: &pb.Group{Name: act.Group}, folder: w.Node.HomeOf(act.Group), process: w.Folders.Process(act.Group)}
 	end := &pb.CheckpointsEnd{Group: act.Group, Epoch: act.Epoch, Work: k.id}
 	var fault error
-	unfollowed := k.follow(ctx) // its error comes again below, if it lasts
+	unfollowed := k.syncLayers(ctx) // a persistent error is returned by the second call below
 	if end.Request = k.g.Checkpoints.GetRequest().GetId(); unfollowed == nil {
-		fault = k.next(ctx)
+		fault = k.runNext(ctx)
 	}
-	// Whatever came of it, the process must use what is committed before it continues.
-	if err := k.follow(ctx); err != nil {
+	// Whatever the outcome, QEMU must use the committed layers before it resumes.
+	if err := k.syncLayers(ctx); err != nil {
 		if k.process != nil && !k.process.Gone() && !errors.Is(err, errUnchanged) {
 			return errors.Join(fault, err, w.Clock.Wait(ctx, retryAfter, nil, nil))
 		}
@@ -143,7 +143,7 @@ func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
 	case errors.Is(fault, errYields):
 		fault = nil
 	case fault != nil && k.process != nil && k.process.Gone():
-		fault = errStopped // instead of what its monitor has said
+		fault = errStopped // instead of the monitor's error
 	}
 	if end.Settled = k.settled; fault == nil {
 		end.Request = 0
@@ -154,21 +154,20 @@ func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
 	return errors.Join(fault, err)
 }
 
-var errStopped = errors.New("the machine was stopped meanwhile")
+var errStopped = errors.New("the VM was stopped meanwhile")
 
 // errUnchanged marks an error after which the process, the folder and the database still agree on the
 // layers, so that the work can end.
-var errUnchanged = errors.New("the machine's disks are as they were")
+var errUnchanged = errors.New("the VM's disks are unchanged")
 
-// follow makes the folder, and then the process, use the layers that are committed, and lets the machine
-// continue.
-func (k *work) follow(ctx context.Context) error {
+// syncLayers switches the index, and then QEMU, to the committed layers, and resumes the VM.
+func (k *work) syncLayers(ctx context.Context) error {
 	g, err := k.Node.GroupNow(ctx, k.g.Name)
 	if err != nil {
 		return err
 	}
 	if g.Checkpoints.GetWork() != k.id {
-		return fmt.Errorf("work %d on its checkpoints has ended", k.id)
+		return fmt.Errorf("checkpoint operation %d has ended", k.id)
 	}
 	k.g = g
 	return k.apply(ctx)
@@ -177,7 +176,7 @@ func (k *work) follow(ctx context.Context) error {
 // apply is follow for a replica that is known to have all steps of this work.
 func (k *work) apply(ctx context.Context) error {
 	unwritten := k.Settle(ctx, k.g.Name, k.folder)
-	if g := k.local(k.g.Name); g.GetCheckpoints().GetWork() == k.id {
+	if g := k.localGroup(k.g.Name); g.GetCheckpoints().GetWork() == k.id {
 		k.g = g
 	}
 	cp := k.g.Checkpoints
@@ -187,8 +186,8 @@ func (k *work) apply(ctx context.Context) error {
 	if k.process == nil {
 		return unwritten
 	}
-	// Without the index the machine continues all the same: the database has its layers, and a start
-	// writes the index first.
+	// The VM resumes even if the index was not written: the database has the layers, and a start writes the
+	// index first.
 	if err := k.process.Follow(ctx, cp); err != nil {
 		return errors.Join(unwritten, err)
 	}
@@ -201,16 +200,16 @@ func (k *work) apply(ctx context.Context) error {
 	return nil
 }
 
-// unchanged is an error that is errUnchanged.
+// unchanged wraps an error so that it matches errUnchanged.
 type unchanged struct{ error }
 
 // Is implements the protocol of errors.Is.
 func (unchanged) Is(target error) bool { return target == errUnchanged }
 
-// next carries out the request, or else one merge.
-func (k *work) next(ctx context.Context) error {
+// runNext executes the pending request or, if there is none, one merge.
+func (k *work) runNext(ctx context.Context) error {
 	if r := k.g.Checkpoints.Request; r != nil {
-		return k.request(ctx, r)
+		return k.runRequest(ctx, r)
 	}
 	if m, is := cluster.NextMerge(k.g.Checkpoints); is {
 		return k.merge(ctx, m)
@@ -218,8 +217,8 @@ func (k *work) next(ctx context.Context) error {
 	return nil
 }
 
-// commit proposes a step until the database has answered. Otherwise a step whose answer was lost could be
-// committed after the process was made to follow the database without it.
+// commit proposes a step until its outcome is known. Otherwise a step with a lost response could be committed
+// after QEMU was synchronized with a database that lacks it.
 func (k *work) commit(ctx context.Context, step *pb.CheckpointsStep) error {
 	step.Group, step.Work = k.g.Name, k.id
 	cmd := &pb.Command{Kind: &pb.Command_CheckpointsStep{CheckpointsStep: step}}
@@ -230,13 +229,13 @@ func (k *work) commit(ctx context.Context, step *pb.CheckpointsStep) error {
 	return err
 }
 
-// request makes a checkpoint, or returns to one.
-func (k *work) request(ctx context.Context, r *pb.CheckpointRequest) error {
+// runRequest creates a checkpoint, or reverts to one.
+func (k *work) runRequest(ctx context.Context, r *pb.CheckpointRequest) error {
 	switch {
 	case r.Revert != 0 && k.process != nil:
-		return errYields // it is still being stopped
+		return errYields // the VM is still stopping
 	case r.Memory && k.process == nil:
-		return errors.New("the machine does not run any more")
+		return errors.New("the VM is no longer running")
 	}
 	disks, err := k.Folders.NewLayer(ctx, k.g, k.folder)
 	if err != nil {
@@ -255,7 +254,7 @@ func (k *work) request(ctx context.Context, r *pb.CheckpointRequest) error {
 	}
 	taken := &pb.CheckpointTaken{Id: r.Id}
 	if r.Memory {
-		taken.Memory, err = k.remember(ctx)
+		taken.Memory, err = k.saveMemory(ctx)
 	} else {
 		err = k.apply(ctx)
 	}
@@ -265,31 +264,31 @@ func (k *work) request(ctx context.Context, r *pb.CheckpointRequest) error {
 	return k.commit(ctx, &pb.CheckpointsStep{Step: &pb.CheckpointsStep_Taken{Taken: taken}})
 }
 
-// remember switches the machine to its new layer, and saves its memory of that moment.
-func (k *work) remember(ctx context.Context) (*pb.SavedState, error) {
+// saveMemory switches the VM to its new layer, and saves its memory as of that moment.
+func (k *work) saveMemory(ctx context.Context) (*pb.SavedState, error) {
 	if err := k.Settle(ctx, k.g.Name, k.folder); err != nil {
 		return nil, err
 	}
-	wanted, end := k.until(ctx, func(_ *pb.State, g *pb.Group) error {
+	wanted, end := k.cancelWhen(ctx, func(_ *pb.State, g *pb.Group) error {
 		if g.Checkpoints.Request.GetId() != g.Checkpoints.Current {
-			return errors.New("it was cancelled")
+			return errors.New("the checkpoint was cancelled")
 		}
 		if g.Desire != pb.Desire_DESIRE_STARTED {
-			return errors.New("the machine is to be stopped")
+			return errors.New("the VM is being stopped")
 		}
 		return nil
 	})
 	defer end()
-	state, err := k.process.Remember(wanted, k.local(k.g.Name).GetCheckpoints())
-	return state, because(wanted, err)
+	state, err := k.process.Remember(wanted, k.localGroup(k.g.Name).GetCheckpoints())
+	return state, preferCause(wanted, err)
 }
 
-// errYields ends a merge for something more urgent. It is repeated later.
-var errYields = errors.New("something else is to be done with the machine first")
+// errYields interrupts a merge for a more urgent operation. The merge is retried later.
+var errYields = errors.New("another operation on the VM takes priority")
 
 func (k *work) merge(ctx context.Context, m cluster.Merge) error {
 	cp, running := k.g.Checkpoints, k.process != nil
-	wanted, end := k.until(ctx, func(s *pb.State, g *pb.Group) error {
+	wanted, end := k.cancelWhen(ctx, func(s *pb.State, g *pb.Group) error {
 		if cluster.MergeYields(s, g, running) {
 			return errYields
 		}
@@ -307,16 +306,17 @@ func (k *work) merge(ctx context.Context, m cluster.Merge) error {
 		err = k.Folders.Merge(wanted, k.folder, cp, m, running && m.Present, progress)
 	}
 	if err != nil {
-		return because(wanted, err)
+		return preferCause(wanted, err)
 	}
 	if err := k.commit(ctx, &pb.CheckpointsStep{Step: &pb.CheckpointsStep_Merged{Merged: m.Checkpoint}}); err != nil {
 		return err
 	}
-	return k.apply(ctx) // at once: the machine may be paused
+	return k.apply(ctx) // immediately, because the VM may be paused
 }
 
-// until returns a context that ends with the work, or with the first error of a look at the database.
-func (k *work) until(ctx context.Context, over func(*pb.State, *pb.Group) error) (context.Context, func()) {
+// cancelWhen returns a context that is cancelled when the work ends, or when over returns an error for the current
+// database state.
+func (k *work) cancelWhen(ctx context.Context, over func(*pb.State, *pb.Group) error) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	name := k.g.Name
 	look := func() {
@@ -339,8 +339,8 @@ func (k *work) until(ctx context.Context, over func(*pb.State, *pb.Group) error)
 	return ctx, func() { cancel(nil) }
 }
 
-// because is why a context has ended, if it has, instead of the error that followed from that.
-func because(ctx context.Context, err error) error {
+// preferCause replaces err with the context's cause if the context was cancelled.
+func preferCause(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

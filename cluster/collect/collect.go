@@ -1,5 +1,5 @@
-// Package collect reads what explains a failure on this node: the journal of the daemons, QEMU's logs, and
-// the configuration, all without secrets. What guests print is left out.
+// Package collect gathers this node's diagnostics: the daemons' journal, QEMU's logs, and the configuration,
+// all without secrets. Guest output is left out.
 //
 // It is called by cluster/api for `clusterctl log collect`.
 package collect
@@ -25,27 +25,28 @@ const (
 	maxJournal = 16 << 20
 	// maxFile limits every other file in the same way.
 	maxFile = 1 << 20
-	// maxMachines limits how many machines' logs are read. The latest are.
+	// maxMachines limits the number of VMs whose logs are read.
 	maxMachines = 200
-	// journalTimeout is for how long journalctl may read. A journal on a disk that hangs holds up nothing else.
+	// journalTimeout limits how long journalctl may run, so that a journal on a hung disk does not block the
+	// other files.
 	journalTimeout = 30 * time.Second
 )
 
-// Node says where a node has its files.
+// Node holds the directories of a node.
 type Node struct {
 	EtcDir, StateDir, MachinesDir string
 	// Secrets are texts that must not be in any file, besides those in the configuration.
 	Secrets []string
 }
 
-// File is one file. Fault says why it is missing or not whole.
+// File is one collected file. Fault explains why it is missing or incomplete.
 type File struct {
 	Name  string
 	Data  []byte
 	Fault string
 }
 
-// Send passes on each file of a time span as soon as it was read. It ends early when send fails.
+// Send calls send for each file of a time span as soon as it has been read. It stops if send fails.
 func (n Node) Send(ctx context.Context, since, until time.Time, send func(File) error) error {
 	secrets := newSecrets(n.Secrets)
 	var files []File
@@ -70,7 +71,7 @@ func (n Node) Send(ctx context.Context, since, until time.Time, send func(File) 
 			return err
 		}
 	}
-	return machines(n.MachinesDir, since, pass)
+	return sendVMLogs(n.MachinesDir, since, pass)
 }
 
 // journal reads what a unit has logged. The notation of times is that of systemd.time(7).
@@ -86,19 +87,19 @@ func journal(ctx context.Context, unit string, since, until time.Time) File {
 	f.Data = out.end()
 	switch {
 	case ctx.Err() != nil:
-		f.Fault = fmt.Sprintf("journalctl did not end within %v", journalTimeout)
+		f.Fault = fmt.Sprintf("journalctl did not finish within %v", journalTimeout)
 	case err != nil:
 		f.Fault = strings.TrimSpace(fmt.Sprintf("journalctl: %v %s", err, errs.end()))
 	case out.cut:
-		f.Fault = fmt.Sprintf("only the last %d MiB are here", maxJournal>>20)
+		f.Fault = fmt.Sprintf("only the last %d MiB are included", maxJournal>>20)
 	case len(f.Data) == 0:
-		f.Fault = "the journal has nothing of " + unit + " in this time"
+		f.Fault = "the journal has no entries for " + unit + " in this period"
 	}
 	return f
 }
 
-// machines reads QEMU's logs that were written to since.
-func machines(dir string, since time.Time, send func(File) error) error {
+// sendVMLogs reads the QEMU logs that were modified after since.
+func sendVMLogs(dir string, since time.Time, send func(File) error) error {
 	logs, err := filepath.Glob(filepath.Join(dir, "*", "qemu.log"))
 	if err != nil {
 		return err
@@ -111,9 +112,9 @@ func machines(dir string, since time.Time, send func(File) error) error {
 		}
 		f := File{Name: filepath.Join("machines", filepath.Base(filepath.Dir(path)), "qemu.log")}
 		if sent++; sent > maxMachines {
-			return send(File{Name: "machines", Fault: fmt.Sprintf("only the logs of %d machines are here", maxMachines)})
+			return send(File{Name: "machines", Fault: fmt.Sprintf("only the logs of %d VMs are included", maxMachines)})
 		}
-		f.Data, err = last(path)
+		f.Data, err = readTail(path)
 		if err != nil {
 			f.Fault = err.Error()
 		}
@@ -124,8 +125,8 @@ func machines(dir string, since time.Time, send func(File) error) error {
 	return nil
 }
 
-// last is the end of a file. QEMU's user may write to its log, so it is read only if it is a regular file.
-func last(path string) ([]byte, error) {
+// readTail returns the end of a file. The QEMU user can replace its log, so only regular files are read.
+func readTail(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
@@ -136,7 +137,7 @@ func last(path string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, errors.New("it is no regular file")
+		return nil, errors.New("it is not a regular file")
 	}
 	data, err := io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-maxFile), maxFile))
 	return bytes.TrimLeft(data, "\x00"), err // noded leaves a hole where it has shortened a log
@@ -157,7 +158,7 @@ func config(path string, secrets *secrets) (f File, there bool) {
 		text, err = os.ReadFile(path)
 	}
 	if err == nil {
-		f.Data, err = secrets.without(text)
+		f.Data, err = secrets.redactConfig(text)
 	}
 	if err != nil {
 		f.Fault = err.Error()
@@ -187,7 +188,7 @@ func (t *tail) shorten() {
 	}
 }
 
-// end is that end, from the beginning of a line on.
+// end returns the retained data, starting at a line boundary.
 func (t *tail) end() []byte {
 	t.shorten()
 	if _, rest, found := bytes.Cut(t.buf, []byte("\n")); t.cut && found {

@@ -78,7 +78,7 @@ func TestFaultsAreNamed(t *testing.T) {
 	}
 	stop := errors.New("nobody listens")
 	if err := n.Send(t.Context(), time.Unix(0, 0), time.Unix(1, 0), func(File) error { return stop }); !errors.Is(err, stop) {
-		t.Error(err)
+		t.Errorf("Send with a failing callback = %v, want %v", err, stop)
 	}
 }
 
@@ -90,6 +90,6 @@ func TestEndOfALongJournalIsKept(t *testing.T) {
 		}
 	}
 	if got := string(out.end()); got != "and a fifth\nsixth\n" || !out.cut {
-		t.Errorf("%q", got)
+		t.Errorf("end() = %q, cut = %v, want the last two lines and true", got, out.cut)
 	}
 }

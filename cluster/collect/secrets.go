@@ -10,16 +10,16 @@ import (
 	"quorate/internal/edited"
 )
 
-// hidden stands where a secret was.
+// hidden is the placeholder for a secret.
 const hidden = "(hidden)"
 
-// leastSecret is how long a text must be to be searched for in other files, in bytes. Shorter ones would
-// hide parts of words.
-const leastSecret = 4
+// minSecretLen is the minimum length in bytes of a secret that is redacted from other files. Shorter secrets
+// would match parts of words.
+const minSecretLen = 4
 
 var (
 	secretKey = regexp.MustCompile(`passw|passphrase|secret|token|credential`)
-	// inURL is what stands before the host in a URL, such as http://user:password@proxy (RFC 3986, 3.2.1).
+	// inURL matches the user information of a URL, such as http://user:password@proxy (RFC 3986, 3.2.1).
 	inURL = regexp.MustCompile(`(://)[^/\s@"']+@`)
 	// privateKey is a key in PEM (RFC 7468, 2).
 	privateKey = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`)
@@ -30,22 +30,22 @@ type secrets struct{ texts []string }
 
 func newSecrets(texts []string) *secrets { return &secrets{slices.Clone(texts)} }
 
-// without is a configuration file without secrets, and without comments, which may have old ones. The
-// secrets are remembered.
-func (s *secrets) without(file []byte) ([]byte, error) {
+// redactConfig returns a configuration file without its secrets, and without comments, which may contain old
+// secrets. It remembers the secrets that it removes.
+func (s *secrets) redactConfig(file []byte) ([]byte, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(edited.Text(file), &doc); err != nil {
 		return nil, err
 	}
 	if doc.Kind == 0 {
-		return nil, nil // it has comments alone
+		return nil, nil // the file contains only comments
 	}
-	s.clear(&doc, false)
+	s.redactNode(&doc, false)
 	return yaml.Marshal(&doc)
 }
 
-// clear hides values whose keys, or those above them, name secrets. The path of a file with a secret is none.
-func (s *secrets) clear(n *yaml.Node, secret bool) {
+// redactNode redacts values whose key, or a parent key, names a secret. The path of a secret file is not a secret.
+func (s *secrets) redactNode(n *yaml.Node, secret bool) {
 	n.HeadComment, n.LineComment, n.FootComment = "", "", ""
 	if n.Kind == yaml.ScalarNode && secret && n.Value != "" {
 		s.texts = append(s.texts, n.Value)
@@ -57,13 +57,14 @@ func (s *secrets) clear(n *yaml.Node, secret bool) {
 			key := strings.ToLower(n.Content[i&^1].Value)
 			below = i%2 == 1 && (secret || secretKey.MatchString(key) && !strings.HasSuffix(key, "file"))
 		}
-		s.clear(c, below)
+		s.redactNode(c, below)
 	}
 }
 
-// replacer returns what hides all secrets in a text. Those that contain others are replaced first.
+// replacer returns a function that redacts all secrets in a text. Longer secrets are replaced first, because
+// they may contain shorter ones.
 func (s *secrets) replacer() func(string) string {
-	texts := slices.DeleteFunc(slices.Clone(s.texts), func(t string) bool { return len(t) < leastSecret })
+	texts := slices.DeleteFunc(slices.Clone(s.texts), func(t string) bool { return len(t) < minSecretLen })
 	slices.SortFunc(texts, func(a, b string) int { return len(b) - len(a) })
 	var pairs []string
 	for _, t := range texts {

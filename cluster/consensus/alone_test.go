@@ -11,9 +11,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// TestWitnessAloneVotes: leadership goes to the witness, which keeps it and then
-// has the only vote: both nodes may be lost. It knows when it last ruled, and gives
-// leadership back once nodes vote again.
+// TestWitnessAloneVotes checks that a witness that is the only voter keeps leadership and survives the loss
+// of both nodes, tracks its last quorum, and returns leadership once nodes vote again.
 func TestWitnessAloneVotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 2, testWitness)
@@ -34,7 +33,7 @@ func TestWitnessAloneVotes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for w.Status().LastQuorum.IsZero() {
-			time.Sleep(100 * time.Millisecond) // of the bubble's time
+			time.Sleep(100 * time.Millisecond) // synctest's fake time
 		}
 		w.SetKeep(false)
 		time.Sleep(3 * time.Second)
@@ -53,8 +52,8 @@ func TestWitnessAloneVotes(t *testing.T) {
 	})
 }
 
-// TestOneOfTwoWitnessesRules where they alone vote, as when a new one has got its vote
-// before the nodes got theirs: it leads on, for only it can give the nodes votes.
+// TestOneOfTwoWitnessesRules checks that a witness stays the leader while only witnesses vote, because only
+// it can give the nodes votes.
 func TestOneOfTwoWitnessesRules(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, testWitness, testWitness+1)
@@ -67,15 +66,15 @@ func TestOneOfTwoWitnessesRules(t *testing.T) {
 		}
 		led := g.leader(testWitness, testWitness+1)
 		term := led.Status().Term
-		time.Sleep(10 * time.Second) // of the bubble's time
+		time.Sleep(10 * time.Second) // synctest's fake time
 		if st := led.Status(); !st.IsLeader || st.Term != term || time.Since(st.LastQuorum) > time.Second {
 			t.Fatalf("it led in term %d, and is %+v", term, st)
 		}
 	})
 }
 
-// TestWitnessThatLostItsLUNDoesNotRule: with the only vote it still says nothing
-// that its LUN has not confirmed.
+// TestWitnessThatLostItsLUNDoesNotRule checks that even as the only voter, a witness sends nothing that its
+// LUN has not confirmed.
 func TestWitnessThatLostItsLUNDoesNotRule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, testWitness)
@@ -94,7 +93,7 @@ func TestWitnessThatLostItsLUNDoesNotRule(t *testing.T) {
 		})
 		g.leader(testWitness)
 		for w.Status().LastQuorum.IsZero() {
-			time.Sleep(100 * time.Millisecond) // of the bubble's time
+			time.Sleep(100 * time.Millisecond) // synctest's fake time
 		}
 		at := time.Now()
 		close(lost)

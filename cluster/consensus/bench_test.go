@@ -22,7 +22,7 @@ import (
 	"quorate/internal/testkit/wait"
 )
 
-// last remembers nothing but how much it took.
+// last is a state machine that only counts commands.
 type last struct{ n atomic.Uint64 }
 
 func (l *last) Apply(_, _ uint64, cmd []byte) (uint64, any, error) {
@@ -64,7 +64,7 @@ func trio(b *testing.B) *Replica {
 	return first
 }
 
-// startVoter has its log in a new file of this path, and is one of three.
+// startVoter starts one of three voters, with its log in a new file at path.
 func startVoter(b *testing.B, id uint64, path string, l net.Listener, addrs map[uint64][]string) *Replica {
 	b.Helper()
 	snap := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}
@@ -168,12 +168,11 @@ func tell(b *testing.B, took []time.Duration) {
 	b.ReportMetric(float64(len(took))/b.Elapsed().Seconds(), "commits/s")
 }
 
-// BenchmarkCommitAtRate is the latency of durable commits that come at a fixed rate,
-// whether those before them are done or not, as from many clients that do not know of
-// each other. Each is timed from when it was due: where the voters, or this benchmark,
-// fall behind, all that wait show it. The rate that was reached is told beside.
+// BenchmarkCommitAtRate measures the latency of durable commits that arrive at a fixed rate, as from many
+// independent clients. Each is timed from its scheduled start, so that any backlog shows in the latency. The
+// achieved rate is reported too.
 func BenchmarkCommitAtRate(b *testing.B) {
-	const beat = time.Millisecond // what is due within one is begun together
+	const beat = time.Millisecond // commits due in the same beat start together
 	for _, rate := range []int{5000, 20000} {
 		b.Run(fmt.Sprintf("rate=%d", rate), func(b *testing.B) {
 			lead := trio(b)
@@ -183,7 +182,7 @@ func BenchmarkCommitAtRate(b *testing.B) {
 			b.ResetTimer()
 			began := time.Now()
 			at := func(n int) time.Time { return began.Add(time.Duration(n) * time.Second / time.Duration(rate)) }
-			for range 2048 { // more than are ever under way
+			for range 2048 { // more than are ever in flight
 				wg.Go(func() {
 					value := make([]byte, 256)
 					for n := range due {

@@ -12,7 +12,7 @@ import (
 	"quorate/disk/journal"
 )
 
-// leading is voter 1 of three as leader of term 2, with what it sends. Voter 2
+// leading returns voter 1 of three as the leader of term 2, and a function that returns its messages. Voter 2
 // has acknowledged the first entry of the term.
 func leading(t *testing.T) (c *Core, sent func() []*raftpb.Message) {
 	t.Helper()
@@ -68,10 +68,9 @@ func acknowledge(t *testing.T, c *Core, from, index uint64) {
 	hear(t, c, &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: proto.Uint64(from), Term: proto.Uint64(2), Index: proto.Uint64(index)})
 }
 
-// TestWhatIsUnderWayFitsIntoOneRecord: a voter that was away and takes in all that
-// is sent to it at once can write it, however large the commands were; and so can
-// a leader what it takes before anything is committed.
-func TestWhatIsUnderWayFitsIntoOneRecord(t *testing.T) {
+// TestInflightEntriesFitOneRecord checks that the entries in flight to a returning follower, and a
+// leader's uncommitted entries, each fit into one journal record.
+func TestInflightEntriesFitOneRecord(t *testing.T) {
 	c, sent := leading(t)
 	for n := range uint64(12) {
 		if err := c.Propose(make([]byte, MaxCommand)); err != nil {
@@ -108,7 +107,8 @@ func TestWhatIsUnderWayFitsIntoOneRecord(t *testing.T) {
 	sent() // can write them
 }
 
-// TestACommandThatIsTooLargeIsRefused rather than made everybody's fault.
+// TestACommandThatIsTooLargeIsRefused checks that an oversized command is refused instead of failing every
+// voter.
 func TestACommandThatIsTooLargeIsRefused(t *testing.T) {
 	g := newGroup(t, 1)
 	r := g.start(1, func(o *Options) { o.Fresh = true })

@@ -7,37 +7,37 @@ import (
 )
 
 const (
-	// campaignEvery is how many ticks an election gets before a voter that takes part in it begins
-	// another. Each voter adds its rank, so that two that have split the votes do not do so again.
+	// campaignEvery is the number of ticks after which a participant in an election starts a new one. Each
+	// voter adds its rank, so that a split vote is not repeated.
 	campaignEvery = 2
-	// startTicks is after how many ticks a voter campaigns that has heard no leader since its
-	// start. A leader that lives has reached it by then, or its followers refuse the pre-vote.
+	// startTicks is the number of ticks after its start at which a voter without a leader campaigns. By then
+	// a live leader has reached it, or that leader's followers refuse the pre-vote.
 	startTicks = 2
-	// hostTicks is for how many ticks a leader must have been silent before the witness's host
-	// campaigns. A host that took the witness from the leader has seen its heartbeat stand still
-	// for the challenge window, which is at least that long.
+	// hostTicks is the number of ticks for which a leader must be silent before the witness's host campaigns.
+	// A host that took the witness from the leader has seen no heartbeat for the challenge window, which is
+	// at least that long.
 	hostTicks = 7
 )
 
-// campaignIfDue begins an election when it is this voter's turn, which is earlier than raft's own
-// timer would mostly have it.
+// campaignIfDue starts an election when it is this voter's turn, which is usually before raft's own timer
+// fires.
 func (c *Core) campaignIfDue(witnessCame bool) {
 	rank, may := c.rank()
-	if !may || c.Leader() || c.quiet() < c.patience(rank) {
+	if !may || c.Leader() || c.ticksWithoutLeader() < c.campaignDelay(rank) {
 		return
 	}
-	// A pre-vote changes nothing, and is ignored by a voter whose own wait ends a moment later. So
-	// it is repeated at each tick until all waits are over, and when the witness has arrived.
-	early := witnessCame || c.quiet() <= electionTicks+campaignEvery
+	// A pre-vote changes nothing, and is ignored by a voter whose own timeout expires slightly later. So it
+	// is repeated on each tick until all timeouts have expired, and when the witness arrives.
+	early := witnessCame || c.ticksWithoutLeader() <= electionTicks+campaignEvery
 	if early && c.rn.BasicStatus().RaftState == raft.StatePreCandidate || c.sinceHup >= campaignEvery+rank {
 		c.sinceHup = 0
 		_ = c.rn.Campaign()
 	}
 }
 
-// patience is for how many ticks no leader must have been heard before this voter campaigns. Two
-// ranks share a tick: of two voters the one whose tick is later gets the other's vote.
-func (c *Core) patience(rank int) int {
+// campaignDelay returns the number of leaderless ticks after which this voter campaigns. Two ranks share a tick:
+// the voter whose tick comes later gets the other's vote.
+func (c *Core) campaignDelay(rank int) int {
 	switch {
 	case c.leader == raft.None:
 		return startTicks + rank
@@ -47,9 +47,9 @@ func (c *Core) patience(rank int) int {
 	return electionTicks + (rank-1)/2
 }
 
-// rank is this voter's turn when the leader has gone silent: nodes campaign one
-// after the other, so that they do not split the votes. Whoever holds the witness goes
-// first, for it is half of a majority already. Who has no vote leaves it to raft.
+// rank returns this voter's turn to campaign after the leader goes silent. Nodes campaign in order to avoid
+// split votes. The witness's host goes first, because it already has two votes. Non-voters leave elections to
+// raft.
 func (c *Core) rank() (rank int, may bool) {
 	if c.hosting {
 		return 0, true

@@ -21,10 +21,10 @@ const (
 	heartbeatTicks = 1
 	maxInflight    = 64
 	maxMessageSize = 64 << 10
-	// What is not committed, and what is under way to a follower, must each fit into
-	// one record of the journal, with one command more.
-	maxUncommitted = 4 << 20
-	maxUnderway    = 4 << 20
+	// The uncommitted entries, and the entries in flight to a follower, must each fit into one journal
+	// record, with space for one more command.
+	maxUncommitted   = 4 << 20
+	maxInflightBytes = 4 << 20
 	// keepEntries is how many applied entries stay in memory for a voter
 	// that is a little behind.
 	keepEntries = 1000
@@ -35,9 +35,9 @@ const MaxCommand = 1 << 20
 
 // Machine is the replicated state machine. It is called from one goroutine.
 type Machine interface {
-	// Apply takes one committed command in and returns the id that its
-	// proposer gave it, with its result. An error ends the voter: the command
-	// cannot be understood here, and to go on without it would be another state.
+	// Apply applies one committed command, and returns the ID that its proposer assigned and its result. An
+	// error stops the voter: this node cannot interpret the command, and skipping it would make the state
+	// diverge.
 	Apply(index, term uint64, command []byte) (id uint64, result any, err error)
 	// Snapshot returns the whole state.
 	Snapshot() ([]byte, error)
@@ -45,46 +45,45 @@ type Machine interface {
 	Restore(snapshot []byte) error
 }
 
-// CoreConfig is what a voter is made of.
+// CoreConfig configures a Core.
 type CoreConfig struct {
 	ID      uint64
 	Log     *Log
 	State   State
 	Machine Machine
-	// Send hands messages on; they may be lost. It is called after what they
-	// rest on is durable and confirmed. A node that leads sends its entries
-	// while they are being written (raft thesis 10.2.1): they rest on nothing.
+	// Send transmits messages, which may be lost. It is called after the state that they depend on is durable
+	// and confirmed. The exception is a leading node, which sends entries while it writes them (raft thesis
+	// 10.2.1).
 	Send func([]*raftpb.Message)
-	// Confirm, where set, is called after a message came in and before
-	// anything is sent: the witness shows there that it still holds its LUN.
+	// Confirm, if set, is called after a message arrives and before anything is sent. The witness uses it to
+	// verify that it still holds its LUN.
 	Confirm func(context.Context) error
-	// Guard is for how many ticks after its start the voter gives no vote to a candidate of
-	// an earlier version: it may have acknowledged a leader just before (see Status.Quiet).
+	// Guard is the number of ticks after its start during which the voter refuses to vote for a candidate of
+	// an earlier version, because it may have just acknowledged a leader (see Status.Quiet).
 	Guard int
-	// Witness makes the voter give leadership away to the node Host first.
+	// Witness makes the voter transfer leadership to a node, preferably to Host.
 	Witness bool
 	Host    uint64
 	Logger  raft.Logger
 }
 
-// Applied is one command taken in.
+// Applied is the result of one applied command.
 type Applied struct {
 	ID     uint64
 	Result any
 }
 
-// Read is the answer to Voter.Read: what was committed by then lies at or before
-// Index.
+// Read is the result of Voter.Read: everything committed at the time of the call is at or before Index.
 type Read struct{ ID, Index uint64 }
 
-// Output is what one Process brought about.
+// Output is the result of one call of Process.
 type Output struct {
 	Applied  []Applied
 	Reads    []Read
 	Restored bool // a snapshot replaced the state
 	Progress bool // anything at all was done
 
-	states []raft.ReadState // of everybody's reads
+	states []raft.ReadState // the reads of all voters
 }
 
 // Core is one voter. It is not safe for concurrent use.
@@ -95,27 +94,27 @@ type Core struct {
 	hard    *raftpb.HardState
 	conf    *raftpb.ConfState
 	applied uint64
-	// changing is set while a configuration change is applied: a snapshot
-	// made then would have the old one.
+	// changing is set while a configuration change is being applied, when a snapshot would have the old
+	// configuration.
 	changing bool
-	// lastChange is the index of the last configuration change in the log; it is under way
-	// until that is applied.
+	// lastChange is the index of the last configuration change in the log. The change is in progress until
+	// that index is applied.
 	lastChange uint64
 	durable    uint64 // the commit index that the log has
 
-	begun *round // of Process, while a part of it is done
+	begun *round // the partly finished round of Process, or nil
 
 	ticks       int    // since the start
-	led         int    // at how many ticks a leader was heard last, or led here
-	leader      uint64 // that leader; 0 since the start
+	led         int    // the tick at which a leader was last heard, or this voter last led
+	leader      uint64 // the last known leader; 0 if none since the start
 	sinceHup    int    // ticks since the last forced campaign
 	transferred uint64 // the term before an election by transfer
 	hosting     bool
-	contact     bool // a leader was heard, or led here, since Voter last looked
+	contact     bool // a leader was heard, or this voter led, since Voter last checked
 	keep        bool
 }
 
-// NewCore starts a voter from what its log held.
+// NewCore starts a voter from the state in its log.
 func NewCore(cfg CoreConfig) (*Core, error) {
 	store, err := newStorage(cfg.State)
 	if err != nil {
@@ -127,7 +126,7 @@ func NewCore(cfg CoreConfig) (*Core, error) {
 		durable: cfg.State.Hard.GetCommit(), lastChange: lastChange(cfg.State.Entries),
 	}
 	if c.hard.GetCommit() < c.applied {
-		return nil, fmt.Errorf("raft state of voter %d: commit %d lies before the snapshot at %d", cfg.ID, c.hard.GetCommit(), c.applied)
+		return nil, fmt.Errorf("raft state of voter %d: commit %d precedes the snapshot at %d", cfg.ID, c.hard.GetCommit(), c.applied)
 	}
 	store.snapshot = c.snapshot
 	if err := cfg.Machine.Restore(cfg.State.Snapshot.GetData()); err != nil {
@@ -135,7 +134,7 @@ func NewCore(cfg CoreConfig) (*Core, error) {
 	}
 	c.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.ID, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: store, Applied: c.applied,
-		MaxSizePerMsg: maxMessageSize, MaxInflightMsgs: maxInflight, MaxInflightBytes: maxUnderway, MaxUncommittedEntriesSize: maxUncommitted,
+		MaxSizePerMsg: maxMessageSize, MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes, MaxUncommittedEntriesSize: maxUncommitted,
 		CheckQuorum: true, PreVote: true, StepDownOnRemoval: true, ReadOnlyOption: raft.ReadOnlySafe, Logger: cfg.Logger,
 	})
 	return c, err
@@ -143,14 +142,14 @@ func NewCore(cfg CoreConfig) (*Core, error) {
 
 const noTerm = 1<<64 - 1
 
-// Tick lets one unit of raft's time pass.
+// Tick advances raft's logical clock by one tick.
 func (c *Core) Tick() {
 	c.ticks++
 	c.sinceHup++
 	c.noteLead()
 	c.rn.Tick()
 	if c.cfg.Witness {
-		c.giveAway()
+		c.transferToNode()
 	} else {
 		c.campaignIfDue(false)
 	}
@@ -163,36 +162,37 @@ func (c *Core) noteLead() {
 	}
 }
 
-// quiet is for how many ticks no leader was heard, nor led here.
-func (c *Core) quiet() int { return c.ticks - c.led }
+// ticksWithoutLeader returns the number of ticks since a leader was last heard or this voter last led.
+func (c *Core) ticksWithoutLeader() int { return c.ticks - c.led }
 
-// SetHosting tells a node's voter whether the witness lives with it.
+// SetHosting sets whether this voter's node hosts the witness.
 func (c *Core) SetHosting(on bool) {
 	if c.hosting = on; on {
 		c.campaignIfDue(true)
 	}
 }
 
-// SetKeep tells a witness whether it keeps leadership once it has it: where it
-// alone is to vote.
+// SetKeep sets whether a witness keeps leadership once it has it, as needed when it is to be the only voter.
 func (c *Core) SetKeep(on bool) { c.keep = on }
 
-// rules tells whether a leader leads for good: a node does, and a witness that
-// keeps leadership or can give it to nobody, since no node votes.
-func (c *Core) rules() bool { return c.Leader() && (!c.cfg.Witness || c.keep || !c.nodesVote()) }
+// isLastingLeader reports whether this voter is a lasting leader: a node, or a witness that keeps leadership or has no
+// voting node to transfer it to.
+func (c *Core) isLastingLeader() bool {
+	return c.Leader() && (!c.cfg.Witness || c.keep || !c.nodesVote())
+}
 
 func (c *Core) nodesVote() bool {
 	return slices.ContainsFunc(c.conf.GetVoters(), isNode) || slices.ContainsFunc(c.conf.GetVotersOutgoing(), isNode)
 }
 
-// isNode tells a node's voter from a witness's.
+// isNode reports whether a voter ID belongs to a node rather than a witness.
 func isNode(id uint64) bool { return id < FirstWitness }
 
 // Campaign starts an election now.
 func (c *Core) Campaign() error { return c.rn.Campaign() }
 
-// Propose hands commands to raft, which takes all of them or none and sends them
-// on together; raft.ErrProposalDropped asks to try again.
+// Propose passes commands to raft, which accepts all or none and replicates them together. Retry after
+// raft.ErrProposalDropped.
 func (c *Core) Propose(commands ...[]byte) error {
 	entries := make([]*raftpb.Entry, len(commands))
 	for i, data := range commands {
@@ -201,10 +201,10 @@ func (c *Core) Propose(commands ...[]byte) error {
 	return c.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(c.cfg.ID), Entries: entries})
 }
 
-// ProposeConf hands a configuration change to raft, which was decided in a term. It
-// counts in no other: the leader of that term alone takes it (raft.ErrProposalDropped),
-// and it is forwarded to nobody, for whoever leads elsewhere does not know of it when it
-// decides itself. A leader takes none that ends its own vote.
+// ProposeConf proposes a configuration change that was decided in the given term, and is valid only in that
+// term. Only that term's leader accepts it; others return raft.ErrProposalDropped. It is never forwarded,
+// because another leader would not have considered it in its own decisions. A leader refuses a change that
+// removes its own vote.
 func (c *Core) ProposeConf(term uint64, cc raftpb.ConfChangeI) error {
 	if !c.Leader() || c.rn.BasicStatus().GetTerm() != term || c.endsOwnVote(cc.AsV2()) {
 		return raft.ErrProposalDropped
@@ -212,7 +212,7 @@ func (c *Core) ProposeConf(term uint64, cc raftpb.ConfChangeI) error {
 	return c.rn.ProposeConfChange(cc)
 }
 
-// Changing tells whether a configuration change is in the log that is not applied.
+// Changing reports whether the log contains an unapplied configuration change.
 func (c *Core) Changing() bool { return c.lastChange > c.applied }
 
 func isChange(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
@@ -241,7 +241,7 @@ func (c *Core) readIndex(rctx []byte) { c.rn.ReadIndex(rctx) }
 // Transfer hands leadership to another voter.
 func (c *Core) Transfer(to uint64) { c.rn.TransferLeader(to) }
 
-// Step takes a message in.
+// Step processes an incoming message.
 func (c *Core) Step(m *raftpb.Message) error {
 	c.noteLead()
 	switch m.GetType() {
@@ -252,7 +252,7 @@ func (c *Core) Step(m *raftpb.Message) error {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		c.led, c.leader, c.contact = c.ticks, m.GetFrom(), true
 	case raftpb.MsgProp:
-		// A node of an earlier version forwards what it decided on votes.
+		// Nodes of earlier versions forward configuration changes.
 		if slices.ContainsFunc(m.GetEntries(), isChange) {
 			return raft.ErrProposalDropped
 		}
@@ -266,8 +266,8 @@ func (c *Core) Step(m *raftpb.Message) error {
 		c.sinceHup = 0 // the candidate gets time to win
 	}
 	if c.cfg.Witness && (m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote) && c.ahead(m) {
-		// The candidate misses something that only the witness knows.
-		if string(m.GetContext()) == campaignTransfer { // others vote for it as they would have for the candidate
+		// The candidate lacks entries that only the witness has.
+		if string(m.GetContext()) == campaignTransfer { // the others vote for the witness as they would have for the candidate
 			c.transferred = m.GetTerm()
 			return c.rn.Step(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: m.From, To: m.To, Term: m.Term})
 		}
@@ -276,17 +276,17 @@ func (c *Core) Step(m *raftpb.Message) error {
 	return nil
 }
 
-// mayVote tells whether this voter may vote where no leader has handed over: no leader
-// was heard for an election's time, whatever the terms since, nor can one have been
-// before the start. raft forgets the leader with each term that another begins, and a
-// new leader of an earlier version counts on that time (Status.Quiet). One that asks for timed
-// votes is told how recent the start is, so it need not wait for that.
+// mayVote reports whether this voter may vote in an election that is not a leadership transfer. That requires
+// that no leader was heard for an election timeout, regardless of term changes, including before this voter
+// started. raft forgets the leader on each new term, but a new leader of an earlier version relies on that
+// timeout (Status.Quiet). A candidate that requests timed votes learns how recently the voter started, so the
+// start guard does not apply to it.
 func (c *Core) mayVote(request *raftpb.Message) bool {
 	if mutant.On("vote right after the start") {
 		return true
 	}
 	guarded := c.ticks < c.cfg.Guard && string(request.GetContext()) != campaignTimed
-	return !guarded && (c.leader == raft.None || c.quiet() >= electionTicks)
+	return !guarded && (c.leader == raft.None || c.ticksWithoutLeader() >= electionTicks)
 }
 
 // campaignTransfer marks the vote requests of an election by transfer (raft.go).
@@ -302,9 +302,9 @@ func (c *Core) ahead(m *raftpb.Message) bool {
 	return term > m.GetLogTerm() || (term == m.GetLogTerm() && last > m.GetIndex())
 }
 
-// giveAway makes a witness that leads pass leadership on to a node: to its host first.
-// Another witness would only give it back.
-func (c *Core) giveAway() {
+// transferToNode makes a leading witness transfer leadership to a node, preferably its host. Another witness would
+// only transfer it back.
+func (c *Core) transferToNode() {
 	if !c.Leader() || c.keep {
 		return
 	}
@@ -322,14 +322,13 @@ func (c *Core) giveAway() {
 	}
 }
 
-// Leader tells whether this voter leads.
+// Leader reports whether this voter is the leader.
 func (c *Core) Leader() bool { return c.rn.BasicStatus().RaftState == raft.StateLeader }
 
-// Process carries one round of raft's work out: persist, confirm, send, apply,
-// advance. Call it until there is no Progress: where commands that are durable here
-// were committed it returns with them first, and goes on with the round when it is
-// called again. After an error the voter must be thrown away: what is on its disk is
-// unknown until it is read again.
+// Process runs one round of raft's work: persist, confirm, send, apply, advance. Call it until Progress is
+// false. If commands that are already durable have been committed, it returns them first and continues the
+// round on the next call. After an error the voter must be discarded, because the contents of its disk are
+// unknown until they are read again.
 func (c *Core) Process(ctx context.Context) (Output, error) {
 	if c.begun == nil {
 		if !c.rn.HasReady() {
@@ -363,7 +362,7 @@ func (c *Core) Process(ctx context.Context) (Output, error) {
 	c.send(messages)
 	for _, m := range messages {
 		if m.GetType() == raftpb.MsgSnap {
-			// A lost one is asked for again after the next probe.
+			// A lost snapshot is sent again after the next probe.
 			defer c.rn.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
 		}
 	}
@@ -376,22 +375,22 @@ func (c *Core) Process(ctx context.Context) (Output, error) {
 	return out, c.compactIfCrowded(ctx)
 }
 
-// round is one of raft's of which a part is done: what need not wait for the disk.
+// round is a raft Ready of which only the part that need not wait for the disk is done.
 type round struct {
 	raft.Ready
-	late []*raftpb.Message // that wait
+	late []*raftpb.Message // sent after the write
 	rest []*raftpb.Entry   // committed and not applied
 }
 
-// begin does what need not wait for the disk: the entries that go out, and those
-// that are committed and were durable here before.
+// begin does the work that need not wait for the disk: it sends new entries, and applies committed entries
+// that are already durable.
 func (c *Core) begin(rd raft.Ready, out *Output) error {
 	c.begun = &round{Ready: rd, late: rd.Messages, rest: rd.CommittedEntries}
-	if !c.mayHurry(rd) {
+	if !c.maySendEarly(rd) {
 		return nil
 	}
 	var early []*raftpb.Message
-	early, c.begun.late = hurried(rd.Messages)
+	early, c.begun.late = splitEarly(rd.Messages)
 	c.send(early)
 	for len(c.begun.rest) > 0 && len(rd.Entries) > 0 && c.begun.rest[0].GetIndex() < rd.Entries[0].GetIndex() && !isChange(c.begun.rest[0]) {
 		if err := c.apply(c.begun.rest[0], out); err != nil {
@@ -408,18 +407,17 @@ func (c *Core) send(ms []*raftpb.Message) {
 	}
 }
 
-// mayHurry tells whether a leader's entries may go out before they are durable
-// here: the leader counts its own only afterwards. Its term and vote must be
-// durable already, or it could lead the same term again after a crash, with other
-// entries. The witness says nothing before its LUN has it. Nor does a voter that is
-// the only one: a member with an entry that it has lost again would refuse it the
-// vote that it needs by the votes of before, and have none to lead itself.
-func (c *Core) mayHurry(rd raft.Ready) bool {
+// maySendEarly reports whether a leader may send entries before they are durable locally; the leader counts its
+// own copy only afterwards. Its term and vote must already be durable, or it could lead the same term again
+// after a crash, with different entries. The witness sends nothing before it is on its LUN. Nor does a sole
+// voter: after a crash, a member with an entry that the voter has lost would refuse it the vote that the
+// previous configuration requires, yet could not lead itself.
+func (c *Core) maySendEarly(rd raft.Ready) bool {
 	return !c.cfg.Witness && len(c.conf.GetVoters()) > 1 && (rd.HardState == nil || rd.GetTerm() == c.hard.GetTerm() && rd.GetVote() == c.hard.GetVote())
 }
 
-// hurried parts what may go out early from what waits.
-func hurried(ms []*raftpb.Message) (early, late []*raftpb.Message) {
+// splitEarly splits messages into those that may be sent before the log write and those that must wait.
+func splitEarly(ms []*raftpb.Message) (early, late []*raftpb.Message) {
 	for _, m := range ms {
 		if m.GetType() == raftpb.MsgApp {
 			early = append(early, m)
@@ -430,9 +428,9 @@ func hurried(ms []*raftpb.Message) (early, late []*raftpb.Message) {
 	return early, late
 }
 
-// persist makes durable what raft gave out. rest is what is about to be applied: a
-// configuration change counts from then on, so that its commit must be durable first. A
-// voter that started again with the votes of before could wait for one that is gone.
+// persist writes raft's output durably. rest holds the entries about to be applied. A configuration change
+// takes effect when applied, so its commit index must be durable first: a voter that restarted with the
+// previous configuration could wait for a voter that is gone.
 func (c *Core) persist(ctx context.Context, rd raft.Ready, rest []*raftpb.Entry, out *Output) error {
 	unsafe := lastChange(rest) > c.durable
 	if !raft.IsEmptySnap(rd.Snapshot) {
@@ -502,7 +500,7 @@ func (c *Core) change(e *raftpb.Entry, cc raftpb.ConfChangeI) {
 	c.applied = e.GetIndex()
 }
 
-// snapshot makes one at the applied index.
+// snapshot creates a snapshot at the applied index.
 func (c *Core) snapshot() (*raftpb.Snapshot, error) {
 	if c.changing {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
@@ -542,7 +540,7 @@ func (c *Core) compact(ctx context.Context, coming []*raftpb.Entry) error {
 		return err
 	}
 	if len(coming) > 0 {
-		// Entries that the coming ones replace must not come back.
+		// Drop the entries that the incoming ones replace.
 		for i, e := range rest {
 			if e.GetIndex() >= coming[0].GetIndex() {
 				rest = rest[:i]

@@ -11,8 +11,8 @@ import (
 	"quorate/disk"
 )
 
-// TestLeaderWhoseDiskFailsStepsDown: it acknowledges nothing, ends, and the others
-// go on; what it did acknowledge is there.
+// TestLeaderWhoseDiskFailsStepsDown checks that a leader with a failed disk stops without acknowledging, and
+// that the others continue with everything it had acknowledged.
 func TestLeaderWhoseDiskFailsStepsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 2, 3)
@@ -51,7 +51,7 @@ func TestLeaderWhoseDiskFailsStepsDown(t *testing.T) {
 	})
 }
 
-// choosy is a machine that does not understand one command.
+// choosy is a state machine that fails on one command.
 type choosy struct {
 	*list
 	not uint64
@@ -66,8 +66,8 @@ func (c choosy) Apply(index, term uint64, cmd []byte) (uint64, any, error) {
 	return c.list.Apply(index, term, cmd)
 }
 
-// TestCommandThatIsNotUnderstoodEndsTheReplica: it ends before that command, each time
-// that it is started, and the others go on.
+// TestCommandThatIsNotUnderstoodEndsTheReplica checks that a replica stops before an unknown command on every
+// start, while the others continue.
 func TestCommandThatIsNotUnderstoodEndsTheReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 2, 3)
@@ -78,7 +78,7 @@ func TestCommandThatIsNotUnderstoodEndsTheReplica(t *testing.T) {
 		g.start(3, nil)
 		lead := g.leader(2, 3, 1)
 		for id := uint64(7); id <= 9; id++ {
-			// Where the old one led, another must be found first.
+			// If the outdated replica was the leader, a new one must be elected first.
 			for propose(lead, id, 5*time.Second) != nil {
 				lead = g.leader(2, 3)
 			}

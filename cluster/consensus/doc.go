@@ -1,15 +1,13 @@
-// Package consensus keeps the database the same on every node: it drives raft
-// (go.etcd.io/raft), keeps its log on a journal, and carries its messages.
+// Package consensus replicates the database across nodes: it drives raft (go.etcd.io/raft), stores its log in
+// a journal, and transports its messages.
 //
-// Core is one voter, driven from outside: no clock, no goroutine, no random
-// source but raft's own election timeouts. Replica puts a loop and a clock
-// around it. Transport carries messages between nodes over every network that
-// they share. The witness is a Core like any other, with its log on a LUN.
+// Core is one voter, driven by its caller: it has no clock, no goroutine, and no randomness except raft's
+// election timeouts. Replica adds a loop and a clock. Transport carries messages between nodes over every
+// network that they share. The witness is an ordinary Core with its log on a LUN.
 //
-// It is called by cluster/node. It gives commands no meaning (Machine does), and
-// decides nothing about who is dead.
+// It is called by cluster/node. It does not interpret commands (Machine does), and does not decide which
+// nodes are dead.
 //
-// Traps: persist, send, apply, advance, in that order. A write that failed ends
-// the voter, since what it did on the disk is unknown. Being leader authorises
-// nothing: a fresh commit does.
+// Caveats: persist, send, apply, advance, in that order. A failed write stops the voter, because the state of
+// the disk is unknown. Being the leader authorizes nothing; only a fresh commit does.
 package consensus

@@ -7,10 +7,9 @@ import (
 	"quorate/internal/mutant"
 )
 
-// Forced is what a log begins with of which voter alone is the electorate from now on:
-// all that is in s, which the machine m, new until then, is brought to, and what renew
-// then does to m. What lies beyond what s knows to be committed counts too: it may have
-// been. The new log lies beyond everything in the old one.
+// Forced returns the initial snapshot of a log in which voter is the only voter. It replays s into the empty
+// state machine m, and then calls renew to modify m. Entries beyond the known commit index are applied too,
+// because they may have been committed. The new log starts after the end of the old one.
 func Forced(s State, m Machine, voter uint64, renew func()) (*raftpb.Snapshot, error) {
 	if err := m.Restore(s.Snapshot.GetData()); err != nil {
 		return nil, err
@@ -38,9 +37,8 @@ func Forced(s State, m Machine, voter uint64, renew func()) (*raftpb.Snapshot, e
 	}}, nil
 }
 
-// Incarnations judges what comes from a node of another incarnation of the cluster than
-// its receiver's own: only what is of the same one is delivered; where the sender's is
-// later the receiver gives its own state up.
+// Incarnations decides how to treat a message by its sender's incarnation. Only messages from the same
+// incarnation are delivered. If the sender's is later, the receiver is superseded and discards its state.
 func Incarnations(own, sender uint64) (deliver, superseded bool) {
 	if mutant.On("node of before is believed") {
 		return true, false

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// TestFullLogIsCompactedForWhatComes: entries for which the log has no room make it
-// begin anew, without those that they replace.
+// TestFullLogIsCompactedForWhatComes checks that entries that do not fit trigger a compaction, which drops
+// the entries that they replace.
 func TestFullLogIsCompactedForWhatComes(t *testing.T) {
 	g := newGroup(t, 1, 2, 3)
 	open := func() (*Log, State) {

@@ -12,8 +12,8 @@ import (
 	"quorate/cluster/consensus/consensuspb"
 )
 
-// TestNothingOfAnotherIncarnationIsDelivered: the nodes of before are refused, and
-// a node of before learns that it is one, whoever of the two speaks.
+// TestNothingOfAnotherIncarnationIsDelivered checks that nodes of an earlier incarnation are refused, and
+// learn that they are superseded whichever side sends first.
 func TestNothingOfAnotherIncarnationIsDelivered(t *testing.T) {
 	msg, _ := proto.Marshal(message(2, 1))
 	for _, c := range []struct {

@@ -19,7 +19,7 @@ func step(to raftpb.ConfChangeType, ids ...uint64) *raftpb.ConfChangeV2 {
 	return cc
 }
 
-// voters waits until a replica has these, and no others of before.
+// voters waits until a replica has exactly the given voters.
 func (g *group) voters(r *Replica, cc raftpb.ConfChangeI, want ...uint64) {
 	g.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -32,8 +32,8 @@ func (g *group) voters(r *Replica, cc raftpb.ConfChangeI, want ...uint64) {
 	}
 }
 
-// TestSeveralVotesChangeAtOnce: one of three is lost, and of the two that remain
-// one votes alone; the other may then be lost. When both are back all three vote.
+// TestSeveralVotesChangeAtOnce checks that after one of three nodes is lost, one survivor can become the only
+// voter and outlive the other, and that all three vote again when both return.
 func TestSeveralVotesChangeAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 2, 3)
@@ -64,8 +64,8 @@ func TestSeveralVotesChangeAtOnce(t *testing.T) {
 	})
 }
 
-// TestLeaderLostWhileVotesChange: the change is brought to its end by the next
-// leader, whatever moment the old one is lost at.
+// TestLeaderLostWhileVotesChange checks that the next leader completes a configuration change, whenever the
+// old leader fails.
 func TestLeaderLostWhileVotesChange(t *testing.T) {
 	for after := range 12 {
 		synctest.Test(t, func(t *testing.T) {
@@ -94,16 +94,15 @@ func TestLeaderLostWhileVotesChange(t *testing.T) {
 				if len(next.Status().Outgoing) == 0 {
 					return
 				}
-				time.Sleep(100 * time.Millisecond) // of the bubble's time
+				time.Sleep(100 * time.Millisecond) // synctest's fake time
 			}
 			t.Fatalf("step %d: the change is never done: %+v", after, next.Status())
 		})
 	}
 }
 
-// TestLeaderEndsNotItsOwnVote: neither at its own wish nor at that of another, who
-// proposed it when somebody else led.
-func TestLeaderEndsNotItsOwnVote(t *testing.T) {
+// TestLeaderNeverRemovesItsOwnVote checks that a leader never removes its own vote, whoever proposed the change.
+func TestLeaderNeverRemovesItsOwnVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 2, 3)
 		defer g.stop()

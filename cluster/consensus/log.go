@@ -16,7 +16,7 @@ import (
 // compactAt is how full the log's area may get before it is compacted.
 const compactAt = 0.5
 
-// State is what a voter keeps: the snapshot, what follows it, and the vote.
+// State is a voter's persistent state: the snapshot, the entries after it, and the hard state.
 type State struct {
 	Snapshot *raftpb.Snapshot
 	Hard     *raftpb.HardState
@@ -29,7 +29,7 @@ type Log struct {
 	enc encoder
 }
 
-// CreateLog begins a log with a snapshot, over whatever is there.
+// CreateLog starts a log with a snapshot, overwriting the device's contents.
 func CreateLog(ctx context.Context, dev disk.Device, opt journal.Options, snap *raftpb.Snapshot) (*Log, State, error) {
 	data, err := proto.Marshal(snap)
 	if err != nil {
@@ -62,8 +62,7 @@ func OpenLog(ctx context.Context, dev disk.Device, opt journal.Options) (*Log, S
 	return &Log{j: j}, s, nil
 }
 
-// replay takes one record in. Later entries replace earlier ones from their
-// index on.
+// replay applies one record. Later entries replace earlier ones from their index on.
 func (s *State) replay(data []byte) error {
 	var rec consensuspb.Record
 	if err := proto.Unmarshal(data, &rec); err != nil {
@@ -93,15 +92,14 @@ func (s *State) replay(data []byte) error {
 	return nil
 }
 
-// encoder makes records in buffers that it uses again: what it returns is good until
-// the next.
+// encoder encodes records into reused buffers. A result is valid until the next call.
 type encoder struct {
 	rec          consensuspb.Record
 	parts, whole []byte
 }
 
 func (c *encoder) encode(hard *raftpb.HardState, entries []*raftpb.Entry) ([]byte, error) {
-	c.parts, c.whole = kept(c.parts), kept(c.whole)
+	c.parts, c.whole = reuseBuffer(c.parts), reuseBuffer(c.whole)
 	c.rec.Entries = c.rec.Entries[:0]
 	var err error
 	if c.rec.HardState, err = c.part(hard); err != nil {
@@ -125,8 +123,8 @@ func (c *encoder) part(m proto.Message) ([]byte, error) {
 	return c.parts[at:], err
 }
 
-// kept is a buffer emptied for what comes next, or none where it has grown large.
-func kept(buf []byte) []byte {
+// reuseBuffer returns buf truncated for reuse, or nil if it has grown large.
+func reuseBuffer(buf []byte) []byte {
 	const most = 1 << 20
 	if cap(buf) > most {
 		return nil
@@ -134,8 +132,8 @@ func kept(buf []byte) []byte {
 	return buf[:0]
 }
 
-// Save appends hard state and entries in one record, durably. ErrFull
-// (journal) asks for Compact and leaves the log as it was.
+// Save durably appends hard state and entries in one record. After journal.ErrFull the log is unchanged, and
+// the caller must call Compact.
 func (l *Log) Save(ctx context.Context, hard *raftpb.HardState, entries []*raftpb.Entry) error {
 	if mutant.On("hard state before entries") && len(entries) > 0 {
 		data, err := l.enc.encode(hard, nil)
@@ -167,5 +165,5 @@ func (l *Log) Compact(ctx context.Context, snap *raftpb.Snapshot, hard *raftpb.H
 	return l.j.Compact(ctx, data, [][]byte{rec})
 }
 
-// Crowded tells that it is time to compact.
+// Crowded reports whether the log should be compacted.
 func (l *Log) Crowded() bool { return l.j.Used() > compactAt }

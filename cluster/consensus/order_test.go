@@ -12,7 +12,7 @@ import (
 	"quorate/disk"
 )
 
-// noted is a device that notes when something was made durable.
+// noted is a device that records each flush.
 type noted struct {
 	disk.Device
 	note func(string)
@@ -78,9 +78,8 @@ func (c *notedCore) vote(typ raftpb.MessageType, term uint64) {
 	c.step(&raftpb.Message{Type: typ.Enum(), From: proto.Uint64(2), To: proto.Uint64(1), Term: proto.Uint64(term)})
 }
 
-// TestEntriesGoOutWhileTheyAreWritten: what a leader tells its followers goes out
-// before its own log is durable; votes, acknowledgements, whatever a witness says
-// and the first word of a new term go out after.
+// TestEntriesGoOutWhileTheyAreWritten checks that a leader sends entries before its own log is durable, but
+// that votes, acknowledgements, a witness's messages and the first message of a term are sent afterwards.
 func TestEntriesGoOutWhileTheyAreWritten(t *testing.T) {
 	for name, witness := range map[string]bool{"node": false, "witness": true} {
 		t.Run(name, func(t *testing.T) {
@@ -103,7 +102,7 @@ func TestEntriesGoOutWhileTheyAreWritten(t *testing.T) {
 			if err := c.Propose([]byte("12345678"), []byte("23456781"), []byte("34567812")); err != nil {
 				t.Fatal(err)
 			}
-			// What is proposed together goes out together.
+			// Commands that are proposed together are sent together.
 			want := []string{"MsgApp", "MsgApp", "durable"}
 			if witness {
 				want = []string{"durable", "MsgApp", "MsgApp"}
@@ -123,8 +122,8 @@ func TestEntriesGoOutWhileTheyAreWritten(t *testing.T) {
 	}
 }
 
-// TestCommittedCommandsAreAnsweredBeforeTheDiskIsWaitedFor: while a leader writes
-// the next entries, nobody waits for what a majority has already.
+// TestCommittedCommandsAreAnsweredBeforeTheDiskIsWaitedFor checks that committed commands are applied while
+// the leader is still writing later entries.
 func TestCommittedCommandsAreAnsweredBeforeTheDiskIsWaitedFor(t *testing.T) {
 	c, sent := leading(t)
 	propose := func(command string) {
@@ -153,7 +152,7 @@ func TestCommittedCommandsAreAnsweredBeforeTheDiskIsWaitedFor(t *testing.T) {
 	if last() != 4 {
 		t.Errorf("entries up to %d are written", last())
 	}
-	// One that a majority of others has before this voter: not before it is written.
+	// An entry that a majority of followers stored first is applied only after the local write.
 	propose("00000003")
 	acknowledge(t, c, 2, 5)
 	acknowledge(t, c, 3, 5)
@@ -168,10 +167,9 @@ func TestCommittedCommandsAreAnsweredBeforeTheDiskIsWaitedFor(t *testing.T) {
 	}
 }
 
-// TestLoneVoterSaysNothingThatIsNotDurable: a leader that alone votes sends entries
-// only when they are durable. Else it may crash, find the votes of before in its
-// log, and need that of a member which has more than it and waits for it to lead.
-func TestLoneVoterSaysNothingThatIsNotDurable(t *testing.T) {
+// TestSoleVoterSendsOnlyDurableEntries checks that a sole voter sends only durable entries. Otherwise it
+// could crash, revert to the previous configuration, and need the vote of a member whose log is longer.
+func TestSoleVoterSendsOnlyDurableEntries(t *testing.T) {
 	var order []string
 	note := func(s string) { order = append(order, s) }
 	dev := noted{disk.NewMemory(logOptions.Size, 4096), note}

@@ -18,9 +18,9 @@ import (
 
 // Bounds of a path.
 const (
-	// smallFrame is up to what size a frame goes over every path, in bytes.
+	// smallFrame is the largest frame, in bytes, that is sent over every path.
 	smallFrame = 4 << 10
-	// eagerRead is up to what size room is made for a frame before it is there.
+	// eagerRead is the largest buffer that is allocated before a frame's data has arrived.
 	eagerRead = 128 << 10
 	// maxFrame bounds one frame, a snapshot included, in bytes.
 	maxFrame = 64 << 20
@@ -42,8 +42,8 @@ type path struct {
 	order     int
 	queue     chan []byte
 	connected atomic.Bool
-	// heard is when the peer last showed that what is sent here arrives, in
-	// nanoseconds since the transport began; acks is set once it does so.
+	// heard is when the peer last acknowledged data on this path, in nanoseconds since the transport started.
+	// acks is set after the first acknowledgement.
 	heard  atomic.Int64
 	acks   atomic.Bool
 	ctx    context.Context
@@ -59,24 +59,24 @@ func newPath(t *Transport, peer uint64, addr string, order int) *path {
 
 func (p *path) hear() { p.heard.Store(int64(time.Since(p.t.began))) }
 
-// lastHeard is when the path was last known to be whole.
+// lastHeard returns when the path was last known to work.
 func (p *path) lastHeard() time.Time {
 	if p.connected.Load() && !p.acks.Load() {
-		return time.Now() // of a version that does not answer
+		return time.Now() // an older peer that sends no acknowledgements
 	}
 	return p.t.began.Add(time.Duration(p.heard.Load()))
 }
 
-// wholeWithin is for how many keepalives a path that is silent counts as whole.
-const wholeWithin = 4
+// healthyWithin is the number of keepalive intervals for which a silent path is still considered healthy.
+const healthyWithin = 4
 
-// whole tells whether what is sent now is likely to arrive.
-func (p *path) whole() bool {
-	return p.connected.Load() && time.Since(p.lastHeard()) < wholeWithin*p.every()
+// healthy reports whether a frame sent now is likely to arrive.
+func (p *path) healthy() bool {
+	return p.connected.Load() && time.Since(p.lastHeard()) < healthyWithin*p.keepAliveInterval()
 }
 
-// every is how often a keepalive is sent here.
-func (p *path) every() time.Duration {
+// keepAliveInterval is how often a keepalive is sent here.
+func (p *path) keepAliveInterval() time.Duration {
 	if leader := p.t.leader.Load(); leader == 0 || leader == p.peer || leader == p.t.opt.Self {
 		return p.t.keepAliveEvery()
 	}
@@ -123,7 +123,7 @@ func (p *path) run() {
 
 func (p *path) write(conn net.Conn) error {
 	defer p.connected.Store(false)
-	// What waited for the connection before is of yesterday.
+	// Frames queued for the previous connection are stale.
 	for len(p.queue) > 0 {
 		<-p.queue
 	}
@@ -144,7 +144,7 @@ func (p *path) write(conn net.Conn) error {
 	keep := time.NewTimer(p.t.keepAliveEvery())
 	defer keep.Stop()
 	var batch []byte
-	idle := 0 // how often nothing was due since the last keepalive
+	idle := 0 // timer ticks since the last keepalive
 	for {
 		var frame []byte
 		select {
@@ -154,17 +154,17 @@ func (p *path) write(conn net.Conn) error {
 			return err
 		case frame = <-p.queue:
 		case <-keep.C:
-			// Looked at more often than something is sent: who leads may change.
+			// The timer fires more often than keepalives are sent, because the leader may change.
 			every := p.t.keepAliveEvery()
 			keep.Reset(every)
-			if idle++; time.Duration(idle)*every < p.every() {
+			if idle++; time.Duration(idle)*every < p.keepAliveInterval() {
 				continue
 			}
 			idle, frame = 0, p.t.keepalive()
 		}
-		// What waits goes in the same write, up to a bound.
+		// Batch queued frames into the same write, up to a limit.
 		if len(p.queue) > 0 && len(frame) < batchedWrite {
-			batch = append(kept(batch), frame...)
+			batch = append(reuseBuffer(batch), frame...)
 			for len(p.queue) > 0 && len(batch) < batchedWrite {
 				batch = append(batch, <-p.queue...)
 			}
@@ -187,7 +187,7 @@ func encodeFrame(f *consensuspb.Frame) []byte {
 	return buf
 }
 
-// frames reads frames, through a buffer that it uses again: what a frame has is its own.
+// frames reads frames through a reused buffer. Returned frames do not alias the buffer.
 type frames struct {
 	r   io.Reader
 	buf []byte
@@ -202,8 +202,8 @@ func (r *frames) next() (*consensuspb.Frame, error) {
 	if size > maxFrame {
 		return nil, fmt.Errorf("frame of %d bytes, at most %d", size, maxFrame)
 	}
-	// What is large is grown as it comes, so that a length alone takes no memory.
-	r.buf = slices.Grow(kept(r.buf), int(min(size, eagerRead)))
+	// Large frames grow as data arrives, so that a length prefix alone allocates little memory.
+	r.buf = slices.Grow(reuseBuffer(r.buf), int(min(size, eagerRead)))
 	body := r.buf[:min(size, eagerRead)]
 	if _, err := io.ReadFull(r.r, body); err != nil {
 		return nil, err

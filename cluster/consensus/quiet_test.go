@@ -12,10 +12,9 @@ import (
 	"quorate/disk/journal"
 )
 
-// TestNoElectionRightAfterALeader: a leader that has handed over neither wants to be
-// elected at once again, nor votes for another until it has heard no leader for an
-// election's time, though raft has forgotten who led with the new term. Whoever is then
-// elected counts on that time: by it the leases that the one before gave are over.
+// TestNoElectionRightAfterALeader checks that a leader that has handed over neither campaigns nor votes until
+// it has heard no leader for an election timeout. The next leader relies on that timeout for the old leases
+// to expire.
 func TestNoElectionRightAfterALeader(t *testing.T) {
 	c, sent := leading(t)
 	for range 3 * electionTicks {
@@ -52,9 +51,8 @@ func TestNoElectionRightAfterALeader(t *testing.T) {
 	}
 }
 
-// TestWitnessThatIsAheadTakesOver: handed leadership without what the witness alone
-// knows, a node is not elected; the witness is, at once, and says that it came about by
-// a transfer.
+// TestWitnessThatIsAheadTakesOver checks that if leadership is transferred to a node that lacks entries of
+// the witness, the witness is elected immediately and reports a transfer.
 func TestWitnessThatIsAheadTakesOver(t *testing.T) {
 	c, sent := leading(t)
 	c.cfg.Witness = true
@@ -74,8 +72,8 @@ func TestWitnessThatIsAheadTakesOver(t *testing.T) {
 	}
 }
 
-// TestVoterThatJustStartedVotesOnlyIfItIsAskedForTheTime: a candidate of an earlier version would take
-// the vote for an election's time of silence.
+// TestVoterThatJustStartedVotesOnlyIfItIsAskedForTheTime checks that a just-started voter grants only timed
+// votes. An older candidate would take a vote as proof of an election timeout of silence.
 func TestVoterThatJustStartedVotesOnlyIfItIsAskedForTheTime(t *testing.T) {
 	opt := journal.Options{Size: journal.MinSize, Owner: "test"}
 	snap := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}

@@ -14,21 +14,21 @@ import (
 // Bounds of a replica's queues and waits.
 const (
 	inboxSize    = 4096                   // messages and requests waiting for the loop
-	batchSize    = 1024                   // of them taken in before one Process
+	batchSize    = 1024                   // the most that are handled before one Process
 	batchBytes   = 1 << 20                // of commands proposed together
-	retryPropose = 400 * time.Millisecond // a proposal unanswered so long is made again
+	retryPropose = 400 * time.Millisecond // a proposal without a response is retried after this long
 )
 
-// ErrStopped says that the replica was stopped or ended by itself.
-var ErrStopped = errors.New("the replica has ended")
+// ErrStopped means that the replica was stopped or has failed.
+var ErrStopped = errors.New("the replica has stopped")
 
-// ErrTermOver says that a replica does not lead in the term that was named.
-var ErrTermOver = errors.New("the replica does not lead in that term any more")
+// ErrTermOver means that the replica is not the leader in the given term.
+var ErrTermOver = errors.New("the replica is no longer the leader in that term")
 
-// Options are a replica's.
+// Options configures a Replica.
 type Options struct {
 	VoterConfig
-	// Fresh starts an election at once: nobody else can have been leader.
+	// Fresh starts an election immediately, because there can be no previous leader.
 	Fresh bool
 }
 
@@ -51,14 +51,13 @@ type Replica struct {
 	}
 }
 
-// proposal is a command that waits to be proposed. dropped has room for one sign
-// that raft did not take it.
+// proposal is a queued command. dropped has a buffer of one, and signals that raft rejected the command.
 type proposal struct {
 	data    []byte
 	dropped chan struct{}
 }
 
-// Start begins a replica.
+// Start starts a replica.
 func Start(opt Options) (*Replica, error) {
 	voter, err := NewVoter(opt.VoterConfig)
 	if err != nil {
@@ -76,13 +75,13 @@ func Start(opt Options) (*Replica, error) {
 	return r, nil
 }
 
-// Stop ends the replica and waits for it.
+// Stop stops the replica and waits for it.
 func (r *Replica) Stop() {
 	r.once.Do(func() { close(r.stop) })
 	<-r.done
 }
 
-// Done is closed when the replica has ended; Err then says why.
+// Done returns a channel that is closed when the replica has stopped. Err then returns the reason.
 func (r *Replica) Done() <-chan struct{} { return r.done }
 
 // Err is nil after Stop.
@@ -91,7 +90,7 @@ func (r *Replica) Err() error {
 	return r.err
 }
 
-// Status returns the latest.
+// Status returns the most recent status.
 func (r *Replica) Status() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -106,11 +105,11 @@ func (r *Replica) Changed() <-chan struct{} {
 	return r.mu.changed
 }
 
-// do puts f before the loop. It drops it where the queue is full, as a network
-// would: whoever asked asks again.
+// do queues f for the loop. If the queue is full, f is dropped as a network would drop it, and the sender
+// retries.
 func (r *Replica) do(f func(*Voter)) { _ = r.offer(f) }
 
-// offer is do for whoever has to know.
+// offer is like do, but reports whether f was queued.
 func (r *Replica) offer(f func(*Voter)) bool {
 	select {
 	case r.inbox <- f:
@@ -120,29 +119,27 @@ func (r *Replica) offer(f func(*Voter)) bool {
 	}
 }
 
-// Step hands a message in. generation is the frame's; a witness that sees a
-// higher one than its own ends before it takes the message in.
+// Step delivers a message with the generation of its frame. A witness that sees a higher generation than its
+// own stops without processing the message.
 func (r *Replica) Step(m *raftpb.Message, generation uint64) {
 	r.do(func(v *Voter) {
-		// Other errors are of messages out of place, which raft ignores too.
+		// Other errors are about unexpected messages, which raft ignores too.
 		if err := v.Step(m, generation); errors.Is(err, ErrOutdated) {
 			r.fail(err)
 		}
 	})
 }
 
-// SetHosting tells whether the witness lives with this node's voter. It returns
-// false where the loop is too busy to hear it: say it again.
+// SetHosting sets whether this node hosts the witness. It returns false if the queue is full; the caller must
+// then retry.
 func (r *Replica) SetHosting(on bool) bool { return r.offer(func(v *Voter) { v.SetHosting(on) }) }
 
-// SetTick sets the length of raft's tick, as Voter.SetTick does. It returns false
-// where the loop is too busy to hear it.
+// SetTick sets the length of raft's tick, as Voter.SetTick does. It returns false if the queue is full.
 func (r *Replica) SetTick(lead, follow time.Duration) bool {
 	return r.offer(func(v *Voter) { v.SetTick(lead, follow) })
 }
 
-// SetKeep tells a witness whether it keeps leadership once it has it. It returns
-// false where the loop is too busy to hear it.
+// SetKeep sets whether a witness keeps leadership once it has it. It returns false if the queue is full.
 func (r *Replica) SetKeep(on bool) bool { return r.offer(func(v *Voter) { v.SetKeep(on) }) }
 
 // Campaign starts an election.
@@ -151,14 +148,13 @@ func (r *Replica) Campaign() { r.do(func(v *Voter) { _ = v.Campaign() }) }
 // Transfer hands leadership to another voter.
 func (r *Replica) Transfer(to uint64) { r.do(func(v *Voter) { v.Transfer(to) }) }
 
-// Propose replicates a command and returns its result once it is committed and
-// applied here. id is the one that Machine.Apply gives back; the command may be
-// committed twice, so Apply must know ids. It returns the context's error when
-// that ends first: the command may then still be committed. One of more than
-// MaxCommand is refused.
+// Propose replicates a command and returns its result once it is committed and applied locally. id must match
+// the ID that Machine.Apply returns; the command may be committed twice, so Apply must deduplicate by ID. If
+// the context ends first, Propose returns its error, and the command may still be committed. Commands larger
+// than MaxCommand are refused.
 func (r *Replica) Propose(ctx context.Context, id uint64, data []byte) (any, error) {
 	if len(data) > MaxCommand {
-		return nil, fmt.Errorf("a command of %d bytes is not proposed: it may have %d at most", len(data), MaxCommand)
+		return nil, fmt.Errorf("cannot propose a command of %d bytes: the limit is %d", len(data), MaxCommand)
 	}
 	answer := make(chan any, 1)
 	r.mu.Lock()
@@ -183,7 +179,7 @@ func (r *Replica) Propose(ctx context.Context, id uint64, data []byte) (any, err
 		case <-dropped:
 			retry.Reset(r.opt.TickEvery / 3)
 		case <-retry.C:
-			select { // a proposal waits for its turn, where a message would be dropped
+			select { // unlike a message, a proposal blocks on a full queue
 			case r.proposals <- proposal{data, dropped}:
 			case <-ctx.Done():
 				return nil, ctx.Err()
@@ -195,9 +191,9 @@ func (r *Replica) Propose(ctx context.Context, id uint64, data []byte) (any, err
 	}
 }
 
-// Change replicates a configuration change that was decided in a term, and returns when
-// it is applied here. Where this replica does not lead in that term any more it returns
-// ErrTermOver: whether the change comes all the same is then unknown.
+// Change replicates a configuration change that was decided in a term, and returns when it is applied
+// locally. If this replica no longer leads in that term it returns ErrTermOver, and the change may or may not
+// take effect.
 func (r *Replica) Change(ctx context.Context, term uint64, cc raftpb.ConfChangeI, done func(Status) bool) error {
 	retry := time.NewTicker(retryPropose)
 	defer retry.Stop()
@@ -210,7 +206,7 @@ func (r *Replica) Change(ctx context.Context, term uint64, cc raftpb.ConfChangeI
 			return ErrTermOver
 		}
 		r.do(func(v *Voter) {
-			if ctx.Err() == nil { // else nobody reckons with it any more
+			if ctx.Err() == nil { // otherwise the caller has given up
 				_ = v.ProposeConf(term, cc)
 			}
 		})
@@ -269,9 +265,9 @@ func (r *Replica) waitApplied(ctx context.Context, index uint64) error {
 	}
 }
 
-// endRead gives a read up.
+// endRead abandons a read.
 func (r *Replica) endRead(answer chan uint64) {
-	r.do(func(*Voter) { // behind what began it
+	r.do(func(*Voter) { // queued after the function that started the read
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		maps.DeleteFunc(r.mu.reads, func(_ uint64, c chan uint64) bool { return c == answer })
@@ -288,7 +284,7 @@ func (r *Replica) fail(err error) {
 func (r *Replica) run(v *Voter) {
 	defer func() {
 		st := r.Status()
-		st.IsLeader, st.Leader = false, 0 // it knows nothing any more
+		st.IsLeader, st.Leader = false, 0 // a stopped replica knows no leader
 		r.publish(st)
 		close(r.done)
 	}()
@@ -308,7 +304,7 @@ func (r *Replica) run(v *Voter) {
 		_ = v.Campaign()
 	}
 	for {
-		if err := r.settle(ctx, v); err != nil {
+		if err := r.processAll(ctx, v); err != nil {
 			r.fail(err)
 		}
 		if r.err != nil {
@@ -325,9 +321,9 @@ func (r *Replica) run(v *Voter) {
 			v.Tick(time.Now())
 		case f := <-r.inbox:
 			f(v)
-			r.takeIn(v)
+			r.drainQueues(v)
 		case p := <-r.proposals:
-			r.takeIn(v, p)
+			r.drainQueues(v, p)
 		}
 		if r.err != nil {
 			return
@@ -335,9 +331,9 @@ func (r *Replica) run(v *Voter) {
 	}
 }
 
-// takeIn takes in what waits, up to a bound, and proposes the commands of it as
-// one: each alone would cost a message to every voter.
-func (r *Replica) takeIn(v *Voter, batch ...proposal) {
+// drainQueues drains the queues up to a limit, and proposes the commands as one batch, because each separate
+// proposal costs a message to every voter.
+func (r *Replica) drainQueues(v *Voter, batch ...proposal) {
 	size := 0
 	for n := 0; n < batchSize && size < batchBytes && r.err == nil; n++ {
 		select {
@@ -370,7 +366,7 @@ func (r *Replica) takeIn(v *Voter, batch ...proposal) {
 	}
 }
 
-func (r *Replica) settle(ctx context.Context, v *Voter) error {
+func (r *Replica) processAll(ctx context.Context, v *Voter) error {
 	for {
 		out, err := v.Process(ctx, time.Now)
 		if err != nil {
@@ -379,13 +375,13 @@ func (r *Replica) settle(ctx context.Context, v *Voter) error {
 		if !out.Progress {
 			return nil
 		}
-		r.answer(out)
+		r.deliverResults(out)
 		r.publish(v.Status())
 	}
 }
 
-// answer gives their results to those who wait.
-func (r *Replica) answer(out Output) {
+// deliverResults delivers results to the waiting proposals and reads.
+func (r *Replica) deliverResults(out Output) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range out.Applied {
@@ -402,7 +398,7 @@ func (r *Replica) answer(out Output) {
 	}
 }
 
-// publish shows the voter's status to everybody.
+// publish makes the voter's status visible to other goroutines.
 func (r *Replica) publish(now Status) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

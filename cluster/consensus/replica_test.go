@@ -155,7 +155,7 @@ func (g *group) leader(among ...uint64) *Replica {
 				return r
 			}
 		}
-		time.Sleep(50 * time.Millisecond) // of the bubble's time
+		time.Sleep(50 * time.Millisecond) // synctest's fake time
 	}
 	g.t.Fatalf("no leader among %v", among)
 	return nil
@@ -168,7 +168,7 @@ func propose(r *Replica, id uint64, limit time.Duration) error {
 	return err
 }
 
-// quiet is a raft logger that keeps still, but for what must not happen.
+// quiet is a raft logger that discards everything except fatal errors.
 type quiet struct{}
 
 func (quiet) Debug(...any)              {}
@@ -273,8 +273,8 @@ func TestCutOffLeaderCommitsNothingAndKnowsIt(t *testing.T) {
 	})
 }
 
-// TestPartitionInTime: with 2 off, something is changed on 1; 1 loses power and
-// 2 is started alone. It has the change, through the witness.
+// TestPartitionInTime commits a change on node 1 while node 2 is off, then starts node 2 alone, and checks
+// that it gets the change from the witness.
 func TestPartitionInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 2, testWitness)
@@ -304,7 +304,7 @@ func TestOutdatedWitnessEnds(t *testing.T) {
 		w := g.start(testWitness, func(o *Options) { o.Witness, o.Host, o.Generation = true, 1, 1 })
 		w.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: proto.Uint64(1), To: proto.Uint64(testWitness), Term: proto.Uint64(9)}, 2)
 		if err := w.Err(); !errors.Is(err, ErrOutdated) {
-			t.Fatal(err)
+			t.Fatalf("Err() after a higher generation = %v, want ErrOutdated", err)
 		}
 	})
 }
@@ -319,7 +319,7 @@ func TestUnconfirmedWitnessSaysNothing(t *testing.T) {
 			o.Confirm = func(context.Context) error { return disk.ErrConflict }
 		})
 		if err := w.Err(); !errors.Is(err, disk.ErrConflict) {
-			t.Fatal(err)
+			t.Fatalf("Err() after a failed Confirm = %v, want ErrConflict", err)
 		}
 		if st := g.up[1].Status(); st.IsLeader {
 			t.Fatal("elected by a witness that holds nothing")

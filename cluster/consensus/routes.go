@@ -9,26 +9,25 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Hosted is a witness that a node hosts, by which generation.
+// Hosted identifies a witness that a node hosts, and its hosting generation.
 type Hosted struct{ Voter, Generation uint64 }
 
-// Routes is what a node knows of the others by what they send: when each was
-// heard, and where each witness lives: there are two while one is replaced. It is
-// not safe for concurrent use.
+// Routes tracks, from received frames, when each node was last heard and which node hosts each witness. There
+// are two witnesses during a replacement. It is not safe for concurrent use.
 type Routes struct {
 	self    uint64
 	heard   map[uint64]time.Time         // by node
 	hosted  map[uint64]map[uint64]uint64 // by node and voter: the generation
 	own     map[uint64]uint64            // by voter: the generation hosted here
-	highest map[uint64]uint64            // by voter: generation heard of
+	highest map[uint64]uint64            // by voter: the highest generation seen
 }
 
-// NewRoutes makes those of a node that has heard nothing.
+// NewRoutes returns empty routes for a node.
 func NewRoutes(self uint64) *Routes {
 	return &Routes{self: self, heard: map[uint64]time.Time{}, hosted: map[uint64]map[uint64]uint64{}, own: map[uint64]uint64{}, highest: map[uint64]uint64{}}
 }
 
-// SetHosting says which generation of a witness lives here; 0 for none.
+// SetHosting sets the generation of a witness that this node hosts; 0 for none.
 func (r *Routes) SetHosting(voter, generation uint64) {
 	if generation == 0 {
 		delete(r.own, voter)
@@ -38,7 +37,7 @@ func (r *Routes) SetHosting(voter, generation uint64) {
 	r.highest[voter] = max(r.highest[voter], generation)
 }
 
-// Hosting is what lives here.
+// Hosting returns the witnesses that this node hosts.
 func (r *Routes) Hosting() []Hosted {
 	var out []Hosted
 	for voter, generation := range r.own {
@@ -48,8 +47,8 @@ func (r *Routes) Hosting() []Hosted {
 	return out
 }
 
-// Receive takes in that a frame came: hosted is what its sender hosts, m the
-// message in it, or nil, and generation the frame's.
+// Receive records a received frame. hosted lists the witnesses that its sender hosts, m is its message or
+// nil, and generation is its generation.
 func (r *Routes) Receive(now time.Time, from uint64, hosted []Hosted, m *raftpb.Message, generation uint64) {
 	r.heard[from] = now
 	r.hosted[from] = map[uint64]uint64{}
@@ -62,7 +61,7 @@ func (r *Routes) Receive(now time.Time, from uint64, hosted []Hosted, m *raftpb.
 	}
 }
 
-// witnessOf is the witness whose generation a message goes with, or 0.
+// witnessOf returns the witness that sends or receives a message, or 0.
 func witnessOf(m *raftpb.Message) uint64 {
 	switch {
 	case m.GetTo() >= FirstWitness:
@@ -79,11 +78,11 @@ func (r *Routes) Forget(node uint64) { delete(r.hosted, node) }
 // Heard returns when each node was last heard.
 func (r *Routes) Heard() map[uint64]time.Time { return maps.Clone(r.heard) }
 
-// Last is when one was.
+// Last returns when a node was last heard.
 func (r *Routes) Last(node uint64) time.Time { return r.heard[node] }
 
-// Generation is what goes with a message to a voter, own being the sender's: to
-// the witness the highest that was heard of, so that an older one ends.
+// Generation returns the generation to send with a message: the sender's own or, to a witness, the highest
+// seen, so that an outdated witness stops.
 func (r *Routes) Generation(to, own uint64) uint64 {
 	if to >= FirstWitness {
 		return r.highest[to]
@@ -103,8 +102,8 @@ func (r *Routes) Host(voter uint64) uint64 {
 	return best
 }
 
-// Targets resolves a voter to nodes: a witness to its host, or to everybody while
-// that is not known. local says that it is on this node.
+// Targets resolves a voter to nodes: a witness to its host, or to all peers while the host is unknown. local
+// is true if the voter is on this node.
 func (r *Routes) Targets(to uint64, peers []uint64) (nodes []uint64, local bool) {
 	switch {
 	case to == r.self || r.own[to] != 0:

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestTwoWitnessesHaveGenerationsOfTheirOwn: while a witness is replaced, both are
-// found, and the low generation of the new one is not taken for an old host.
+// TestTwoWitnessesHaveGenerationsOfTheirOwn checks that both witnesses are routed during a replacement, and
+// that the new witness's low generation is not considered outdated.
 func TestTwoWitnessesHaveGenerationsOfTheirOwn(t *testing.T) {
 	const old, next = FirstWitness, FirstWitness + 1
 	r := NewRoutes(1)

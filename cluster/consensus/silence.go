@@ -15,16 +15,16 @@ import (
 // (raft.go, Step), so voters of earlier versions ignore both.
 const campaignTimed = "Timed"
 
-// silence is for how long a voter has heard no leader. Each vote says it, so that a new leader knows
-// when the leases of former leaders end, however long the election took.
+// silence tracks how long a voter has not heard from a leader. Each vote carries that duration, so that a new
+// leader knows when the leases of former leaders expire, however long the election took.
 type silence struct {
 	// since is no earlier than the last message of a leader that this voter may have answered, and
 	// long is the time from then to the beginning of the present round of raft's work.
 	since time.Time
 	long  time.Duration
 
-	// What is known of this voter's election in term: its own silence, and the shortest in the votes
-	// that it got.
+	// The state of this voter's election in term: its own silence, and the shortest silence in the votes that
+	// it received.
 	term       uint64
 	own, least time.Duration
 	untimed    bool
@@ -45,22 +45,22 @@ func (v *Voter) measureSilence(now time.Time) {
 	s.long = now.Sub(s.since)
 	if st := v.rn.BasicStatus(); st.RaftState == raft.StateCandidate {
 		s.begin(st.GetTerm())
-		// A node that has heard no leader since its start claims nothing. Quorum may have been
-		// forced on it, and the other side then leads until its witness is taken.
+		// A node that has heard no leader since its start reports no silence. Quorum may have been forced on
+		// it, and the other partition then leads until its witness is taken over.
 		if v.leader != raft.None || v.cfg.Witness {
 			s.own = s.long
 		}
 	}
 }
 
-// begin drops what is from an earlier election.
+// begin resets the state of an earlier election.
 func (s *silence) begin(term uint64) {
 	if s.term != term {
 		s.term, s.own, s.least, s.untimed = term, 0, 1<<63-1, false
 	}
 }
 
-// stamp puts the silence into votes, in ms, and the wish for it into requests.
+// stamp adds the silence in ms to votes, and marks vote requests as timed.
 func (s *silence) stamp(ms []*raftpb.Message) {
 	for _, m := range ms {
 		switch typ := m.GetType(); {
@@ -72,7 +72,7 @@ func (s *silence) stamp(ms []*raftpb.Message) {
 	}
 }
 
-// noteVote notes what a vote says, if raft will count it.
+// noteVote records the silence in a vote, if raft will count the vote.
 func (v *Voter) noteVote(m *raftpb.Message) {
 	if m.GetType() != raftpb.MsgVoteResp || m.GetReject() {
 		return

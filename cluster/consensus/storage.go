@@ -6,9 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// storage is what raft reads from: raft's own memory storage, with snapshots
-// made when they are asked for, at the applied index, so that their
-// configuration is never one of before.
+// storage is raft's MemoryStorage, with snapshots created on demand at the applied index, so that their
+// configuration is never stale.
 type storage struct {
 	*raft.MemoryStorage
 	snapshot func() (*raftpb.Snapshot, error)
@@ -16,7 +15,7 @@ type storage struct {
 
 func newStorage(s State) (*storage, error) {
 	m := raft.NewMemoryStorage()
-	// A voter that is new has an empty one: it waits for the leader's.
+	// A new voter has an empty snapshot, and waits for the leader's.
 	if s.Snapshot.GetMetadata().GetIndex() > 0 {
 		if err := m.ApplySnapshot(proto.Clone(s.Snapshot).(*raftpb.Snapshot)); err != nil {
 			return nil, err
@@ -34,7 +33,7 @@ func newStorage(s State) (*storage, error) {
 // Snapshot implements raft.Storage.
 func (s *storage) Snapshot() (*raftpb.Snapshot, error) { return s.snapshot() }
 
-// after returns the entries behind index.
+// after returns the entries after index.
 func (s *storage) after(index uint64) ([]*raftpb.Entry, error) {
 	last, err := s.LastIndex()
 	if err != nil || last <= index {

@@ -26,29 +26,26 @@ const FirstWitness = 1 << 32
 // ErrTransportClosed is returned by Serve after Close.
 var ErrTransportClosed = errors.New("transport closed")
 
-// TransportOptions are a transport's.
+// TransportOptions configures a Transport.
 type TransportOptions struct {
 	// Self is this node's id.
 	Self uint64
 	// Dial connects to a peer's address and proves both sides' identity.
 	Dial func(ctx context.Context, peer uint64, address string) (net.Conn, error)
-	// Deliver gets what peers sent, and what is sent to a voter on this node.
-	// It must not block.
+	// Deliver receives messages from peers, and messages to voters on this node. It must not block.
 	Deliver func(m *raftpb.Message, generation uint64)
-	// Incarnation is the cluster's as this node has it, raised whenever quorum
-	// is forced. Nothing of an earlier one is delivered; Superseded is told of
-	// a later one. It must not block.
+	// Incarnation is this node's view of the cluster's incarnation, which increases whenever quorum is
+	// forced. Messages from earlier incarnations are dropped. Superseded is called for a later incarnation,
+	// and must not block.
 	Incarnation uint64
 	Superseded  func(incarnation uint64)
-	// KeepAlive is how often something is sent on each path to the leader and from
-	// it, at first: see SetKeepAlive.
+	// KeepAlive is the initial keepalive interval on paths to and from the leader; see SetKeepAlive.
 	KeepAlive time.Duration
 	Log       *zap.Logger
 }
 
-// Transport carries raft's messages between nodes, over every address that it
-// was given for a peer: what is small goes over all of them, so that the loss of
-// one network costs nothing, and the copy that comes first is delivered.
+// Transport carries raft messages between nodes over all addresses of each peer. Small messages are sent over
+// every path and the first copy is delivered, so that the loss of one network causes no delay.
 type Transport struct {
 	opt     TransportOptions
 	began   time.Time
@@ -71,7 +68,7 @@ type Transport struct {
 	}
 }
 
-// NewTransport makes one without peers.
+// NewTransport returns a transport without peers.
 func NewTransport(opt TransportOptions) *Transport {
 	t := &Transport{opt: opt, began: time.Now(), session: rand.Uint64()}
 	t.SetKeepAlive(opt.KeepAlive)
@@ -83,22 +80,21 @@ func NewTransport(opt TransportOptions) *Transport {
 	return t
 }
 
-// SetKeepAlive sets how often something is sent on each path to the leader and from it.
-// Between two other nodes it is sent less often: see Idle.
+// SetKeepAlive sets the keepalive interval on paths to and from the leader. Between followers the interval is
+// longer; see Idle.
 func (t *Transport) SetKeepAlive(every time.Duration) { t.every.Store(int64(every)) }
 
 func (t *Transport) keepAliveEvery() time.Duration { return time.Duration(t.every.Load()) }
 
-// SetLeader says which node leads, or 0 where that is not known: then every path may be
-// the one that matters.
+// SetLeader sets the current leader. With 0 for unknown, all paths use the short keepalive interval.
 func (t *Transport) SetLeader(id uint64) { t.leader.Store(id) }
 
-// minIdle is how many times less often two nodes that both do not lead hear each other.
+// minIdle is the minimum factor by which keepalives between followers are less frequent.
 const minIdle = 4
 
-// Idle is how often nodes that do not lead send each other something. Nobody is taken for
-// dead by that, so it is the less often the more nodes there are, and what each node sends
-// does not grow with their number. It is often enough for the peer to keep the connection.
+// Idle returns the keepalive interval between followers. These keepalives are not used to declare nodes dead,
+// so the interval grows with the cluster size and each node's traffic stays constant. It is short enough to
+// keep the connection open.
 func (t *Transport) Idle() time.Duration {
 	return min(t.keepAliveEvery()*time.Duration(max(minIdle, t.peers.Load()/2)), readTimeout/2)
 }
@@ -145,8 +141,8 @@ func (t *Transport) SetPeers(peers map[uint64][]string) {
 	}
 }
 
-// SetHosting says which generation of a witness lives here; 0 for none. The others are told
-// at once: what they send to the witness comes here from then on.
+// SetHosting sets the generation of a witness that this node hosts; 0 for none. Peers are notified
+// immediately, and then route the witness's messages to this node.
 func (t *Transport) SetHosting(voter, generation uint64) {
 	t.mu.Lock()
 	t.mu.routes.SetHosting(voter, generation)
@@ -168,8 +164,7 @@ func (t *Transport) Heard() map[uint64]time.Time {
 	return t.mu.routes.Heard()
 }
 
-// Paths tells for each peer and address when it was last known that what is sent
-// there arrives.
+// Paths returns, for each peer and address, when the path was last known to work.
 func (t *Transport) Paths() map[uint64]map[string]time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -183,8 +178,8 @@ func (t *Transport) Paths() map[uint64]map[string]time.Time {
 	return out
 }
 
-// Send sends messages of a voter on this node: of the node's own with
-// generation 0, of the witness with its hosting generation.
+// Send sends the messages of a local voter. generation is 0 for the node's own voter, and the hosting
+// generation for a witness.
 func (t *Transport) Send(ms []*raftpb.Message, generation uint64) {
 	for _, m := range ms {
 		t.mu.Lock()
@@ -212,7 +207,7 @@ func (t *Transport) Send(ms []*raftpb.Message, generation uint64) {
 	}
 }
 
-// frame is what goes with every frame of this node.
+// frame returns a frame with the fields that are common to all of this node's frames.
 func (t *Transport) frame() *consensuspb.Frame {
 	f := &consensuspb.Frame{From: t.opt.Self, Incarnation: t.opt.Incarnation}
 	t.mu.Lock()
@@ -230,14 +225,14 @@ func (t *Transport) keepalive() []byte {
 	return encodeFrame(f)
 }
 
-// send queues what is small on every path, and the rest on the first that is
-// whole, or on all where none is known to be.
+// send queues a small frame on every path. A large frame goes on the first healthy path, or on all paths if
+// none is healthy.
 func (t *Transport) send(id uint64, frame []byte) {
 	t.mu.Lock()
 	paths := slices.SortedFunc(maps.Values(t.mu.peers[id]), func(a, b *path) int { return a.order - b.order })
 	t.mu.Unlock()
 	for _, p := range paths {
-		if len(frame) > smallFrame && p.whole() && p.offer(frame) {
+		if len(frame) > smallFrame && p.healthy() && p.offer(frame) {
 			return
 		}
 	}
@@ -289,10 +284,10 @@ func (t *Transport) receive(f *consensuspb.Frame) error {
 	own := t.opt.Incarnation
 	switch deliver, superseded := Incarnations(own, f.Incarnation); {
 	case !deliver && !superseded:
-		return fmt.Errorf("node %d is of incarnation %d of the cluster, and this is %d: quorum was forced since", f.From, f.Incarnation, own)
+		return fmt.Errorf("node %d is in incarnation %d of the cluster, but this node is in %d: quorum was forced since", f.From, f.Incarnation, own)
 	case superseded:
 		t.opt.Superseded(f.Incarnation)
-		return fmt.Errorf("node %d is of incarnation %d of the cluster, and this node of %d: quorum was forced without it", f.From, f.Incarnation, own)
+		return fmt.Errorf("node %d is in incarnation %d of the cluster, but this node is in %d: quorum was forced without it", f.From, f.Incarnation, own)
 	}
 	m := &raftpb.Message{}
 	if err := proto.Unmarshal(f.Message, m); err != nil {
@@ -305,14 +300,14 @@ func (t *Transport) receive(f *consensuspb.Frame) error {
 		return fmt.Errorf("node %d sends a raft message in the name of voter %d", f.From, m.GetFrom())
 	}
 	if m.GetTo() != t.opt.Self && m.GetTo() < FirstWitness {
-		return nil // of an address that was another node's before
+		return nil // meant for the node that previously had this address
 	}
 	t.opt.Deliver(m, f.Generation)
 	return nil
 }
 
-// heard takes in what a frame says of its sender, and tells whether its message
-// did not come over another path before.
+// heard records the sender's state from a frame, and reports whether the message is new rather than a
+// duplicate from another path.
 func (t *Transport) heard(f *consensuspb.Frame, m *raftpb.Message) bool {
 	var hosted []Hosted
 	for _, h := range f.Hosted {

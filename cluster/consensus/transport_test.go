@@ -102,8 +102,8 @@ func (c countingConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// TestNodesThatDoNotLeadHearEachOtherLessOften: what a node sends to say that it is there does
-// not grow with the number of nodes, but for the leader.
+// TestNodesThatDoNotLeadHearEachOtherLessOften checks that a follower's keepalive traffic does not grow with
+// the cluster size.
 func TestNodesThatDoNotLeadHearEachOtherLessOften(t *testing.T) {
 	const nodes = 20
 	a, addrsA, _ := node(t, 1, 2)
@@ -135,8 +135,7 @@ func TestNodesThatDoNotLeadHearEachOtherLessOften(t *testing.T) {
 	wait.For(t, "while nobody leads, all hear it as often", func() bool { return toOther.Load() >= before+20 })
 }
 
-// TestQuietPathIsKept: among many nodes with long timings, a connection over which nothing is due
-// is not taken for dead.
+// TestQuietPathIsKept checks that an idle connection does not time out in a large cluster with long timings.
 func TestQuietPathIsKept(t *testing.T) {
 	var a Transport
 	a.SetKeepAlive(500 * time.Millisecond)
@@ -146,14 +145,14 @@ func TestQuietPathIsKept(t *testing.T) {
 	}
 }
 
-// whole counts a transport's paths that are.
+// whole counts a transport's healthy paths.
 func whole(t *Transport) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := 0
 	for _, paths := range t.mu.peers {
 		for _, p := range paths {
-			if p.acks.Load() && p.whole() {
+			if p.acks.Load() && p.healthy() {
 				n++
 			}
 		}
@@ -161,8 +160,8 @@ func whole(t *Transport) int {
 	return n
 }
 
-// TestLargeFrameAvoidsAPathThatIsCut: a network that swallows what is sent looks
-// connected for long; what goes over one path alone goes over another at once.
+// TestLargeFrameAvoidsAPathThatIsCut checks that large frames switch quickly to another path when a network
+// silently drops packets.
 func TestLargeFrameAvoidsAPathThatIsCut(t *testing.T) {
 	a, addrsA, _ := node(t, 1, 2)
 	_, addrsB, inB := node(t, 2, 1)

@@ -15,14 +15,13 @@ import (
 	"quorate/internal/mutant"
 )
 
-// ErrOutdated ends a witness when a message shows that another host has taken it
-// over since.
+// ErrOutdated stops a witness when a message shows that another host has taken it over.
 var ErrOutdated = errors.New("the witness has been taken over by another host")
 
-// VoterConfig is what a voter on a clock is made of.
+// VoterConfig configures a Voter.
 type VoterConfig struct {
 	CoreConfig
-	// TickEvery is the length of raft's unit of time, at first: see SetTick.
+	// TickEvery is the initial length of a raft tick; see SetTick.
 	TickEvery time.Duration
 	// Generation is the hosting generation of a witness, 0 for a node.
 	Generation uint64
@@ -30,58 +29,59 @@ type VoterConfig struct {
 	Silent time.Duration
 }
 
-// Status is what a voter says of itself.
+// Status is a snapshot of a voter's state.
 type Status struct {
 	ID, Leader, Term, Applied, Commit uint64
 	IsLeader                          bool
 	// LeaderSince is when it became leader.
 	LeaderSince time.Time
-	// LastQuorum is when, at the latest, a majority followed this leader: the
-	// moment at which a round was begun that a majority then answered.
+	// LastQuorum is the last time at which a majority is known to have followed this leader: the start of the
+	// latest round that a majority acknowledged.
 	LastQuorum time.Time
 	// Quiet is for how long before LeaderSince no former leader can have
 	// heard a majority: voters give no vote within an election timeout of a
 	// leader's sign of life, and none so long after their start. It is 0
 	// after an election by transfer.
 	Quiet time.Duration
-	// Silence is the same as the voters have measured it: the shortest time for which one of those
-	// that elected this leader had heard no other. Untimed: one of them is of an earlier version
-	// and did not say, so that no more than Quiet is certain.
+	// Silence is like Quiet, but measured: the shortest time for which any voter that elected this leader had
+	// heard no other leader. Untimed means that one of them runs an earlier version and reported no time, so
+	// that only Quiet is certain.
 	Silence  time.Duration
 	Untimed  bool
 	Voters   []uint64
 	Learners []uint64
-	// Outgoing are the voters of before while several votes change at once.
+	// Outgoing lists the previous voters during joint consensus.
 	Outgoing []uint64
-	// Changing: a change of votes is in the log, and not in these yet.
+	// Changing means that the log has a configuration change that these fields do not reflect yet.
 	Changing bool
-	// Members are, on the leader, all whom it sends its log, by their numbers. They are
-	// not changed once they were said.
+	// Members lists, on the leader, all replication targets in ID order. The slice is never modified after it
+	// is published.
 	Members []Member
 }
 
-// Member is how a leader sees one of those that have its log, itself included.
+// Member is the leader's view of one replica, including its own.
 type Member struct {
 	ID uint64
-	// Active: it was heard lately. Match is how far its log agrees with the leader's.
+	// Active means that the member was heard recently. Match is the last index at which its log matches the
+	// leader's.
 	Active bool
 	Match  uint64
 }
 
-// Voter is a core with what it makes of time, which is handed to it: since when
-// it leads, and when a majority last followed. Replica drives it by the real
-// clock, the simulator by its own. It is not safe for concurrent use.
+// Voter is a Core that also tracks time, which the caller supplies: when it became the leader, and when a
+// majority last followed it. Replica drives it with the real clock, and the simulator with its own. It is not
+// safe for concurrent use.
 type Voter struct {
 	*Core
 	cfg          VoterConfig
 	status       Status
 	lead, follow time.Duration        // lengths of a tick
-	rounds       map[uint64]time.Time // read rounds under way: when each was begun
+	rounds       map[uint64]time.Time // start times of the read rounds in progress
 	nextID       uint64
 	silence      silence
 }
 
-// NewVoter starts a voter from what its log held.
+// NewVoter starts a voter from the state in its log.
 func NewVoter(cfg VoterConfig) (*Voter, error) {
 	v := &Voter{cfg: cfg, lead: cfg.TickEvery, follow: cfg.TickEvery, rounds: map[uint64]time.Time{}}
 	core := cfg.CoreConfig
@@ -93,19 +93,18 @@ func NewVoter(cfg VoterConfig) (*Voter, error) {
 	if v.Core, err = NewCore(core); err != nil {
 		return nil, err
 	}
-	v.observe(time.Time{}) // nobody leads from the start on
+	v.observe(time.Time{}) // a voter never starts as the leader
 	return v, nil
 }
 
-// Status is how the voter stood after the last Process.
+// Status returns the voter's status after the last Process.
 func (v *Voter) Status() Status { return v.status }
 
-// SetTick sets the length of a tick while the voter leads and while it does not:
-// while timings change, a leader gives signs of life by the shorter ones, and
-// whoever waits for them waits by the longer.
+// SetTick sets the tick length for leading and for following. While timings change, a leader sends heartbeats
+// at the shorter tick, and followers time out by the longer.
 func (v *Voter) SetTick(lead, follow time.Duration) { v.lead, v.follow = lead, follow }
 
-// TickEvery is after how long the next Tick is due.
+// TickEvery returns the interval until the next Tick.
 func (v *Voter) TickEvery() time.Duration {
 	if v.status.IsLeader {
 		return v.lead
@@ -113,8 +112,7 @@ func (v *Voter) TickEvery() time.Duration {
 	return v.follow
 }
 
-// Tick lets one unit of raft's time pass, and asks a majority whether it still
-// follows.
+// Tick advances raft's logical clock, and checks that a majority still follows this leader.
 func (v *Voter) Tick(now time.Time) {
 	v.Core.Tick()
 	v.askMajority(now)
@@ -122,14 +120,14 @@ func (v *Voter) Tick(now time.Time) {
 
 // askMajority begins a round that shows whether a majority still follows.
 func (v *Voter) askMajority(now time.Time) {
-	if v.rules() {
+	if v.isLastingLeader() {
 		v.rounds[v.Read()] = now
 	}
 }
 
-// Step takes a message in. generation is its frame's: a witness that sees a
-// higher one than its own must end, with ErrOutdated, before it takes the
-// message in. Other errors are of messages out of place.
+// Step processes a message with the generation of its frame. A witness that sees a higher generation than its
+// own returns ErrOutdated without processing the message, and must stop. Other errors are about unexpected
+// messages.
 func (v *Voter) Step(m *raftpb.Message, generation uint64) error {
 	if v.cfg.Generation != 0 && generation > v.cfg.Generation && !mutant.On("generation ignored") {
 		return ErrOutdated
@@ -146,8 +144,8 @@ func (v *Voter) Read() uint64 {
 	return v.nextID
 }
 
-// Process carries one round of raft's work out (see Core.Process). clock is
-// asked again when that is done, for it may take time.
+// Process runs one round of raft's work (see Core.Process). It reads clock again afterwards, because the
+// round may be slow.
 func (v *Voter) Process(ctx context.Context, clock func() time.Time) (Output, error) {
 	v.measureSilence(clock())
 	out, err := v.Core.Process(ctx)
@@ -186,7 +184,7 @@ func (v *Voter) takeReads(out *Output) {
 	}
 }
 
-// observe takes the core's state over, and tells whether the voter has just become leader.
+// observe updates the status from the core, and reports whether the voter has just become the leader.
 func (v *Voter) observe(at time.Time) (elected bool) {
 	st := v.rn.BasicStatus()
 	old := v.status

@@ -12,9 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// TestVotesAreDurableBeforeTheyCount: a voter that has applied a change of votes goes
-// on by it after a loss of power, though nothing was written since: one that it no
-// longer counts may be gone, and would be waited for.
+// TestVotesAreDurableBeforeTheyCount checks that an applied configuration change survives a power loss
+// without any later write. Otherwise the voter could wait for a removed voter.
 func TestVotesAreDurableBeforeTheyCount(t *testing.T) {
 	for name, follows := range map[string]bool{"with what follows": true, "alone": false} {
 		t.Run(name, func(t *testing.T) {
@@ -79,8 +78,8 @@ func TestVotesAreDurableBeforeTheyCount(t *testing.T) {
 	}
 }
 
-// TestChangeOfVotesCountsInItsTermAlone: neither does a leader take one that it decided
-// in an earlier term, nor one that another sends it.
+// TestChangeOfVotesCountsInItsTermAlone checks that a leader refuses configuration changes from an earlier
+// term or from another node.
 func TestChangeOfVotesCountsInItsTermAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 2, 3)
@@ -121,7 +120,7 @@ func TestChangeOfVotesCountsInItsTermAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := lead.Status(); len(got.Voters) != 3 || got.Changing {
-			t.Fatalf("%+v", got)
+			t.Fatalf("Status() = %+v, want 3 voters and no change in progress", got)
 		}
 	})
 }

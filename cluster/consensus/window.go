@@ -1,19 +1,18 @@
 package consensus
 
-// windowSize is of how many of a peer's latest messages it is known which came.
+// windowSize is the number of recent messages per peer that are tracked for deduplication.
 const windowSize = 1024
 
-// window tells what a peer sent over several paths apart from what is new. The
-// zero value has seen nothing. It is not safe for concurrent use.
+// window detects duplicates of messages that a peer sent over several paths. The zero value is ready to use.
+// It is not safe for concurrent use.
 type window struct {
 	session uint64 // the peer's, new with each of its starts
 	highest uint64
 	seen    [windowSize / 64]uint64 // a bit for each number, modulo windowSize
 }
 
-// first tells whether a message comes for the first time. What is older than the
-// window counts as new: raft does not mind to hear a thing twice. So does what a
-// version sends that does not number its messages.
+// first reports whether a message is seen for the first time. Messages older than the window, and unnumbered
+// messages from older versions, are treated as new; raft tolerates duplicates.
 func (w *window) first(session, number uint64) bool {
 	if number == 0 {
 		return true

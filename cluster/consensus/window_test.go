@@ -9,8 +9,8 @@ import (
 	"quorate/cluster/consensus/consensuspb"
 )
 
-// TestWindowKnowsWhatCame compares it with a set that remembers everything.
-func TestWindowKnowsWhatCame(t *testing.T) {
+// TestWindowDetectsDuplicates compares the window with an unbounded set.
+func TestWindowDetectsDuplicates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var w window
 		came := map[uint64]bool{}
@@ -23,7 +23,7 @@ func TestWindowKnowsWhatCame(t *testing.T) {
 			}
 			ahead := rapid.OneOf(rapid.IntRange(1, 3), rapid.IntRange(-70, 70), rapid.IntRange(-3*windowSize, 3*windowSize)).Draw(t, "ahead")
 			number := uint64(max(1, int(highest)+ahead))
-			// What is older than the window is new, as before a restart.
+			// Messages older than the window, or from before a restart, are treated as new.
 			want := !came[number] || number+windowSize <= highest
 			if got := w.first(session, number); got != want {
 				t.Fatalf("message %d of session %d, the highest being %d: new is %v, want %v", number, session, highest, got, want)
@@ -34,9 +34,9 @@ func TestWindowKnowsWhatCame(t *testing.T) {
 	})
 }
 
-// TestWhatComesOverTwoPathsIsDeliveredOnce; what a new start of the peer sends, and
-// what a version sends that does not number its messages, always is.
-func TestWhatComesOverTwoPathsIsDeliveredOnce(t *testing.T) {
+// TestDuplicatesAreDeliveredOnce checks that duplicates are dropped, and that unnumbered messages
+// and those from a restarted peer are always delivered.
+func TestDuplicatesAreDeliveredOnce(t *testing.T) {
 	tr, _, in := node(t, 1, 2)
 	msg, err := proto.Marshal(message(2, 1))
 	if err != nil {

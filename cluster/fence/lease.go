@@ -12,9 +12,8 @@ import (
 // millionths. Computer clocks stay within 200 without any adjustment.
 const DefaultDriftPPM = 1000
 
-// Lease is a node's permission to run machines and to write to volumes. The zero value was
-// never granted. Times are durations since a fixed instant, on a clock that never stops or
-// jumps.
+// Lease is a node's permission to run VMs and to write to volumes. The zero value was never granted. Times
+// are durations since a fixed instant, on a clock that never stops or jumps.
 type Lease struct {
 	// DriftPPM has the meaning of DefaultDriftPPM, which replaces 0.
 	DriftPPM int64
@@ -27,10 +26,10 @@ type Lease struct {
 // ErrNoLease means that the lease is not valid.
 var ErrNoLease = errors.New("the node has no lease")
 
-// Granted processes an answer. The request was sent at sentAt, the leader had its last contact
-// with a majority age before it answered, and the lease lasts for duration from then. It returns
-// when the lease now ends. An answer never shortens a lease that an earlier one has granted: the
-// leader that granted it waits for its end.
+// Granted processes a renewal response and returns the lease's new expiry. The request was sent at sentAt,
+// the leader last heard from a majority age before it responded, and the lease lasts for duration from then.
+// A response never shortens the lease, because the leader that granted the longer lease waits for it to
+// expire.
 func (l *Lease) Granted(sentAt, age, duration time.Duration) (until time.Duration, err error) {
 	if age < 0 || duration <= 0 {
 		return l.until, fmt.Errorf("ignored a lease of %v that was already %v old", duration, age)
@@ -63,8 +62,7 @@ func (l *Lease) Remaining(now time.Duration) time.Duration {
 	return l.until - now
 }
 
-// Revoke ends the lease because it was lost or given back. Only an answer to a request that was
-// sent later can start a new one.
+// Revoke ends a lease that was lost or released. Only the response to a later request can start a new lease.
 func (l *Lease) Revoke() { l.until, l.span, l.granted = 0, 0, false }
 
 // Span is the length of the present lease, or 0 if there is none.

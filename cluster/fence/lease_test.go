@@ -38,8 +38,8 @@ func TestLease(t *testing.T) {
 	}
 }
 
-// TestLeaseBehindLeader: whatever the delays, and with clocks that differ by the
-// drift, the node's lease ends before the leader takes it for ended.
+// TestLeaseBehindLeader checks that under any delays and clock drift, the node's lease expires before the
+// leader considers it expired.
 func TestLeaseBehindLeader(t *testing.T) {
 	const duration = 3 * time.Second
 	for delay := range 40 {

@@ -1,11 +1,11 @@
-// Package keys has a node's certificates and keys follow what the database says: those of the
-// cluster's authorities, its own certificate, and the key for gossip.
+// Package keys keeps a node's certificates and keys in sync with the database: the cluster's CAs, the node's
+// own certificate, and the gossip key.
 //
-// It is called by cluster/node, and asked by cluster/member for keys that others are still to get.
-// What comes next is decided by cluster.FollowTrust.
+// cluster/node runs it, and cluster/member queries it for keys that other nodes still need.
+// cluster.FollowTrust decides the next step.
 //
-// Traps: by what a restarted replica reads back from its log at first, a key would be deleted that
-// came since; so it waits until the replica has all that is committed.
+// Caveats: a restarted replica first replays old state, which would cause newer keys to be deleted. So the
+// follower waits until the replica is current.
 package keys
 
 import (
@@ -35,18 +35,20 @@ import (
 )
 
 const (
-	// followInterval is how often a node looks whether its certificates and keys are as the
-	// database says, beside every change of that.
+	// followInterval is how often a node checks its certificates and keys against the database, in addition
+	// to each relevant change.
 	followInterval = 5 * time.Second
-	// renewInterval is how often the leader looks whether the authority expires, which takes years.
+	// renewInterval is how often the leader checks whether the CA, which is valid for years, is about to
+	// expire.
 	renewInterval = time.Hour
-	// maxFault is how many bytes the others hear of what keeps a node from following.
+	// maxFault limits the length in bytes of the sync error that is reported to the cluster.
 	maxFault = 600
-	// gossipLost is for how long nobody may have gossip's key until the leader has another made.
+	// gossipLost is how long the gossip key may be unavailable on all nodes before the leader requests a new
+	// one.
 	gossipLost = 20 * time.Second
 )
 
-// Follower has this node's certificates and keys follow what the database says.
+// Follower keeps this node's certificates and keys in sync with the database.
 type Follower struct {
 	m *member.Member
 	// leads tells whether this node leads the cluster.
@@ -54,24 +56,23 @@ type Follower struct {
 	// changed is sent to when there is something new to report.
 	changed chan struct{}
 
-	mu   sync.Mutex
-	said *pb.NodeTrust // what the others are to know; nil: it has not looked yet
-	// made are keys that were made here and that nobody has asked for yet: of authorities, by
-	// their certificates, and for gossip, by their hashes.
+	mu     sync.Mutex
+	report *pb.NodeTrust // the state to report; nil before the first sync
+	// Keys that were generated on this node and await distribution: CA keys by certificate, and gossip keys
+	// by hash.
 	authorities map[string]*trust.Authority
 	gossip      map[string][]byte
-	// missing is since when gossip's key was found nowhere.
+	// missing is the time since which no node has had the gossip key.
 	missing time.Time
 }
 
-// NewFollower makes one that does nothing before Run; leads tells whether this node leads the cluster.
+// NewFollower returns a Follower, which is idle until Run. leads reports whether this node is the leader.
 func NewFollower(m *member.Member, leads func() bool) *Follower {
 	return &Follower{m: m, leads: leads, changed: make(chan struct{}, 1), authorities: map[string]*trust.Authority{}, gossip: map[string][]byte{}}
 }
 
-// Run follows from when the replica has all that was committed before: by what a restarted one
-// reads back from its log at first, a node would delete the authority's key that it has got since,
-// or forget an authority that the others show certificates of by now.
+// Run syncs until the membership ends. It first waits for the replica to be current: with stale state, a node
+// would delete a CA key that it has received since, or forget a CA that the other nodes now use.
 func (f *Follower) Run() {
 	for f.m.Ctx.Err() == nil && !f.m.Current() {
 		select {
@@ -82,19 +83,19 @@ func (f *Follower) Run() {
 	var renewing sync.WaitGroup
 	defer renewing.Wait()
 	renewing.Go(f.renew)
-	var by basis
+	var by syncInputs
 	var looked time.Time
 	for f.m.Ctx.Err() == nil {
 		next := f.m.DB.Next()
-		if rebase(f.m.DB, &by, f.leads()) || time.Since(looked) >= followInterval {
-			f.follow()
+		if updateInputs(f.m.DB, &by, f.leads()) || time.Since(looked) >= followInterval {
+			f.syncOnce()
 			looked = time.Now()
 		}
 		select {
 		case <-f.m.Ctx.Done():
 			return
 		case <-next:
-			select { // many changes cost one look
+			select { // coalesce a burst of changes into one sync
 			case <-f.m.Ctx.Done():
 				return
 			case <-time.After(100 * time.Millisecond):
@@ -104,7 +105,7 @@ func (f *Follower) Run() {
 	}
 }
 
-// renew has the leader replace the authority before it expires.
+// renew makes the leader replace the CA before it expires.
 func (f *Follower) renew() {
 	ticker := time.NewTicker(renewInterval)
 	defer ticker.Stop()
@@ -121,19 +122,19 @@ func (f *Follower) renew() {
 	}
 }
 
-// basis is all that a follower goes by. Most changes of the database leave it as it is, and cost
-// no look at files and at noded.
-type basis struct {
+// syncInputs holds all the database state that a follower depends on. Most changes leave it unchanged, and so need
+// no check of the files or noded.
+type syncInputs struct {
 	trust   *pb.Trust
 	members trust.Members
 	signers []uint64
-	signs   []uint64 // the authority whose key each signer has
+	signs   []uint64 // the CA whose key each signer holds
 	leads   bool
 }
 
-// rebase brings a basis up to date, and tells whether it was another.
-func rebase(db *replica.Database, b *basis, leads bool) (changed bool) {
-	now := basis{leads: leads}
+// updateInputs updates a basis, and reports whether it changed.
+func updateInputs(db *replica.Database, b *syncInputs, leads bool) (changed bool) {
+	now := syncInputs{leads: leads}
 	db.View(func(s *pb.State) {
 		now.members, now.signers = membersOf(s), cluster.Signers(s)
 		for _, id := range now.signers {
@@ -148,14 +149,14 @@ func rebase(db *replica.Database, b *basis, leads bool) (changed bool) {
 	return changed
 }
 
-// follow takes all steps that can be taken now, and notes how far the node is.
-func (f *Follower) follow() {
-	// First who is a member: a step may wait for nodes that hang, and a node that was just added
-	// needs the volumes that are coordinated here.
-	_, _ = f.tellKeeper() // tell says what is wrong with it
+// syncOnce takes all steps that are currently possible, and records the node's progress.
+func (f *Follower) syncOnce() {
+	// Update noded's member list first: a step may block on hung nodes, and a new node needs the volumes that
+	// this node coordinates.
+	_, _ = f.syncKeeper() // the error is reported at the end of the sync
 	var fault error
-	for range len(f.m.ID.Authorities()) + 8 { // a step that fails is tried again the next time
-		at := f.stand()
+	for range len(f.m.ID.Authorities()) + 8 { // a failed step is retried on the next sync
+		at := f.localTrust()
 		var acts []cluster.TrustAction
 		f.m.DB.View(func(s *pb.State) { acts = cluster.FollowTrust(s, f.m.ID.NodeID, at) })
 		if len(acts) == 0 {
@@ -171,12 +172,12 @@ func (f *Follower) follow() {
 			break
 		}
 	}
-	f.forget()
-	f.tell(fault)
+	f.dropDistributedKeys()
+	f.updateReport(fault)
 }
 
-// forget drops the keys of authorities that were made here, once the nodes that sign have the newest.
-func (f *Follower) forget() {
+// dropDistributedKeys drops the CA keys that were generated on this node, once the signers hold the newest key.
+func (f *Follower) dropDistributedKeys() {
 	kept := false
 	f.m.DB.View(func(s *pb.State) {
 		signers, t := cluster.Signers(s), s.GetCluster().GetTrust()
@@ -191,7 +192,7 @@ func (f *Follower) forget() {
 	}
 }
 
-// CertificatesOf are those of the authorities that count.
+// CertificatesOf returns the certificates of the trusted CAs.
 func CertificatesOf(t *pb.Trust) (out [][]byte) {
 	for _, a := range t.GetAuthorities() {
 		out = append(out, a.Certificate)
@@ -199,7 +200,7 @@ func CertificatesOf(t *pb.Trust) (out [][]byte) {
 	return out
 }
 
-// authorityIn is the number of the one of t's authorities that has signed a certificate, or 0.
+// authorityIn returns the ID of the CA in t that signed a certificate, or 0.
 func authorityIn(t *pb.Trust, cert []byte) uint64 {
 	if i := trust.SignedBy(cert, CertificatesOf(t)); i >= 0 {
 		return t.Authorities[i].Id
@@ -207,7 +208,7 @@ func authorityIn(t *pb.Trust, cert []byte) uint64 {
 	return 0
 }
 
-func (f *Follower) stand() cluster.TrustStand {
+func (f *Follower) localTrust() cluster.TrustStand {
 	id, t := f.m.ID, f.m.DB.Trust()
 	hash := sha256.Sum256(id.Gossip())
 	at := cluster.TrustStand{Gossip: hash[:], Leads: f.leads()}
@@ -220,7 +221,7 @@ func (f *Follower) stand() cluster.TrustStand {
 			at.Knows = append(at.Knows, a.Id)
 		}
 	}
-	if len(known) > len(at.Knows) { // others, that count no more
+	if len(known) > len(at.Knows) { // the node still trusts retired CAs
 		at.Knows = append(at.Knows, 0)
 	}
 	at.Shows = authorityIn(t, id.Shown())
@@ -266,10 +267,10 @@ func (f *Follower) do(act cluster.TrustAction) error {
 	case cluster.GetGossipKey:
 		return f.getGossipKey(ctx, t)
 	}
-	return fmt.Errorf("nothing knows how to %s", act)
+	return fmt.Errorf("unknown trust action: %s", act)
 }
 
-// Hold keeps the key of a new authority until the nodes that sign have got it.
+// Hold keeps the key of a new CA until the signers have fetched it.
 func (f *Follower) Hold(a *trust.Authority) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -283,7 +284,7 @@ func (f *Follower) Held(cert []byte) *trust.Authority {
 	return f.authorities[string(cert)]
 }
 
-// MadeGossip is a key that was made here, or nil.
+// MadeGossip returns the gossip key with the given hash if this node generated it, or nil.
 func (f *Follower) MadeGossip(hash []byte) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -323,7 +324,7 @@ func (f *Follower) getGossipKey(ctx context.Context, t *pb.Trust) error {
 	if key == nil {
 		var err error
 		if key, err = f.askForSecret(ctx, &apipb.SecretRequest{Gossip: t.Gossip}); err != nil {
-			return errors.Join(err, f.gossipIsMissing(t.Gossip)) // whatever time is left of ctx
+			return errors.Join(err, f.gossipIsMissing(t.Gossip)) // independent of the deadline of ctx
 		}
 	}
 	if hash := sha256.Sum256(key); !bytes.Equal(hash[:], t.GossipHash) {
@@ -335,12 +336,12 @@ func (f *Follower) getGossipKey(ctx context.Context, t *pb.Trust) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	clear(f.gossip) // it lies with the identity now
+	clear(f.gossip) // the key is now stored with the identity
 	return nil
 }
 
-// gossipIsMissing has the leader begin another key where nobody has had it for long: who made it
-// was lost before he gave it away.
+// gossipIsMissing makes the leader request a new gossip key if no node has had the current one for too long,
+// which means that its creator failed before distributing it.
 func (f *Follower) gossipIsMissing(generation uint64) error {
 	if f.missing.IsZero() {
 		f.missing = time.Now()
@@ -356,9 +357,9 @@ func (f *Follower) gossipIsMissing(generation uint64) error {
 // Changed is sent to when there is something new to report.
 func (f *Follower) Changed() <-chan struct{} { return f.changed }
 
-// tell notes how far this node is, its noded included, and has that reported.
-func (f *Follower) tell(fault error) {
-	t, at := f.m.DB.Trust(), f.stand()
+// updateReport records the trust state of this node and its noded, and triggers a report if it changed.
+func (f *Follower) updateReport(fault error) {
+	t, at := f.m.DB.Trust(), f.localTrust()
 	said := &pb.NodeTrust{Signs: at.Signs, Shows: at.Shows, Has: max(at.Next, at.Shows), Key: f.m.ID.KeyHash()}
 	if bytes.Equal(at.Gossip, t.GetGossipHash()) {
 		said.Gossip = t.GetGossip()
@@ -366,10 +367,10 @@ func (f *Follower) tell(fault error) {
 	if slices.Contains(at.Knows, 0) || len(at.Knows) < len(t.GetAuthorities()) {
 		said.Has = 0
 	}
-	noded, err := f.tellKeeper()
+	noded, err := f.syncKeeper()
 	switch {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		err = errors.New("the version of its noded is too old: install the new version there, and run `systemctl reload noded`, during which machines continue to run. On Linux before 6.9, run `clusterctl node drain` first")
+		err = errors.New("the version of its noded is too old: install the new version there, and run `systemctl reload noded`, during which VMs continue to run. On Linux before 6.9, run `clusterctl node drain` first")
 	case err != nil:
 		err = fmt.Errorf("noded: %w", err)
 	case len(noded.Certificate) > 0:
@@ -391,8 +392,8 @@ func (f *Follower) tell(fault error) {
 		}
 	}
 	f.mu.Lock()
-	same := proto.Equal(said, f.said)
-	f.said = said
+	same := proto.Equal(said, f.report)
+	f.report = said
 	f.mu.Unlock()
 	if same {
 		return
@@ -406,8 +407,8 @@ func (f *Follower) tell(fault error) {
 	}
 }
 
-// tellKeeper says to noded who is a member, and learns what it shows.
-func (f *Follower) tellKeeper() (*keeperpb.TrustResponse, error) {
+// syncKeeper sends the member list to noded, and returns the certificates that noded uses.
+func (f *Follower) syncKeeper() (*keeperpb.TrustResponse, error) {
 	var members trust.Members
 	f.m.DB.View(func(s *pb.State) { members = membersOf(s) })
 	if len(members.Keys) == 0 { // the replica is still empty
@@ -422,19 +423,20 @@ func (f *Follower) tellKeeper() (*keeperpb.TrustResponse, error) {
 	return res.Msg, nil
 }
 
-// Report is what the others are to know: what they do already, until this node has looked.
+// Report returns this node's trust state. Before the first sync it returns the state recorded in the
+// database.
 func (f *Follower) Report() (said *pb.NodeTrust) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.said == nil {
+	if f.report == nil {
 		f.m.DB.View(func(s *pb.State) { said = proto.CloneOf(s.Nodes[f.m.ID.NodeID].GetFacts().GetTrust()) })
 		return said
 	}
-	return proto.CloneOf(f.said)
+	return proto.CloneOf(f.report)
 }
 
-// askForSecret asks the other members in turn for a key. That one does not have it is no fault of
-// its own.
+// askForSecret requests a key from the other members in turn. A member that lacks the key is not reported as
+// an error.
 func (f *Follower) askForSecret(ctx context.Context, r *apipb.SecretRequest) ([]byte, error) {
 	res, errs := member.AskInTurn(ctx, f.m, f.m.DB.Others(f.m.ID.NodeID), func(ctx context.Context, other *peer.Node) (*connect.Response[apipb.SecretResponse], error) {
 		return other.Secret(ctx, connect.NewRequest(r))
@@ -443,7 +445,7 @@ func (f *Follower) askForSecret(ctx context.Context, r *apipb.SecretRequest) ([]
 		return res.Msg.Key, nil
 	}
 	errs = slices.DeleteFunc(errs, func(err error) bool { return connect.CodeOf(err) == connect.CodeNotFound })
-	return nil, errors.Join(append([]error{errors.New("no other node has it")}, errs...)...)
+	return nil, errors.Join(append([]error{errors.New("no other node has the key")}, errs...)...)
 }
 
 func membersOf(s *pb.State) trust.Members {

@@ -7,20 +7,20 @@ import (
 	"quorate/cluster/replica"
 )
 
-// TestWhatAFollowerGoesBy: a change of something else costs no look at files.
-func TestWhatAFollowerGoesBy(t *testing.T) {
+// TestUnrelatedChangesDoNotTriggerSync checks that unrelated database changes do not trigger a sync.
+func TestUnrelatedChangesDoNotTriggerSync(t *testing.T) {
 	db := replica.New()
 	db.View(func(s *pb.State) { // nobody else has it yet
 		s.Cluster = &pb.Cluster{Id: "c1", Trust: &pb.Trust{Gossip: 1, Authorities: []*pb.Authority{{Id: 1, Shown: true}}}}
 		s.Nodes = map[uint64]*pb.Node{1: {Id: 1, Name: "s1"}}
 	})
-	var by basis
-	if !rebase(db, &by, false) || rebase(db, &by, false) {
+	var by syncInputs
+	if !updateInputs(db, &by, false) || updateInputs(db, &by, false) {
 		t.Fatal("it is another each time, or never")
 	}
 	change := func(f func(*pb.State)) bool {
 		db.View(f)
-		return rebase(db, &by, false)
+		return updateInputs(db, &by, false)
 	}
 	if change(func(s *pb.State) { s.Groups = map[string]*pb.Group{"g": {Name: "g"}} }) {
 		t.Error("a group counts")

@@ -11,12 +11,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// againAfter is how long is waited until the address is tried once more, which another program may
-// have, or which the server may not have yet.
-const againAfter = time.Second
+// retryDelay is the delay before retrying to listen on an address that may be in use or not yet assigned.
+const retryDelay = time.Second
 
-// Keep has serve answer at an address until stop is called, which ends the context of serve. A failure is
-// logged, and does not hold up the node.
+// Keep runs serve on an address, and retries on failure, until stop cancels the context of serve. Failures
+// are logged, and do not block the node.
 func Keep(address string, log *zap.Logger, serve func(context.Context, net.Listener) error) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
@@ -28,11 +27,11 @@ func Keep(address string, log *zap.Logger, serve func(context.Context, net.Liste
 			}
 			if err != nil && !errors.Is(err, http.ErrServerClosed) && err.Error() != said {
 				said = err.Error()
-				log.Error("cannot serve here: trying again", zap.String("address", address), zap.Error(err))
+				log.Error("cannot serve on this address: retrying", zap.String("address", address), zap.Error(err))
 			}
 			select {
 			case <-ctx.Done():
-			case <-time.After(againAfter):
+			case <-time.After(retryDelay):
 			}
 		}
 	})

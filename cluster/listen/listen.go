@@ -1,8 +1,8 @@
-// Package listen is clusterd's one TLS port, on which protocols are told apart by ALPN (RFC 7301),
-// and its socket for root.
+// Package listen implements clusterd's single TLS port, which multiplexes protocols by ALPN (RFC 7301), and
+// its Unix socket for root.
 //
-// It is called by cluster/node. Strangers can hold up nobody else: how many connections they may
-// have is bounded, as a whole and for each address.
+// It is called by cluster/node. Unauthenticated clients cannot lock others out: their connections are limited
+// in total and per address.
 package listen
 
 import (
@@ -37,7 +37,7 @@ const (
 	StrangersIdle = 2 * time.Minute
 )
 
-// Server accepts on the TLS port and hands each connection to whom it is for.
+// Server accepts connections on the TLS port and dispatches them by protocol.
 type Server struct {
 	log    *zap.Logger
 	l      net.Listener
@@ -45,13 +45,13 @@ type Server struct {
 	handle func(proto string, conn *tls.Conn) // takes the connection over
 	http   map[string]*queueListener          // by protocol
 	wg     sync.WaitGroup
-	// handshakes are the connections whose other side has not yet shown who it is.
+	// handshakes tracks connections whose peer is not authenticated yet.
 	handshakes *bounded.Connections
-	// enrolling are those of strangers, who never show it by a certificate.
+	// enrolling tracks enrolment connections, which have no client certificate.
 	enrolling *bounded.Connections
 }
 
-// New makes a server on a listener. What is no protocol of a Queue is given to handle.
+// New returns a server for a listener. Connections whose protocol has no Queue are passed to handle.
 func New(l net.Listener, config *tls.Config, log *zap.Logger, handle func(string, *tls.Conn)) *Server {
 	return &Server{
 		log: log, l: l, config: config, handle: handle, http: map[string]*queueListener{},
@@ -83,13 +83,13 @@ func (s *Server) Run() {
 				continue
 			}
 			shaken := s.handshakes.Add(conn)
-			s.wg.Go(func() { s.shake(conn, shaken) })
+			s.wg.Go(func() { s.handshake(conn, shaken) })
 		}
 	})
 }
 
-// shake does the handshake of a connection, and calls shaken when it is over.
-func (s *Server) shake(raw net.Conn, shaken func()) {
+// handshake performs the TLS handshake of a connection, calls shaken, and dispatches the connection.
+func (s *Server) handshake(raw net.Conn, shaken func()) {
 	conn := tls.Server(raw, s.config)
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	err := conn.HandshakeContext(ctx)
@@ -101,7 +101,7 @@ func (s *Server) shake(raw net.Conn, shaken func()) {
 		return
 	}
 	state := conn.ConnectionState()
-	if len(state.PeerCertificates) > 0 && state.NegotiatedProtocol != sitelink.ALPN { // which the handshake has verified; a new peer shows any
+	if len(state.PeerCertificates) > 0 && state.NegotiatedProtocol != sitelink.ALPN { // the handshake has verified the certificate; a new peer cluster may present any
 		s.handshakes.Trust(raw)
 	}
 	proto := state.NegotiatedProtocol
@@ -118,7 +118,7 @@ func (s *Server) shake(raw net.Conn, shaken func()) {
 	s.handle(proto, conn)
 }
 
-// Close ends it, and all connections that have not shown who they are.
+// Close stops the server and closes all unauthenticated connections.
 func (s *Server) Close() {
 	s.l.Close()
 	s.handshakes.Close()
@@ -129,7 +129,7 @@ func (s *Server) Close() {
 	s.enrolling.Close()
 }
 
-// countedConn is a connection that counts until it is closed.
+// countedConn counts against a connection limit until it is closed.
 type countedConn struct {
 	net.Conn
 	remove func()
@@ -200,7 +200,7 @@ func PlainHTTP(h http.Handler) *http.Server {
 	return &http.Server{Handler: h, Protocols: p, ReadHeaderTimeout: handshakeTimeout}
 }
 
-// TLSHTTP serves connections that have shaken hands.
+// TLSHTTP returns a server for connections whose TLS handshake is complete.
 func TLSHTTP(h http.Handler) *http.Server {
 	return &http.Server{Handler: h, TLSConfig: &tls.Config{NextProtos: []string{peer.ALPNHTTP2, peer.ALPNHTTP1}}, ReadHeaderTimeout: handshakeTimeout}
 }

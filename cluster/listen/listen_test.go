@@ -18,8 +18,8 @@ import (
 	"quorate/cluster/trust"
 )
 
-// TestSilentConnectionsKeepNobodyOut: whoever connects and says nothing takes no place from
-// others, whether they come from elsewhere or from the same address.
+// TestSilentConnectionsKeepNobodyOut checks that idle connections do not lock out other clients, from the
+// same address or another.
 func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 	self, err := trust.OpenSelf(t.TempDir(), "s1")
 	if err != nil {
@@ -59,8 +59,8 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 	}
 }
 
-// TestSilentStrangerIsClosed: whoever has shaken hands to enrol this node, and then asks for
-// nothing, is closed after a few seconds.
+// TestSilentStrangerIsClosed checks that an enrolment connection without a request is closed after a few
+// seconds.
 func TestSilentStrangerIsClosed(t *testing.T) {
 	t.Parallel()
 	self, err := trust.OpenSelf(t.TempDir(), "s1")
@@ -91,7 +91,7 @@ func TestSilentStrangerIsClosed(t *testing.T) {
 	}
 }
 
-// TestOnePortTellsProtocolsApart: HTTP for those who enrol, streams by ALPN.
+// TestOnePortTellsProtocolsApart checks that ALPN separates enrolment over HTTP from streams.
 func TestOnePortTellsProtocolsApart(t *testing.T) {
 	self, err := trust.OpenSelf(t.TempDir(), "s1")
 	if err != nil {

@@ -1,10 +1,9 @@
-// Package membership is gossip between nodes (hashicorp/memberlist): who can be
-// seen, over all networks of the cluster at once, encrypted with the cluster's key.
+// Package membership implements gossip between nodes (hashicorp/memberlist). It tracks which nodes are
+// reachable, over all cluster networks at once, encrypted with the cluster's key.
 //
-// It is called by cluster/node, which shows what it says and puts it beside what
-// raft heard. It decides nothing: gossip takes five seconds and more to notice a
-// death, and a fast restart can miss an accusation. It is the second opinion
-// that tells a dead node from a cut cable.
+// It is called by cluster/node, which reports its view next to raft's. It makes no decisions: gossip takes
+// five seconds or more to detect a failure, and can miss a fast restart. It is a second opinion that
+// distinguishes a dead node from a cut cable.
 package membership
 
 import (
@@ -26,13 +25,13 @@ import (
 // leaveTimeout bounds how long a leave may take.
 const leaveTimeout = 2 * time.Second
 
-// keyOverlap is for how long two keys count after a change. A node gets a new key within a
-// second, and is suspected only after it was silent for longer.
+// keyOverlap is how long the old key stays valid after a change. A node gets a new key within a second, and
+// is suspected only after a longer silence.
 const keyOverlap = 10 * time.Second
 
-// Options are gossip's.
+// Options configures gossip.
 type Options struct {
-	// Name is this node's, unique in the cluster.
+	// Name is this node's name, unique in the cluster.
 	Name string
 	// Advertise is the address by which the others know this node. It listens
 	// on all, Port for both UDP and TCP.
@@ -40,29 +39,28 @@ type Options struct {
 	Port      int
 	// Key is 32 bytes (AES-256).
 	Key []byte
-	// Addresses returns where a node is reached, host:port on each network. It
-	// is called from goroutines of gossip's.
+	// Addresses returns a node's host:port on each network. It is called from memberlist's goroutines.
 	Addresses func(name string) []string
-	// Admit refuses nodes that are no members; nil admits all that have the key. It is
-	// called from goroutines of gossip's.
+	// Admit rejects nodes that are not members; nil admits every node with the key. It is called from
+	// memberlist's goroutines.
 	Admit func(name string) error
 	Log   *zap.Logger
 }
 
-// Validate lists all that is wrong.
+// Validate returns all errors in the options.
 func (o Options) Validate() error {
 	var errs []error
 	if o.Name == "" {
 		errs = append(errs, errors.New("gossip: no name"))
 	}
 	if net.ParseIP(o.Advertise) == nil {
-		errs = append(errs, fmt.Errorf("gossip: %q is no address", o.Advertise))
+		errs = append(errs, fmt.Errorf("gossip: %q is not an address", o.Advertise))
 	}
 	if o.Port < 1 || o.Port > 65535 {
-		errs = append(errs, fmt.Errorf("gossip: %d is no port", o.Port))
+		errs = append(errs, fmt.Errorf("gossip: %d is not a port", o.Port))
 	}
 	if o.Addresses == nil {
-		errs = append(errs, errors.New("gossip: nobody to ask for the nodes' addresses"))
+		errs = append(errs, errors.New("gossip: no function to look up node addresses"))
 	}
 	if len(o.Key) != 32 {
 		errs = append(errs, fmt.Errorf("gossip: the key has %d bytes, want 32: gossip is never in the clear", len(o.Key)))
@@ -70,7 +68,7 @@ func (o Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// State is what gossip says of a node.
+// State is a node's state according to gossip.
 type State string
 
 // The states.
@@ -80,7 +78,7 @@ const (
 	Left  State = "left"
 )
 
-// Gossip is this node's part in it.
+// Gossip is this node's gossip instance.
 type Gossip struct {
 	list *memberlist.Memberlist
 	ring *memberlist.Keyring
@@ -89,7 +87,7 @@ type Gossip struct {
 
 	mu     sync.Mutex
 	states map[string]State
-	// old is the key before the present one, which counts until forget.
+	// old is the previous key, which stays valid until forget fires.
 	old    []byte
 	forget *time.Timer
 }
@@ -125,7 +123,7 @@ func Start(o Options) (*Gossip, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	c.Transport = &spanning{NetTransport: transport, addresses: o.Addresses}
+	c.Transport = &multiNetTransport{NetTransport: transport, addresses: o.Addresses}
 	list, err := memberlist.Create(c)
 	if err != nil {
 		_ = transport.Shutdown()
@@ -143,8 +141,7 @@ func bindAll(addr string) string {
 	return "0.0.0.0"
 }
 
-// Join contacts other nodes, by name with any address of theirs, host:port. One
-// that answers is enough.
+// Join contacts other nodes, given as a map from name to any host:port. One response is enough.
 func (g *Gossip) Join(nodes map[string]string) error {
 	var specs []string
 	for name, addr := range nodes {
@@ -154,11 +151,10 @@ func (g *Gossip) Join(nodes map[string]string) error {
 	return err
 }
 
-// pings is how often a node is asked: any network may lose a packet.
+// pings is the number of ping attempts, because any network may lose a packet.
 const pings = 3
 
-// Ping asks whoever gossips at an address, host:port, for an answer over UDP. The answer comes to any
-// address of this node.
+// Ping sends a gossip ping over UDP to host:port. The response may arrive at any address of this node.
 func (g *Gossip) Ping(ctx context.Context, address string) error {
 	to, err := net.ResolveUDPAddr("udp", address)
 	if err != nil {
@@ -173,7 +169,7 @@ func (g *Gossip) Ping(ctx context.Context, address string) error {
 	return fmt.Errorf("no answer over UDP from %s: %w", address, err)
 }
 
-// States tells of each node ever seen what gossip says of it now.
+// States returns the current state of every node that was ever seen.
 func (g *Gossip) States() map[string]State {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -184,8 +180,8 @@ func (g *Gossip) States() map[string]State {
 	return out
 }
 
-// SetKey encrypts with another key from now on. What others still send by the one before is
-// heard for keyOverlap, in which they get the new one too.
+// SetKey switches to a new encryption key. The previous key is still accepted for keyOverlap, while the other
+// nodes get the new one.
 func (g *Gossip) SetKey(key []byte) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -196,7 +192,7 @@ func (g *Gossip) SetKey(key []byte) error {
 	if err := errors.Join(g.ring.AddKey(key), g.ring.UseKey(key)); err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
-	g.forgetLocked() // the one before that
+	g.forgetLocked() // drop the key before the previous one
 	g.old = before
 	g.forget = time.AfterFunc(keyOverlap, func() {
 		g.mu.Lock()
@@ -213,11 +209,11 @@ func (g *Gossip) forgetLocked() {
 		return
 	}
 	g.forget.Stop()
-	_ = g.ring.RemoveKey(g.old) // it fails for the key in use alone
+	_ = g.ring.RemoveKey(g.old) // fails only for the primary key
 	g.old = nil
 }
 
-// Stop tells the others and ends.
+// Stop notifies the other nodes and shuts gossip down.
 func (g *Gossip) Stop() error {
 	g.once.Do(func() {
 		g.err = errors.Join(g.list.Leave(leaveTimeout), g.list.Shutdown())
@@ -228,7 +224,7 @@ func (g *Gossip) Stop() error {
 	return g.err
 }
 
-// admission refuses nodes that are no members.
+// admission rejects nodes that are not members.
 type admission func(name string) error
 
 // NotifyAlive implements memberlist.AliveDelegate.

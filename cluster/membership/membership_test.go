@@ -32,7 +32,7 @@ func start(t *testing.T, name string, key byte) (*Gossip, string) {
 	return g, fmt.Sprintf("127.0.0.1:%d", p)
 }
 
-// TestPing is answered over UDP by who has the key, whatever its name.
+// TestPing checks that any node with the key responds to a UDP ping, whatever its name.
 func TestPing(t *testing.T) {
 	a, _ := start(t, "s1", 1)
 	_, addr := start(t, "s2", 1)
@@ -75,8 +75,8 @@ func TestNeverInTheClear(t *testing.T) {
 	}
 }
 
-// TestGossipSpansNetworks has the address that memberlist knows lead nowhere, as
-// when its network is cut: all goes over the other.
+// TestGossipSpansNetworks checks that gossip uses another network when the address that memberlist knows is
+// unreachable.
 func TestGossipSpansNetworks(t *testing.T) {
 	where := map[string]string{}
 	var mu sync.Mutex
@@ -110,8 +110,8 @@ func TestGossipSpansNetworks(t *testing.T) {
 	}
 }
 
-// TestKeyChangesUnderway: who has the new key is heard at once, and who has only the old one
-// is not when the change is over.
+// TestKeyChangesUnderway checks that the new key works immediately, and that the old key is rejected once the
+// change is complete.
 func TestKeyChangesUnderway(t *testing.T) {
 	a, addr := start(t, "s1", 1)
 	b, _ := start(t, "s2", 1)
@@ -137,7 +137,7 @@ func TestKeyChangesUnderway(t *testing.T) {
 	}
 }
 
-func TestWhoIsNoMemberIsNotSeen(t *testing.T) {
+func TestNonMemberIsIgnored(t *testing.T) {
 	p := port(t)
 	a, err := Start(Options{
 		Name: "s1", Advertise: "127.0.0.1", Port: p, Key: bytes.Repeat([]byte{1}, 32), Addresses: func(string) []string { return nil },

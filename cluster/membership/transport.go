@@ -9,19 +9,18 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// spanning carries gossip over every network at once: a packet goes to all
-// addresses of a node, for memberlist does not mind to hear a thing twice, and a
-// connection to the first that answers. What it carries memberlist has encrypted.
-type spanning struct {
+// multiNetTransport carries gossip over all networks at once. Packets go to every address of a node, because
+// memberlist tolerates duplicates, and streams use the first address that connects. memberlist has already
+// encrypted the data.
+type multiNetTransport struct {
 	*memberlist.NetTransport
 	addresses func(name string) []string
 }
 
-var _ memberlist.NodeAwareTransport = (*spanning)(nil)
+var _ memberlist.NodeAwareTransport = (*multiNetTransport)(nil)
 
-// of are the addresses of a node, host:port; of one that is not known by its name,
-// the one that memberlist has.
-func (t *spanning) of(a memberlist.Address) []string {
+// of returns a node's addresses as host:port. For an unknown name it returns the address that memberlist has.
+func (t *multiNetTransport) of(a memberlist.Address) []string {
 	if a.Name != "" {
 		if list := t.addresses(a.Name); len(list) > 0 {
 			return list
@@ -31,7 +30,7 @@ func (t *spanning) of(a memberlist.Address) []string {
 }
 
 // WriteToAddress implements memberlist.NodeAwareTransport.
-func (t *spanning) WriteToAddress(b []byte, a memberlist.Address) (sent time.Time, err error) {
+func (t *multiNetTransport) WriteToAddress(b []byte, a memberlist.Address) (sent time.Time, err error) {
 	var errs []error
 	for _, addr := range t.of(a) {
 		at, err := t.NetTransport.WriteToAddress(b, memberlist.Address{Addr: addr})
@@ -50,7 +49,7 @@ func (t *spanning) WriteToAddress(b []byte, a memberlist.Address) (sent time.Tim
 }
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
-func (t *spanning) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+func (t *multiNetTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	type dialled struct {
 		conn net.Conn
 		err  error

@@ -9,14 +9,14 @@ import (
 )
 
 var (
-	backupOverdue = desc("backup_overdue", "1 if a machine of this node lacks a point that a schedule should have made.", "vm")
-	backupLatest  = desc("backup_latest_timestamp_seconds", "Time of the latest point of a machine of this node.", "vm", "target")
-	backupStored  = desc("backup_latest_bytes", "What that point added to its target.", "vm", "target")
-	backupFailed  = desc("backup_failed", "1 if the last job of a machine of this node failed or was missed.", "vm", "target")
-	backupJobs    = desc("backup_jobs", "Backups of this node's machines that wait or run.", "state")
+	backupOverdue = desc("backup_overdue", "1 if a VM of this node lacks a restore point that a schedule should have created.", "vm")
+	backupLatest  = desc("backup_latest_timestamp_seconds", "Time of the latest restore point of a VM of this node.", "vm", "target")
+	backupStored  = desc("backup_latest_bytes", "Bytes that the latest restore point of a VM added to its target.", "vm", "target")
+	backupFailed  = desc("backup_failed", "1 if the last backup job of a VM of this node failed or was missed.", "vm", "target")
+	backupJobs    = desc("backup_jobs", "Backups of this node's VMs that are waiting or running.", "state")
 )
 
-// backups has nothing in a cluster without targets.
+// backups collects the backup metrics. A cluster without targets has none.
 func (s *sample) backups(self uint64, db *pb.State) {
 	if len(db.BackupTargets) == 0 {
 		return
@@ -27,7 +27,7 @@ func (s *sample) backups(self uint64, db *pb.State) {
 		if g.Owner != self || g.Type != cluster.TypeVM {
 			continue
 		}
-		s.gauge(backupOverdue, is(overdue[g.Name] != ""), g.Name)
+		s.gauge(backupOverdue, boolValue(overdue[g.Name] != ""), g.Name)
 		for target := range db.BackupTargets {
 			p, failed := g.Backups.GetLatest()[target], g.Backups.GetFailed()[target] != ""
 			if p != nil {
@@ -35,11 +35,11 @@ func (s *sample) backups(self uint64, db *pb.State) {
 				s.gauge(backupStored, float64(p.Stored), g.Name, target)
 			}
 			if p != nil || failed {
-				s.gauge(backupFailed, is(failed), g.Name, target)
+				s.gauge(backupFailed, boolValue(failed), g.Name, target)
 			}
 		}
 		for _, j := range g.Backups.GetJobs() {
-			runs := is(g.Backups.Attempt.GetJob() == j.Id)
+			runs := boolValue(g.Backups.Attempt.GetJob() == j.Id)
 			running, waiting = running+runs, waiting+1-runs
 		}
 	}

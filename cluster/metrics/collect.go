@@ -13,9 +13,8 @@ import (
 	"quorate/cluster/member"
 )
 
-// patience is how long a scrape waits for noded, and then for the machines. Prometheus waits for
-// 10 s by default.
-const patience = 2 * time.Second
+// scrapeTimeout is how long a scrape waits for noded, and then for the VMs. Prometheus waits for 10 s by default.
+const scrapeTimeout = 2 * time.Second
 
 const prefix = "quorate_"
 
@@ -35,25 +34,25 @@ var (
 	votes      = desc("votes", "Votes in the cluster.")
 	votesHere  = desc("votes_present", "Votes that this node sees.")
 	votesNeed  = desc("votes_needed", "Votes that a majority needs.")
-	leader     = desc("leader", "1 if this node leads the cluster.")
+	leader     = desc("leader", "1 if this node is the leader of the cluster.")
 	term       = desc("raft_term", "Term of consensus; it rises with each election.")
 	witnessOn  = desc("witness_online", "1 if a node hosts the witness; missing if the cluster has none.")
 	witnessMe  = desc("witness_host", "1 if this node hosts the witness; missing if the cluster has none.")
-	nodeUp     = desc("node_up", "1 if the cluster counts a node as up.", "node")
-	groupsWant = desc("groups_wanted", "Machines, or other groups, that are to run.", "type")
-	groupsRun  = desc("groups_online", "Machines, or other groups, that are to run and do.", "type")
-	groupUp    = desc("group_online", "1 if a machine or another group of this node runs.", "group", "type")
+	nodeUp     = desc("node_up", "1 if the cluster considers a node up.", "node")
+	groupsWant = desc("groups_wanted", "VMs or other groups that should be running.", "type")
+	groupsRun  = desc("groups_online", "VMs or other groups that should be running and are online.", "type")
+	groupUp    = desc("group_online", "1 if a VM or another group of this node is online.", "group", "type")
 	failovers  = desc("failovers_total", "Nodes that were declared dead since the cluster was created.")
-	lastTook   = desc("last_failover_seconds", "Time from the last sign of life of the node that failed last until all that it ran was online again.")
+	lastTook   = desc("last_failover_seconds", "Duration of the latest failover, from the failed node's last heartbeat until all its groups were online again.")
 	volumeSize = desc("volume_size_bytes", "Size of a volume.", "volume")
-	volumeFree = desc("volume_free_bytes", "Space on a volume that files can still get.", "volume")
+	volumeFree = desc("volume_free_bytes", "Free space on a volume.", "volume")
 
-	nodedUp   = desc("noded_up", "1 if noded answers on this node.")
+	nodedUp   = desc("noded_up", "1 if noded responds on this node.")
 	leased    = desc("lease_valid", "1 if this node has its lease, without which nothing runs here.")
 	remaining = desc("lease_remaining_seconds", "Time until the lease of this node ends if it is not renewed.")
 )
 
-// collector reads how things stand at each scrape.
+// collector reads the current state on each scrape.
 type collector struct{ node Node }
 
 // Describe implements prometheus.Collector.
@@ -68,7 +67,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s := &sample{}
 	s.gauge(built, 1, cluster.Version)
 	m, _ := c.node.Joined()
-	s.gauge(isMember, is(m != nil))
+	s.gauge(isMember, boolValue(m != nil))
 	if m != nil {
 		s.consensus(m)
 		m.DB.View(func(db *pb.State) { s.database(m, db) })
@@ -83,7 +82,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 // sample is what one scrape has found. It is sent when the database is no longer locked.
 type sample struct{ metrics []prometheus.Metric }
 
-func is(yes bool) float64 {
+func boolValue(yes bool) float64 {
 	if yes {
 		return 1
 	}
@@ -98,8 +97,8 @@ func (s *sample) counter(d *prometheus.Desc, value float64, labels ...string) {
 	s.metrics = append(s.metrics, prometheus.MustNewConstMetric(d, prometheus.CounterValue, value, labels...))
 }
 
-// histogram takes counts for each bucket, where Prometheus has them of all up to a bound. The last
-// count is of what is above all bounds.
+// histogram converts per-bucket counts to Prometheus's cumulative buckets. The last count is for values above
+// all bounds.
 func histogram[N uint32 | uint64](s *sample, d *prometheus.Desc, bounds []time.Duration, counts []N, sum time.Duration, labels ...string) {
 	if len(counts) != len(bounds)+1 {
 		return // a noded of another version has other bounds
@@ -116,11 +115,11 @@ func histogram[N uint32 | uint64](s *sample, d *prometheus.Desc, bounds []time.D
 
 func (s *sample) consensus(m *member.Member) {
 	v, head := m.Votes(), m.LeaderNode()
-	s.gauge(quorate, is(head != 0 && m.Standing().Stands()))
+	s.gauge(quorate, boolValue(head != 0 && m.Standing().Stands()))
 	s.gauge(votes, float64(v.Total))
 	s.gauge(votesHere, float64(v.Have))
 	s.gauge(votesNeed, float64(v.Needed))
-	s.gauge(leader, is(head == m.ID.NodeID))
+	s.gauge(leader, boolValue(head == m.ID.NodeID))
 	s.gauge(term, float64(m.Raft.Status().Term))
 }
 
@@ -130,11 +129,11 @@ func (s *sample) database(m *member.Member, db *pb.State) {
 	}
 	if cluster.HasWitness(db.Quorum) {
 		host := m.WitnessHost(db.Quorum.WitnessVoter)
-		s.gauge(witnessOn, is(host != 0))
-		s.gauge(witnessMe, is(host == m.ID.NodeID))
+		s.gauge(witnessOn, boolValue(host != 0))
+		s.gauge(witnessMe, boolValue(host == m.ID.NodeID))
 	}
 	for _, n := range db.Nodes {
-		s.gauge(nodeUp, is(n.State == pb.NodeState_NODE_STATE_UP), n.Name)
+		s.gauge(nodeUp, boolValue(n.State == pb.NodeState_NODE_STATE_UP), n.Name)
 	}
 	s.groups(m.ID.NodeID, db)
 	s.backups(m.ID.NodeID, db)
@@ -147,7 +146,7 @@ func (s *sample) database(m *member.Member, db *pb.State) {
 	}
 	s.counter(failovers, float64(db.NextFailover))
 	if n := len(db.Failovers); n > 0 {
-		if took := lasted(db.Failovers[n-1]); took > 0 {
+		if took := failoverDuration(db.Failovers[n-1]); took > 0 {
 			s.gauge(lastTook, took.Seconds())
 		}
 	}
@@ -159,10 +158,10 @@ func (s *sample) groups(self uint64, db *pb.State) {
 		runs := g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.GetEpoch() == g.Epoch && db.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
 		if g.Desire == pb.Desire_DESIRE_STARTED {
 			wanted[g.Type]++
-			online[g.Type] += int(is(runs))
+			online[g.Type] += int(boolValue(runs))
 		}
 		if g.Owner == self {
-			s.gauge(groupUp, is(runs), g.Name, g.Type)
+			s.gauge(groupUp, boolValue(runs), g.Name, g.Type)
 		}
 	}
 	for typ, n := range wanted {
@@ -171,8 +170,8 @@ func (s *sample) groups(self uint64, db *pb.State) {
 	}
 }
 
-// lasted returns how long a failover took; 0: not all is online yet, or nothing had to start.
-func lasted(r *pb.FailoverRecord) time.Duration {
+// failoverDuration returns the duration of a failover, or 0 if a group is not online yet or nothing had to start.
+func failoverDuration(r *pb.FailoverRecord) time.Duration {
 	var end int64
 	for _, g := range r.Groups {
 		if g.Epoch != 0 && g.Online == nil {
@@ -188,7 +187,7 @@ func lasted(r *pb.FailoverRecord) time.Duration {
 
 // status asks noded.
 func status(m *member.Member) (*keeperpb.StatusResponse, error) {
-	ctx, cancel := context.WithTimeout(m.Ctx, patience)
+	ctx, cancel := context.WithTimeout(m.Ctx, scrapeTimeout)
 	defer cancel()
 	res, err := m.Keeper.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
 	if err != nil {
@@ -199,11 +198,11 @@ func status(m *member.Member) (*keeperpb.StatusResponse, error) {
 
 func (s *sample) keeper(m *member.Member) {
 	st, err := status(m)
-	s.gauge(nodedUp, is(err == nil))
+	s.gauge(nodedUp, boolValue(err == nil))
 	if err != nil {
 		return
 	}
-	s.gauge(leased, is(st.Lease.GetValid()))
+	s.gauge(leased, boolValue(st.Lease.GetValid()))
 	s.gauge(remaining, (time.Duration(st.Lease.GetRemainingMs()) * time.Millisecond).Seconds())
 	for _, v := range st.Volumes {
 		s.volume(v)

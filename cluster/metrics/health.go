@@ -12,22 +12,22 @@ import (
 	"quorate/cluster/names/namespb"
 )
 
-// health answers load balancers: 200 where a node takes its part, or where a group runs, and 503
-// with the reason where not.
+// health responds to load balancers with 200 if the node is healthy and runs the requested group, if any, and
+// otherwise with 503 and the reason.
 func (m *Metrics) health(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	part, err := m.node.Joined()
-	status, why := http.StatusServiceUnavailable, "this server is in no cluster"
+	status, why := http.StatusServiceUnavailable, "this server is not in a cluster"
 	if err != nil {
-		why = "this node has no part in its cluster at the moment"
+		why = "this node is not participating in its cluster at the moment"
 	}
 	if part != nil {
-		if why = unwell(part); why == "" {
+		if why = unhealthyReason(part); why == "" {
 			status, why = http.StatusOK, "ok"
 		}
 		if group := r.URL.Query().Get("group"); group != "" && status == http.StatusOK {
-			status, why = runs(part, group)
+			status, why = groupHealth(part, group)
 		}
 	}
 	w.WriteHeader(status)
@@ -36,15 +36,15 @@ func (m *Metrics) health(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// unwell is why nothing should be sent to a node; empty: it is well.
-func unwell(m *member.Member) (why string) {
+// unhealthyReason returns the reason why a node should get no traffic, or "" if it is healthy.
+func unhealthyReason(m *member.Member) (why string) {
 	if m.LeaderNode() == 0 || !m.Standing().Stands() {
 		return "the cluster has no quorum here"
 	}
 	m.DB.View(func(s *pb.State) {
 		switch n := s.Nodes[m.ID.NodeID]; {
 		case n.GetState() != pb.NodeState_NODE_STATE_UP:
-			why = "the cluster does not count this node as up"
+			why = "the cluster does not consider this node up"
 		case n.Drain != nil || n.Leaving:
 			why = "this node is drained"
 		}
@@ -60,8 +60,8 @@ func unwell(m *member.Member) (why string) {
 	return ""
 }
 
-// runs tells whether a group runs on this node, so that a load balancer finds the one that has it.
-func runs(m *member.Member, text string) (status int, why string) {
+// groupHealth tells whether a group runs on this node, so that a load balancer finds the one that has it.
+func groupHealth(m *member.Member, text string) (status int, why string) {
 	m.DB.View(func(s *pb.State) {
 		name, err := names.Find(s, namespb.Kind_GROUP, text)
 		g := s.Groups[name]

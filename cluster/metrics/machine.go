@@ -16,22 +16,22 @@ import (
 )
 
 var (
-	vmCPU     = desc("vm_cpu_seconds_total", "Processor time that a machine has used on this node.", "vm")
-	vmMemory  = desc("vm_memory_bytes", "Memory of this node that a machine has.", "vm")
-	vmBytes   = desc("vm_disk_bytes_total", "Data that a machine has read from a disk, and written to it.", "vm", "disk", "operation")
-	vmOps     = desc("vm_disk_operations_total", "Reads, writes and flushes of a machine's disk.", "vm", "disk", "operation")
-	vmTime    = desc("vm_disk_seconds_total", "Time that all these operations took together.", "vm", "disk", "operation")
-	vmNetwork = desc("vm_network_bytes_total", "Data that a machine has received and sent over a network card.", "vm", "mac", "direction")
+	vmCPU     = desc("vm_cpu_seconds_total", "CPU time that a VM has used on this node.", "vm")
+	vmMemory  = desc("vm_memory_bytes", "Resident memory of a VM on this node.", "vm")
+	vmBytes   = desc("vm_disk_bytes_total", "Bytes that a VM has read from and written to a disk.", "vm", "disk", "operation")
+	vmOps     = desc("vm_disk_operations_total", "Reads, writes and flushes of a VM's disk.", "vm", "disk", "operation")
+	vmTime    = desc("vm_disk_seconds_total", "Total time spent in reads, writes and flushes of a VM's disk.", "vm", "disk", "operation")
+	vmNetwork = desc("vm_network_bytes_total", "Bytes that a VM has received and sent over a NIC.", "vm", "mac", "direction")
 )
 
-// measured is a machine that QEMU runs; the machines of tests need not be.
+// measured is implemented by QEMU VMs, but not necessarily by fakes.
 type measured interface {
 	Monitor(ctx context.Context) (*qmp.Monitor, error)
 	Parts() (disks, cards map[string]string)
 }
 
-// machines measures those that run on this node, all at once: one whose QEMU hangs has no figures of
-// its disks, and the others have theirs.
+// machines collects the metrics of this node's running VMs concurrently, so that a hung QEMU loses only its
+// own disk metrics.
 func (s *sample) machines(m *member.Member) {
 	var running []agent.Machine
 	var names []string
@@ -51,8 +51,8 @@ func (s *sample) machines(m *member.Member) {
 	if err != nil || len(running) == 0 {
 		return
 	}
-	links, _ := proc.NetDev() // without it, no machine has figures of its cards
-	ctx, cancel := context.WithTimeout(m.Ctx, patience)
+	links, _ := proc.NetDev() // on error, NIC metrics are omitted
+	ctx, cancel := context.WithTimeout(m.Ctx, scrapeTimeout)
 	defer cancel()
 	found := make([]sample, len(running))
 	var work sync.WaitGroup
@@ -84,7 +84,7 @@ func (s *sample) process(proc procfs.FS, mc agent.Machine) {
 func (s *sample) devices(ctx context.Context, name string, mc measured, links procfs.NetDev) {
 	disks, cards := mc.Parts()
 	for tap, mac := range cards {
-		if link, there := links[tap]; there { // what the node receives, the machine has sent
+		if link, there := links[tap]; there { // the node receives what the VM sends
 			s.counter(vmNetwork, float64(link.TxBytes), name, mac, "received")
 			s.counter(vmNetwork, float64(link.RxBytes), name, mac, "sent")
 		}
@@ -98,7 +98,7 @@ func (s *sample) devices(ctx context.Context, name string, mc measured, links pr
 		return
 	}
 	for _, b := range all {
-		node, _, _ := strings.Cut(cmp.Or(b.Device, b.Node), "-") // a move to another volume and a checkpoint add to the name
+		node, _, _ := strings.Cut(cmp.Or(b.Device, b.Node), "-") // storage moves and checkpoints add a suffix
 		disk := disks[node]
 		if disk == "" {
 			continue // a CD drive, or the memory of the firmware

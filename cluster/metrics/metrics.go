@@ -1,11 +1,11 @@
-// Package metrics measures this node for Prometheus, and tells load balancers whether it is well.
+// Package metrics exports this node's metrics to Prometheus, and its health to load balancers.
 //
-// It is called by cluster/node, which starts its server and reports commits and moves. A scrape
-// reads the node's own replica, its noded, and the machines that run here: it waits for no other
-// node, so it is answered without quorum too. What does not answer in time is left out.
+// It is called by cluster/node, which starts its server and reports commits and migrations. A scrape reads
+// the local replica, noded, and the local VMs. It waits for no other node, so it also works without quorum.
+// Sources that time out are omitted.
 //
-// Traps: all nodes have the figures of the database, so queries take the maximum of them over all
-// nodes, and not their sum. A machine's figures are from the node that runs it.
+// Caveats: every node exports the metrics that come from the database, so queries should take their maximum
+// over all nodes, not their sum. A VM's metrics come from the node that runs it.
 package metrics
 
 import (
@@ -21,11 +21,11 @@ import (
 
 // Node is the node that is measured.
 type Node interface {
-	// Joined is the node's part in its cluster; nil: it is in none, or has no part in it now.
+	// Joined returns the node's membership, or nil if it is unjoined or currently inactive.
 	Joined() (*member.Member, error)
 }
 
-// Metrics are a node's.
+// Metrics holds the metrics of a node.
 type Metrics struct {
 	node     Node
 	registry *prometheus.Registry
@@ -45,9 +45,9 @@ func New(n Node) *Metrics {
 		commits: histogram("commit_seconds", "Time until a command of this node was committed and applied here.", .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 6),
 		moves:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: prefix + "moves_total", Help: "Live migrations from this node that have ended, by result."}, []string{"result"}),
 		took:    histogram("move_seconds", "Duration of the live migrations from this node that were completed.", 1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800),
-		paused:  histogram("move_pause_seconds", "Time for which machines were paused in these migrations.", .01, .025, .05, .1, .25, .5, 1, 2.5, 10),
+		paused:  histogram("move_pause_seconds", "Time for which VMs were paused during live migrations from this node.", .01, .025, .05, .1, .25, .5, 1, 2.5, 10),
 	}
-	for _, result := range []string{completed, failed} { // so that the first one counts as an increase
+	for _, result := range []string{completed, failed} { // so that the first migration shows as an increase
 		m.moves.WithLabelValues(result)
 	}
 	m.registry.MustRegister(m.commits, m.moves, m.took, m.paused, collector{n},
@@ -55,7 +55,7 @@ func New(n Node) *Metrics {
 	return m
 }
 
-// Results of moves, as `clusterctl live-migrate -o json` has them.
+// Results of migrations, as in `clusterctl live-migrate -o json`.
 const (
 	completed = "completed"
 	failed    = "failed"
@@ -73,7 +73,7 @@ func (m *Metrics) Moved(r migrator.Result) {
 		if r.Pause > 0 {
 			m.paused.Observe(r.Pause.Seconds())
 		}
-	case migration.OutcomeNone: // clusterd ends, and the next one goes on with it
+	case migration.OutcomeNone: // clusterd is stopping, and resumes the migration after its restart
 	default:
 		m.moves.WithLabelValues(failed).Inc()
 	}

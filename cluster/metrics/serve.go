@@ -23,7 +23,7 @@ import (
 	"quorate/internal/secret"
 )
 
-// Bounds of what others can ask of a node at once.
+// Limits of the metrics server.
 const (
 	maxConnections = 64
 	maxScrapes     = 4
@@ -32,8 +32,8 @@ const (
 	idleTimeout    = 2 * time.Minute
 )
 
-// Serve answers at the address of the options until stop is called. A failure is logged, and does
-// not hold up the node.
+// Serve serves on the configured address until stop is called. Failures are logged, and do not block the
+// node.
 func (m *Metrics) Serve(o options.Metrics, log *zap.Logger) (stop func()) {
 	if o.Listen == "" {
 		return func() {}
@@ -47,9 +47,9 @@ func (m *Metrics) Serve(o options.Metrics, log *zap.Logger) (stop func()) {
 func (m *Metrics) serve(ctx context.Context, l net.Listener, o options.Metrics, log *zap.Logger) error {
 	l = netutil.LimitListener(l, maxConnections)
 	if o.Certificate != "" {
-		l = tls.NewListener(l, &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return encryption(o) }})
+		l = tls.NewListener(l, &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return loadTLSConfig(o) }})
 	}
-	complaints, err := zap.NewStdLogAt(log, zap.DebugLevel) // whoever connects can cause them
+	complaints, err := zap.NewStdLogAt(log, zap.DebugLevel) // any client can cause these errors
 	if err != nil {
 		return err
 	}
@@ -61,8 +61,8 @@ func (m *Metrics) serve(ctx context.Context, l net.Listener, o options.Metrics, 
 	return nil
 }
 
-// encryption reads the certificates anew for each connection, so that renewed ones count at once.
-func encryption(o options.Metrics) (*tls.Config, error) {
+// loadTLSConfig reloads the certificates for each connection, so that renewals take effect immediately.
+func loadTLSConfig(o options.Metrics) (*tls.Config, error) {
 	cert, err := tls.LoadX509KeyPair(o.Certificate, o.Key)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func encryption(o options.Metrics) (*tls.Config, error) {
 	return conf, nil
 }
 
-// Handler answers /metrics to those who may read it, and /health to everybody.
+// Handler serves /metrics to authorized clients, and /health to everyone.
 func (m *Metrics) Handler(o options.Metrics, log *zap.Logger) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", guard(o, log, promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{
@@ -92,8 +92,8 @@ func (m *Metrics) Handler(o options.Metrics, log *zap.Logger) http.Handler {
 	return mux
 }
 
-// guard lets those in who have a certificate of the client CA, or the token. Without either setting
-// it lets everybody in.
+// guard admits clients that have a certificate from the client CA, or the token. Without either setting it
+// admits everyone.
 func guard(o options.Metrics, log *zap.Logger, next http.Handler) http.Handler {
 	if o.ClientCA == "" && o.TokenFile == "" {
 		return next
@@ -120,7 +120,7 @@ func hasToken(o options.Metrics, log *zap.Logger, r *http.Request) bool {
 		err = errors.New("the file is empty")
 	}
 	if err != nil {
-		log.Error("nobody can read the metrics by a token", zap.String("token-file", o.TokenFile), zap.Error(err))
+		log.Error("token authentication for metrics is unavailable", zap.String("token-file", o.TokenFile), zap.Error(err))
 		return false
 	}
 	want, have := sha256.Sum256([]byte(token)), sha256.Sum256([]byte(strings.TrimSpace(given)))

@@ -28,7 +28,7 @@ import (
 	migrator "quorate/migration/agent"
 )
 
-// apart is a node that has no part in its cluster.
+// apart is a fake node that is not participating in its cluster.
 type apart struct{}
 
 func (apart) Joined() (*member.Member, error) { return nil, errors.New("the log is full") }
@@ -93,7 +93,8 @@ func (i *issuer) get(url, token string, certs []tls.Certificate) (status int, er
 	return res.StatusCode, nil
 }
 
-// TestWhoMayReadMetrics: with TLS, either a certificate or the token lets somebody in, and health needs neither.
+// TestWhoMayReadMetrics checks that with TLS, /metrics accepts a certificate or the token, and that /health
+// needs neither.
 func TestWhoMayReadMetrics(t *testing.T) {
 	ours, theirs := newIssuer(t), newIssuer(t)
 	ours.make("server", &x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}})
@@ -107,7 +108,7 @@ func TestWhoMayReadMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	addr := l.Addr().String()
-	// Another program has the address at first, which holds up nothing.
+	// The address is in use at first, which must not block Serve.
 	stop := New(apart{}).Serve(options.Metrics{
 		Listen: addr, Certificate: ours.file("server.crt"), Key: ours.file("server.key"), ClientCA: ours.file("ca.crt"), TokenFile: ours.file("token"),
 	}, zap.NewNop())
@@ -141,7 +142,7 @@ func TestWhoMayReadMetrics(t *testing.T) {
 			t.Errorf("%s with %q and %d certificates: %d, %v; want %d", c.path, c.token, len(c.certs), got, err, c.want)
 		}
 	}
-	// The certificate of another authority is not shown to a server that names its own, or is refused.
+	// A certificate from another CA is either not presented or refused.
 	if got, _ := get("/metrics", "", pair(theirs, "stranger")); got == http.StatusOK {
 		t.Error("the certificate of another authority lets somebody in")
 	}
@@ -177,11 +178,11 @@ func TestMovesAreCounted(t *testing.T) {
 
 func TestFailoverLastsUntilAllIsOnline(t *testing.T) {
 	r := &pb.FailoverRecord{SilentMs: 1500, Found: &pb.Stamp{AtMs: 10_000}, Groups: []*pb.FailoverGroup{{Epoch: 2, Online: &pb.Stamp{AtMs: 12_000}}, {Epoch: 2}, {}}}
-	if got := lasted(r); got != 0 {
+	if got := failoverDuration(r); got != 0 {
 		t.Errorf("one is not online, and it lasted %v", got)
 	}
 	r.Groups[1].Online = &pb.Stamp{AtMs: 11_000}
-	if got := lasted(r); got != 3500*time.Millisecond {
+	if got := failoverDuration(r); got != 3500*time.Millisecond {
 		t.Errorf("it lasted %v", got)
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	volumeState = desc("volume_state", "1 for the way in which this node has access to a volume, 0 for the others.", "volume", "state")
+	volumeState = desc("volume_state", "1 for this node's current access mode for a volume, 0 for the other modes.", "volume", "state")
 	coordinates = desc("volume_coordinator", "1 if this node coordinates a volume.", "volume")
 	volumeIO    = desc("volume_io_seconds", "Duration of reads, writes and syncs of files of a volume on this node.", "volume", "operation")
 	volumeBytes = desc("volume_io_bytes_total", "Data that this node has read from files of a volume, and written to them.", "volume", "operation")
@@ -21,9 +21,9 @@ var states = []csv.Access{csv.Direct, csv.Redirected, csv.Paused, csv.Fenced}
 
 func (s *sample) volume(v *keeperpb.VolumeStatus) {
 	for _, state := range states {
-		s.gauge(volumeState, is(v.State == state.String()), v.Name, state.String())
+		s.gauge(volumeState, boolValue(v.State == state.String()), v.Name, state.String())
 	}
-	s.gauge(coordinates, is(v.Coordinator), v.Name)
+	s.gauge(coordinates, boolValue(v.Coordinator), v.Name)
 	if p := v.Pauses; p != nil {
 		histogram(s, volumePause, csv.PauseBounds[:], p.Counts, time.Duration(p.TimeMs)*time.Millisecond, v.Name)
 	}

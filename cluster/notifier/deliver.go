@@ -17,10 +17,11 @@ import (
 	"quorate/cluster/notify"
 )
 
-// maxError is how much of an error is told, in characters: it has words of the other side.
+// maxError limits the length of a reported error in characters, because it includes text from the remote
+// server.
 const maxError = 300
 
-// Deliver sends a message to a target. After nil the other side has taken it.
+// Deliver sends a message to a target. A nil error means that the receiver accepted it.
 func Deliver(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, deliverTimeout)
 	defer cancel()
@@ -48,7 +49,7 @@ func email(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 	msg.Subject(m.Subject)
 	msg.SetMessageIDWithValue(m.ID)
 	msg.SetDateWithValue(time.UnixMilli(m.Event.AtMs))
-	msg.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: nobody's holiday answers it
+	msg.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: suppresses out-of-office replies
 	msg.SetBodyString(mail.TypeTextPlain, m.Body)
 	options := []mail.Option{mail.WithPort(int(to.Port)), mail.WithTimeout(deliverTimeout)}
 	if to.Tls {
@@ -87,7 +88,7 @@ type event struct {
 	Text    string `json:"text"`
 }
 
-// client follows no redirects: they would make another request of a POST, and take the token elsewhere.
+// client does not follow redirects, which would change the POST into a GET and leak the token.
 var client = &http.Client{
 	Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -104,7 +105,7 @@ func post(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.Webhook, bytes.NewReader(body))
 	if err != nil {
-		return errors.New("its URL cannot be used")
+		return errors.New("the webhook URL is invalid")
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "quorate")
@@ -113,7 +114,7 @@ func post(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 	}
 	res, err := client.Do(req)
 	var failed *url.Error
-	if errors.As(err, &failed) { // which has the URL, and that may be a secret
+	if errors.As(err, &failed) { // unwrap it, because it contains the URL, which may be secret
 		err = failed.Err
 	}
 	if err != nil {

@@ -17,15 +17,15 @@ import (
 	"quorate/cluster/replica"
 )
 
-// Journal writes all events to the log of this node, and so to its journal: the database keeps only the
-// newest. path has the number of the last one. It is not forced to the disk, so after a power cut some
-// events are written once more.
+// Journal writes all events to this node's log, and so to the systemd journal, because the database keeps
+// only the newest. The file at path stores the ID of the last event written. It is not synced, so some events
+// are logged again after a power loss.
 //
-// It begins when the replica has all that was committed: one that reads its log back after a restart
-// seems to be older than what was written here.
+// Journal first waits for the replica to be current, because a replica that is replaying its log appears
+// older than the stored ID.
 func Journal(ctx context.Context, c Cluster, db *replica.Database, path string, log *zap.Logger) {
 	for c.Barrier(ctx) != nil {
-		if !wait(ctx, nil, look) {
+		if !wait(ctx, nil, pollInterval) {
 			return
 		}
 	}

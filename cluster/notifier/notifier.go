@@ -1,11 +1,11 @@
-// Package notifier delivers notifications of events while this node leads, by e-mail and webhooks, and
+// Package notifier delivers event notifications by e-mail and webhook while this node is the leader, and
 // writes all events to this node's log.
 //
-// It is called by cluster/node, which runs it, and by cluster/api for tests. Package notify decides
-// what is sent. Each target has a goroutine of its own, so one that hangs holds up no other.
+// cluster/node runs it, and cluster/api uses it for test notifications. Package notify decides what is sent.
+// Each target has its own goroutine, so a hung target does not block the others.
 //
-// Traps: what was delivered and could not be recorded is recorded before anything else is sent. If this
-// node ends first, the next leader sends the same message, with the same ID, once more.
+// Caveats: a delivery is recorded before anything else is sent. If this node stops first, the next leader
+// sends the same message again, with the same ID.
 package notifier
 
 import (
@@ -24,18 +24,18 @@ import (
 
 // Bounds of deliveries.
 const (
-	// deliverTimeout is how long one may take.
+	// deliverTimeout limits one delivery.
 	deliverTimeout = 30 * time.Second
-	// firstRetry is how long is waited after the first failure. The wait doubles up to maxRetry.
+	// firstRetry is the delay after the first failure. The delay doubles up to maxRetry.
 	firstRetry = 5 * time.Second
 	maxRetry   = 15 * time.Minute
-	// tell is after how many failures in a row an event says that a target cannot be reached.
-	tell = 3
-	// look is how often is checked at least whether this node leads.
-	look = time.Second
+	// reportAfterFailures is the number of consecutive failures after which an event reports that a target is unreachable.
+	reportAfterFailures = 3
+	// pollInterval is the longest interval between checks of whether this node is the leader.
+	pollInterval = time.Second
 )
 
-// Cluster is this node's part in its cluster.
+// Cluster is this node's access to its cluster.
 type Cluster interface {
 	Propose(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
 	Barrier(ctx context.Context) error
@@ -48,7 +48,7 @@ type Notifier struct {
 	// Leads tells whether this node leads.
 	Leads func() bool
 	Log   *zap.Logger
-	// Retry replaces firstRetry in tests; 0: it does not.
+	// Retry, if not 0, replaces firstRetry in tests.
 	Retry time.Duration
 }
 
@@ -86,15 +86,15 @@ func (n *Notifier) Run(ctx context.Context) {
 			}
 			return
 		case <-next:
-		case <-time.After(look):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// serve sends a target what it is to get, from when this replica has all that was recorded before.
+// serve delivers a target's notifications. It first waits for the local replica to be current.
 func (n *Notifier) serve(ctx context.Context, name string, id uint64) {
 	for n.Barrier(ctx) != nil {
-		if !wait(ctx, nil, look) {
+		if !wait(ctx, nil, pollInterval) {
 			return
 		}
 	}
@@ -132,7 +132,7 @@ func (n *Notifier) serve(ctx context.Context, name string, id uint64) {
 	}
 }
 
-// failed waits longer after each failure, and has an event say once that there are several.
+// failed backs off after a failed delivery, and records one event after repeated failures.
 func (n *Notifier) failed(ctx context.Context, t *pb.NotifyTarget, failures int, err error) {
 	if ctx.Err() != nil {
 		return
@@ -143,7 +143,7 @@ func (n *Notifier) failed(ctx context.Context, t *pb.NotifyTarget, failures int,
 	}
 	pause = min(pause<<min(failures-1, 10), maxRetry)
 	n.Log.Warn("a notification was not delivered", zap.String("target", t.Name), zap.Int("attempt", failures), zap.Duration("next", pause), zap.Error(err))
-	if failures >= tell {
+	if failures >= reportAfterFailures {
 		if p := notify.Failing(t, err.Error()); p != nil {
 			n.record(ctx, t, p)
 		}
@@ -151,8 +151,8 @@ func (n *Notifier) failed(ctx context.Context, t *pb.NotifyTarget, failures int,
 	wait(ctx, nil, pause)
 }
 
-// record has the database know what a target has got. It tries until that is known to be recorded, or
-// refused since another leader has recorded something.
+// record commits a target's delivery progress. It retries until the command is committed, or refused because
+// another leader has recorded progress.
 func (n *Notifier) record(ctx context.Context, t *pb.NotifyTarget, p *pb.NotifyProgress) {
 	for ctx.Err() == nil {
 		_, err := n.Propose(ctx, &pb.Command{Kind: &pb.Command_NotifyAdvance{NotifyAdvance: &pb.NotifyAdvance{Name: t.Name, Id: t.Id, Progress: p}}})
@@ -160,7 +160,7 @@ func (n *Notifier) record(ctx context.Context, t *pb.NotifyTarget, p *pb.NotifyP
 		if err == nil || errors.As(err, &refused) {
 			return
 		}
-		wait(ctx, nil, look)
+		wait(ctx, nil, pollInterval)
 	}
 }
 

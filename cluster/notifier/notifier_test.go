@@ -24,7 +24,7 @@ import (
 	"quorate/internal/testkit/wait"
 )
 
-// alone is a cluster whose database is only here.
+// alone is a fake cluster with a local database.
 type alone struct {
 	db *replica.Database
 	mu sync.Mutex
@@ -98,7 +98,8 @@ func next[T any](t *testing.T, c <-chan T) T {
 	}
 }
 
-// TestTargetThatHangsHoldsUpOnlyItself, and one that fails is told of once, then gets everything.
+// TestTargetThatHangsHoldsUpOnlyItself checks that a hung target does not block others, and that a failing
+// target is reported once and later gets every message.
 func TestTargetThatHangsHoldsUpOnlyItself(t *testing.T) {
 	a := newAlone(t)
 	over := make(chan struct{})
@@ -111,7 +112,7 @@ func TestTargetThatHangsHoldsUpOnlyItself(t *testing.T) {
 	works := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var p payload
 		if err := json.NewDecoder(r.Body).Decode(&p); err != nil || r.Header.Get("Authorization") != "Bearer t0ken" {
-			t.Errorf("%v, %v", r.Header, err)
+			t.Errorf("webhook got headers %v, decode error %v, want the bearer token and valid JSON", r.Header, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -152,8 +153,8 @@ func TestTargetThatHangsHoldsUpOnlyItself(t *testing.T) {
 	}
 }
 
-// TestMail: what is not ASCII arrives, nothing in an event becomes a header, and a server without a
-// known certificate gets messages but no passwords.
+// TestMail checks that non-ASCII text arrives, that events cannot inject headers, and that a server with an
+// untrusted certificate gets messages but no passwords.
 func TestMail(t *testing.T) {
 	for name, conf := range map[string]*tls.Config{"plain": nil, "STARTTLS": mailtest.SelfSigned(t)} {
 		t.Run(name, func(t *testing.T) {
@@ -171,7 +172,7 @@ func TestMail(t *testing.T) {
 				t.Errorf("subject %q, %v", subject, err)
 			}
 			if m.Header.Get("Bcc") != "" || m.Header.Get("To") != "<ops@example.com>, <b@example.com>" || m.Header.Get("From") != "<quorate@example.com>" || !strings.HasSuffix(m.Header.Get("Message-Id"), "@quorate.invalid>") {
-				t.Errorf("%v", m.Header)
+				t.Errorf("mail headers = %v, want the configured From and To, a Message-Id and no Bcc", m.Header)
 			}
 		})
 	}

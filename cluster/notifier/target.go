@@ -33,7 +33,7 @@ const (
 	maxText       = 2048
 )
 
-// NewTarget reads what an administrator wants of a new target.
+// NewTarget validates a request and converts it to a target.
 func NewTarget(r *apipb.NotifyAddRequest) (*pb.NotifyTarget, error) {
 	t := &pb.NotifyTarget{Name: r.Name, Secret: r.Secret}
 	switch {
@@ -56,7 +56,7 @@ func NewTarget(r *apipb.NotifyAddRequest) (*pb.NotifyTarget, error) {
 	}
 	def := cluster.Warning
 	if len(t.Kinds) > 0 {
-		def = cluster.Info // whoever names kinds wants those
+		def = cluster.Info // explicitly named kinds are sent at any level
 	}
 	if t.Severity, err = choice.Of(cmp.Or(r.Severity, def), notify.Levels); err != nil {
 		return nil, fmt.Errorf("--severity: %w", err)
@@ -107,7 +107,7 @@ func mailbox(r *apipb.NotifyAddRequest) (*pb.Mail, error) {
 	return m, server(m, strings.TrimSpace(r.Server))
 }
 
-// address is an e-mail address without the name of its owner.
+// address parses an e-mail address and strips the display name.
 func address(text string) (string, error) {
 	a, err := mail.ParseAddress(strings.TrimSpace(text))
 	if err != nil || len(a.Address) > 254 { // RFC 5321, 4.5.3.1.3
@@ -116,7 +116,7 @@ func address(text string) (string, error) {
 	return a.Address, nil
 }
 
-// server reads where a mail server is.
+// server parses the address of a mail server into m.
 func server(m *pb.Mail, text string) error {
 	if text == "" {
 		return errors.New("name the mail server with --server, as in mail.example.com or mail.example.com:587")
@@ -157,7 +157,7 @@ func server(m *pb.Mail, text string) error {
 	return nil
 }
 
-// kinds checks that each pattern fits a kind of events that there is.
+// kinds checks that each pattern matches a known event kind.
 func kinds(patterns []string) (out []string, err error) {
 	if len(patterns) > maxKinds {
 		return nil, fmt.Errorf("%d kinds of events are too many: name at most %d, or use patterns such as 'node-*'", len(patterns), maxKinds)
@@ -177,8 +177,8 @@ func kinds(patterns []string) (out []string, err error) {
 	return out, nil
 }
 
-// Info is a target as operators see it. The path of a webhook is left out: with many services, whoever
-// knows it may use it.
+// Info returns a target for display. It hides the path of a webhook, which many services treat as a
+// credential.
 func Info(s *pb.State, t *pb.NotifyTarget) *apipb.NotifyInfo {
 	out := &apipb.NotifyInfo{
 		Name: t.Name, Secret: t.Secret != "", Severity: t.Severity, Kinds: t.Kinds, Failing: t.Progress.GetFailing(), Waiting: uint32(notify.Waiting(s, t)),

@@ -13,10 +13,10 @@ const (
 	optionsLimit = 10 * time.Second
 )
 
-// limited stops a run of the agent when its time is over: the limit that was set, or the time that
-// follows from the agent's options. It asks for the options only after the least limit has passed,
-// so that a takeover after a quick agent does not wait for that.
-func (s Switch) limited(ctx context.Context, action string, least time.Duration) (context.Context, context.CancelFunc) {
+// withTimeLimit returns a context that expires at the agent's time limit: the configured timeout, or one derived
+// from the agent's options. The options are read only after the minimum limit has passed, so that a fast
+// agent does not delay a failover.
+func (s Switch) withTimeLimit(ctx context.Context, action string, least time.Duration) (context.Context, context.CancelFunc) {
 	if s.Timeout > 0 {
 		return context.WithTimeout(ctx, s.Timeout)
 	}
@@ -27,7 +27,7 @@ func (s Switch) limited(ctx context.Context, action string, least time.Duration)
 		defer cancel()
 		options, err := Options(asks, s.Agent)
 		if err == nil {
-			least = max(least, needs(action, options, s.Options))
+			least = max(least, requiredTime(action, options, s.Options))
 		}
 		select {
 		case <-ctx.Done():
@@ -38,11 +38,11 @@ func (s Switch) limited(ctx context.Context, action string, least time.Duration)
 	return ctx, func() { timer.Stop(); end(context.Canceled) }
 }
 
-// needs is how long an agent may take for an action, from its options (all in seconds) and the
+// requiredTime is how long an agent may take for an action, from its options (all in seconds) and the
 // values that are set. An agent logs in, reads the state, switches, waits, and reads the state
 // again until power_timeout is over. To switch on, it tries 1 + retry_on times (fence_action in the
 // fencing.py of ClusterLabs' fence-agents).
-func needs(action string, options []Option, told map[string]string) time.Duration {
+func requiredTime(action string, options []Option, told map[string]string) time.Duration {
 	value := func(name string) float64 {
 		for _, o := range options {
 			if o.Name != name {

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// TestAgentHasTheTimeThatItNeeds by the defaults of Debian's agents, and by what it is told.
+// TestAgentHasTheTimeThatItNeeds checks the time limit derived from the defaults of Debian's agents and from
+// configured options.
 func TestAgentHasTheTimeThatItNeeds(t *testing.T) {
 	options := func(login, shell, wait, timeout, retry string) []Option {
 		return []Option{
@@ -33,17 +34,18 @@ func TestAgentHasTheTimeThatItNeeds(t *testing.T) {
 		{"fence_azure_arm", "off", options("5", "3", "0", "150", "1"), map[string]string{"power_timeout": "240", "delay": "2.5", "power_wait": "x"}, 256*time.Second + 500*time.Millisecond},
 		{"fence_xvm", "off", []Option{{Name: "timeout", Default: "30"}}, map[string]string{"power_timeout": "60"}, 0},
 	} {
-		if got := needs(c.action, c.options, c.told); got != c.want {
+		if got := requiredTime(c.action, c.options, c.told); got != c.want {
 			t.Errorf("%s, %s: %v, want %v", c.name, c.action, got, c.want)
 		}
 	}
 }
 
-// TestSlowAgentIsWaitedFor as long as it says that it needs, or as was set, and no longer.
+// TestSlowAgentIsWaitedFor checks that a slow agent gets the time that its options or the configured timeout
+// allow, and no more.
 func TestSlowAgentIsWaitedFor(t *testing.T) {
 	s, fault := newStrip(t)
 	const least = time.Millisecond
-	ctx, cancel := s.limited(t.Context(), "off", least)
+	ctx, cancel := s.withTimeLimit(t.Context(), "off", least)
 	defer cancel()
 	began := time.Now()
 	<-ctx.Done()
@@ -53,6 +55,6 @@ func TestSlowAgentIsWaitedFor(t *testing.T) {
 	fault("hangs")
 	s.Timeout = 50 * time.Millisecond
 	if err := s.Off(t.Context()); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("%v", err)
+		t.Errorf("Off with a hung agent = %v, want DeadlineExceeded", err)
 	}
 }

@@ -1,14 +1,12 @@
-// Package power switches servers off and on with fence agents: the programs of Debian's package
-// fence-agents, which control management controllers (IPMI, Redfish), power strips and
-// hypervisors.
+// Package power switches servers off and on with fence agents: the programs of Debian's package fence-agents,
+// which control management controllers (IPMI, Redfish), power strips and hypervisors.
 //
-// cluster/node calls it to fence nodes and to test their agents. An agent reads lines of
-// name=value on its standard input and answers with its exit status, as described in the
-// FenceAgentAPI of ClusterLabs.
+// cluster/node calls it to fence nodes and to test their agents. An agent reads name=value lines on standard
+// input and reports through its exit status, as described in the FenceAgentAPI of ClusterLabs.
 //
-// Traps: some agents report success as soon as they have sent the command. So a server counts as
-// off only when the agent's status confirms it. An agent may hang. Its time limit or the context
-// ends it, with all programs that it has started.
+// Caveats: some agents report success as soon as they have sent the command, so a server is considered off
+// only when the agent's status action confirms it. An agent may hang; on timeout or cancellation it is killed
+// with all its child processes.
 package power
 
 import (
@@ -70,7 +68,7 @@ func (s Switch) do(ctx context.Context, action string) (status int, err error) {
 	for _, name := range slices.Sorted(maps.Keys(s.Options)) {
 		fmt.Fprintf(&in, "%s=%s\n", name, s.Options[name])
 	}
-	ctx, cancel := s.limited(ctx, action, leastLimit)
+	ctx, cancel := s.withTimeLimit(ctx, action, leastLimit)
 	defer cancel()
 	cmd := agent(ctx, s.Agent)
 	var out, errs bytes.Buffer
@@ -87,7 +85,7 @@ func (s Switch) do(ctx context.Context, action string) (status int, err error) {
 	case errors.As(err, &exit) && exit.ExitCode() == isOff && action == "status":
 		return isOff, nil
 	}
-	return 0, fmt.Errorf("%s (action %s): %s", s.Agent, action, lastWords(errs.String(), err))
+	return 0, fmt.Errorf("%s (action %s): %s", s.Agent, action, lastMessage(errs.String(), err))
 }
 
 // agent prepares the program. When the context ends, the program and all that it has started are killed.
@@ -99,8 +97,8 @@ func agent(ctx context.Context, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// lastWords returns the last message of an agent, without its timestamp.
-func lastWords(said string, err error) string {
+// lastMessage returns the last message of an agent, without its timestamp.
+func lastMessage(said string, err error) string {
 	lines := strings.Split(strings.TrimSpace(said), "\n")
 	last := strings.TrimSpace(lines[len(lines)-1])
 	if _, rest, ok := strings.Cut(last, "ERROR: "); ok {

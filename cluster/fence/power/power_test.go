@@ -70,7 +70,7 @@ func TestOffAndOn(t *testing.T) {
 	is(true)
 }
 
-// TestOffIsSeen: an agent that only says so is not believed.
+// TestOffIsSeen checks that Off fails if the agent reports success but the server stays on.
 func TestOffIsSeen(t *testing.T) {
 	s, fault := newStrip(t)
 	for _, c := range []struct{ fault, want string }{
@@ -84,14 +84,14 @@ func TestOffIsSeen(t *testing.T) {
 	}
 }
 
-// TestAgentThatHangs ends with its context, and what it has started with it.
+// TestAgentThatHangs checks that cancellation kills a hung agent and its child processes.
 func TestAgentThatHangs(t *testing.T) {
 	s, fault := newStrip(t)
 	fault("hangs")
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if err := s.Off(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("%v", err)
+		t.Errorf("Off with a hung agent = %v, want DeadlineExceeded", err)
 	}
 }
 
@@ -99,9 +99,9 @@ func TestOptions(t *testing.T) {
 	newStrip(t)
 	got, err := Options(t.Context(), "fence_strip")
 	if err != nil || len(got) != 4 || got[1] != (Option{Name: "plug", Required: true, About: "Outlet"}) || got[3].Default != "1" {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("Options = %+v, %v, want the 4 options of fence_strip", got, err)
 	}
 	if _, err := Options(t.Context(), "fence_none"); !errors.Is(err, ErrNoAgent) {
-		t.Errorf("%v", err)
+		t.Errorf("Options of a missing agent = %v, want ErrNoAgent", err)
 	}
 }

@@ -55,7 +55,7 @@ type Holder struct {
 	unreported map[uint64]*pb.TaskEnd
 }
 
-// claim is one that a request holds.
+// claim is a claim held by a request.
 type claim struct {
 	id          uint64
 	begin       *pb.TaskBegin
@@ -152,7 +152,7 @@ func (h *Holder) runGranted(ctx context.Context, c *claim, do func(context.Conte
 	return err
 }
 
-// watch follows a claim in the database until ctx ends.
+// watch monitors a claim in the database until ctx is cancelled.
 func (h *Holder) watch(ctx context.Context, id uint64, grant func(), cancel context.CancelCauseFunc) {
 	for ctx.Err() == nil {
 		next := h.DB.Next()
@@ -167,7 +167,7 @@ func (h *Holder) watch(ctx context.Context, id uint64, grant func(), cancel cont
 	}
 }
 
-// stillWaits returns an error that names the operation in the way, unless a claim is granted.
+// stillWaits returns nil if a claim is granted, or else an error that names the blocking operation.
 func (h *Holder) stillWaits(c *claim) (err error) {
 	h.DB.View(func(s *pb.State) {
 		if granted, over := cluster.ClaimStatus(s, c.id); over != "" {
@@ -243,7 +243,7 @@ func (h *Holder) unregister(c *claim, unreported *pb.TaskEnd) {
 	}
 }
 
-// Tokens returns those of the claims that requests hold.
+// Tokens returns the tokens of the claims that requests hold.
 func (h *Holder) Tokens() map[uint64]bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -254,7 +254,7 @@ func (h *Holder) Tokens() map[uint64]bool {
 	return tokens
 }
 
-// Bytes returns how far the claim with a token is.
+// Bytes returns the progress of the claim with the given token.
 func (h *Holder) Bytes(token uint64) (done, total int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
