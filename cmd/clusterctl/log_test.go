@@ -91,7 +91,7 @@ func TestLogCollectRefusesWhatCannotBe(t *testing.T) {
 	for line, want := range map[string]string{
 		"--since 1h --until 2h": "--until is not after --since",
 		"--since soon":          `--since: "soon" is not a time`,
-		"--until 2030-01-01":    "--until: \"2030-01-01\" is still to come",
+		"--until 2030-01-01":    "--until: \"2030-01-01\" is in the future",
 	} {
 		r := f.run(t, append([]string{"log", "collect", dir + "/a.tar.gz"}, strings.Fields(line)...)...)
 		if r.status != 2 || !strings.Contains(r.err, want) {

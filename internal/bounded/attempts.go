@@ -6,27 +6,27 @@ import (
 	"time"
 )
 
-// Attempts limits attempts from one source address: a number of them at once, and then one in every interval.
+// Attempts rate-limits attempts per source address: it allows a burst, and then one attempt per interval.
 type Attempts struct {
-	atOnce int
-	every  time.Duration
+	burst    int
+	interval time.Duration
 
 	mu sync.Mutex
-	// spent is until when the attempts of a source are spent, if each takes one interval
+	// spent maps each source to the time until which its budget is used up; each attempt costs one interval
 	// (the generic cell rate algorithm).
 	spent map[netip.Prefix]time.Time
 }
 
-// maxSources is how many sources are remembered. Above it the one whose attempts are forgotten
-// soonest gives way.
+// maxSources limits the number of tracked sources. At the limit, the source whose record expires first is
+// evicted.
 const maxSources = 1024
 
-// NewAttempts makes the limit.
+// NewAttempts returns a limiter that allows a burst of burst attempts, and then one per interval.
 func NewAttempts(atOnce int, every time.Duration) *Attempts {
-	return &Attempts{atOnce: atOnce, every: every, spent: map[netip.Prefix]time.Time{}}
+	return &Attempts{burst: atOnce, interval: every, spent: map[netip.Prefix]time.Time{}}
 }
 
-// Wait is how long a client at host:port must wait for its next attempt; 0 if it may go on.
+// Wait returns how long the client at host:port must wait before its next attempt, or 0 if it may proceed.
 func (a *Attempts) Wait(hostPort string, now time.Time) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -34,10 +34,10 @@ func (a *Attempts) Wait(hostPort string, now time.Time) time.Duration {
 	if spent.Before(now) {
 		return 0
 	}
-	return max(0, spent.Sub(now)-time.Duration(a.atOnce-1)*a.every)
+	return max(0, spent.Sub(now)-time.Duration(a.burst-1)*a.interval)
 }
 
-// Count takes in an attempt of the client at host:port.
+// Count records an attempt by the client at host:port.
 func (a *Attempts) Count(hostPort string, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -49,7 +49,7 @@ func (a *Attempts) Count(hostPort string, now time.Time) {
 	if spent.Before(now) {
 		spent = now
 	}
-	a.spent[source] = spent.Add(a.every)
+	a.spent[source] = spent.Add(a.interval)
 }
 
 func (a *Attempts) forgetOneLocked() {

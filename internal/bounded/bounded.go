@@ -1,9 +1,9 @@
-// Package bounded limits input from outside, so that nobody can fill a daemon's memory: files that
-// people write, such as settings, so that a wrong file, for example an image, is refused
-// immediately; requests; and connections and attempts of strangers.
+// Package bounded limits external input, so that it cannot exhaust a daemon's memory. It limits hand-written
+// files such as settings (so that a wrong file, for example a disk image, is rejected immediately), requests,
+// and the connections and attempts of unauthenticated clients.
 //
-// Code that reads such files or listens on the network imports it. Files of the kernel and our own
-// files need no limit.
+// Code that reads such files or listens on the network uses this package. Kernel files and files that Quorate
+// writes itself need no limit.
 package bounded
 
 import (
@@ -13,13 +13,13 @@ import (
 	"syscall"
 )
 
-// Settings is the maximum size of a file with settings or keys, in bytes. The largest useful one,
-// the settings of a machine with the maximum of disks and cards, has about 5 KiB.
+// Settings is the maximum size of a settings or key file, in bytes. The largest valid file, the settings of a
+// VM with the maximum number of disks and NICs, is about 5 KiB.
 const Settings = 1 << 20
 
-// ReadFile reads all of a file, a pipe or a device that has at most so many bytes.
+// ReadFile reads a whole file, pipe or device, and fails if it is larger than the given number of bytes.
 func ReadFile(path string, most int64) ([]byte, error) {
-	// Without O_NONBLOCK the opening of a pipe that nobody writes to waits for ever (fifo(7)).
+	// Without O_NONBLOCK, opening a pipe that has no writer blocks forever (fifo(7)).
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func ReadFile(path string, most int64) ([]byte, error) {
 	return Read(f, most)
 }
 
-// Read is ReadFile for one that is open.
+// Read is like ReadFile for a file that is already open.
 func Read(f *os.File, most int64) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(f, most+1))
 	if err != nil {

@@ -27,7 +27,7 @@ func TestReadFile(t *testing.T) {
 	}
 	for path, want := range map[string]string{
 		write("most", 8): "", write("more", 9): "more is larger than 8 bytes", "/dev/zero": "larger than 8 bytes", dir: "is a directory",
-		pipe: "", // nobody writes to it, and nobody is waited for
+		pipe: "", // a pipe without a writer must not block
 	} {
 		b, err := ReadFile(path, 8)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
@@ -35,7 +35,7 @@ func TestReadFile(t *testing.T) {
 		}
 	}
 	if _, err := ReadFile(filepath.Join(dir, "none"), 8); !errors.Is(err, fs.ErrNotExist) {
-		t.Error(err)
+		t.Errorf("ReadFile of a missing file = %v, want ErrNotExist", err)
 	}
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -46,9 +46,9 @@ func TestReadFile(t *testing.T) {
 		_, _ = w.WriteString("secret")
 		_ = w.Close()
 	}()
-	// As the shell names it for <(command).
+	// This is the path that a shell passes for <(command).
 	if b, err := ReadFile(filepath.Join("/dev/fd", fd(r)), 8); err != nil || string(b) != "secret" {
-		t.Errorf("%q, %v", b, err)
+		t.Errorf("ReadFile of a pipe = %q, %v, want \"secret\"", b, err)
 	}
 }
 

@@ -6,10 +6,10 @@ import (
 	"sync"
 )
 
-// Connections limits how many connections are open at once, as long as the other side is not
-// authenticated. A new connection is always accepted. Above the limit of its source address, the
-// oldest one from there is closed; above the total limit, the oldest one of the source that has the
-// most: an honest handshake takes milliseconds, so the oldest connection is probably idle.
+// Connections limits the number of open connections that are not yet authenticated. A new connection is
+// always accepted. If its source address is over the limit, the oldest connection from that address is
+// closed. If the total is over the limit, the oldest connection of the busiest source is closed. A legitimate
+// handshake takes milliseconds, so the oldest connection is probably idle.
 //
 // Sources that have authenticated before have a separate limit.
 type Connections struct {
@@ -27,18 +27,18 @@ type connection struct {
 	trusted bool
 }
 
-// maxTrusted is how many source addresses are remembered as trusted: more than the nodes and
-// administrators of a cluster have.
+// maxTrusted limits the number of trusted source addresses. It exceeds the number of nodes and administrators
+// of a cluster.
 const maxTrusted = 4096
 
-// NewConnections makes the limit: total connections of strangers, as many of trusted sources,
-// and perSource of one address.
+// NewConnections returns a limiter that allows total connections from untrusted sources, as many from trusted
+// sources, and perSource from a single address.
 func NewConnections(total, perSource int) *Connections {
 	return &Connections{total: total, perSource: perSource, trusted: map[netip.Addr]struct{}{}}
 }
 
-// Add counts a connection until the returned function is called, which does not close it. It
-// may be called more than once.
+// Add counts a connection until remove is called. remove does not close the connection, and may be called
+// more than once.
 func (c *Connections) Add(conn net.Conn) (remove func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,7 +50,7 @@ func (c *Connections) Add(conn net.Conn) (remove func()) {
 	addr := sourceOf(conn)
 	_, added.trusted = c.trusted[addr]
 	added.source = sourceNetwork(addr, added.trusted)
-	c.makeRoomLocked(added)
+	c.evictLocked(added)
 	c.open = append(c.open, added)
 	return func() {
 		c.mu.Lock()
@@ -59,7 +59,8 @@ func (c *Connections) Add(conn net.Conn) (remove func()) {
 	}
 }
 
-// Trust remembers that the other side of a connection has shown that it belongs to the cluster.
+// Trust marks the source address of conn as trusted, after the peer has proved that it belongs to the
+// cluster.
 func (c *Connections) Trust(conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +73,7 @@ func (c *Connections) Trust(conn net.Conn) {
 	c.trusted[sourceOf(conn)] = struct{}{}
 }
 
-// Close closes all connections that are counted, and each that is added later.
+// Close closes all counted connections, and every connection that is added later.
 func (c *Connections) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,8 +84,8 @@ func (c *Connections) Close() {
 	c.open = nil
 }
 
-// makeRoomLocked closes the connection that must go so that added stays within the limits.
-func (c *Connections) makeRoomLocked(added *connection) {
+// evictLocked closes an older connection if the added one would exceed a limit.
+func (c *Connections) evictLocked(added *connection) {
 	perSource, total, most := map[netip.Prefix]int{}, 0, 0
 	for _, o := range c.open {
 		if o.trusted == added.trusted {
@@ -118,11 +119,11 @@ func (c *Connections) removeLocked(gone *connection) {
 	}
 }
 
-// sourceOf is the address that a connection comes from.
+// sourceOf returns the remote address of a connection.
 func sourceOf(conn net.Conn) netip.Addr { return hostOf(conn.RemoteAddr().String()) }
 
-// hostOf is the address of host:port. What is none, as a name of a Unix socket, all counts as
-// one source.
+// hostOf returns the IP address of host:port. All other names, such as those of Unix sockets, map to one
+// shared address.
 func hostOf(hostPort string) netip.Addr {
 	at, err := netip.ParseAddrPort(hostPort)
 	if err != nil {
@@ -131,8 +132,9 @@ func hostOf(hostPort string) netip.Addr {
 	return at.Addr().Unmap().WithZone("")
 }
 
-// sourceNetwork is what counts as one source: an address, and of strangers with IPv6 the network
-// of 64 bits, in which each host may take as many addresses as it likes (RFC 4291, 2.5.1).
+// sourceNetwork returns the prefix that is treated as one source. This is a single address, except for
+// untrusted IPv6 clients, where it is the /64 network: a host can use any number of addresses in it (RFC
+// 4291, 2.5.1).
 func sourceNetwork(addr netip.Addr, trusted bool) netip.Prefix {
 	bits := addr.BitLen()
 	if addr.Is6() && !trusted {

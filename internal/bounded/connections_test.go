@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// fakeConn is a connection from an address.
+// fakeConn is a fake connection with a given remote address.
 type fakeConn struct {
 	net.Conn
 	from   string
@@ -27,8 +27,8 @@ func TestConnections(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		trusted []string
-		from    []string // connections in their order
-		closed  []int    // which of them are
+		from    []string // source addresses, in order of connection
+		closed  []int    // indexes of the connections that must be closed
 	}{
 		{"within the limits", nil, []string{"10.0.0.1", "10.0.0.1", "10.0.0.2", "10.0.0.2"}, nil},
 		{"the oldest of a source goes", nil, []string{"10.0.0.2", "10.0.0.1", "10.0.0.1", "10.0.0.1"}, []int{1}},

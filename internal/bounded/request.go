@@ -8,9 +8,9 @@ import (
 	"connectrpc.com/connect"
 )
 
-// Request is the most that one request to a daemon may have, in bytes, both as it is sent and
-// after decompression. The largest that is of use carries a file of settings (see Settings),
-// which grows by up to a half when it is sent as JSON.
+// Request is the maximum size of a request to a daemon, in bytes, both on the wire and after decompression.
+// The largest valid request carries a settings file (see Settings), which grows by up to 50% when encoded as
+// JSON.
 const Request = 4 << 20
 
 // Requests makes the handlers of a service refuse a request, or a message of a stream, that has
@@ -34,11 +34,11 @@ type gunzip struct {
 	most, read int64
 }
 
-// Read implements io.Reader. One byte more than the limit is given out, by which connect sees
-// that the request is too large.
+// Read implements io.Reader. It returns data just past the limit, so that connect detects that the request is
+// too large.
 func (g *gunzip) Read(p []byte) (int, error) {
 	if g.read > g.most {
-		return 0, fmt.Errorf("it has more than %d bytes after decompression", g.most)
+		return 0, fmt.Errorf("the request exceeds %d bytes after decompression", g.most)
 	}
 	n, err := g.Reader.Read(p)
 	g.read += int64(n)

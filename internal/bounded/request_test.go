@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// packed is so many zeros, as gzip.
-func packed(t *testing.T, size int) []byte {
+// gzipZeros returns size zero bytes, compressed with gzip.
+func gzipZeros(t *testing.T, size int) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
@@ -50,12 +50,12 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// TestDecompressionEnds: what is too large is not decompressed to its end, which would keep a
-// processor busy.
-func TestDecompressionEnds(t *testing.T) {
+// TestDecompressionStopsAtLimit checks that an oversized request is not fully decompressed, which would waste
+// CPU time.
+func TestDecompressionStopsAtLimit(t *testing.T) {
 	const most = 1000
 	g := &gunzip{most: most}
-	if err := g.Reset(bytes.NewReader(packed(t, 10<<20))); err != nil {
+	if err := g.Reset(bytes.NewReader(gzipZeros(t, 10<<20))); err != nil {
 		t.Fatal(err)
 	}
 	n, err := io.Copy(io.Discard, io.LimitReader(g, most+1))
@@ -65,7 +65,7 @@ func TestDecompressionEnds(t *testing.T) {
 	if n, err := io.Copy(io.Discard, g); n != 0 || err == nil {
 		t.Errorf("%d bytes more, %v", n, err)
 	}
-	if err := g.Reset(bytes.NewReader(packed(t, most))); err != nil {
+	if err := g.Reset(bytes.NewReader(gzipZeros(t, most))); err != nil {
 		t.Fatal(err)
 	}
 	if n, err := io.Copy(io.Discard, g); n != most || err != nil {

@@ -11,10 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// scoreFile holds what the OOM killer adds to this process's score. A child inherits it (proc_pid_oom_score_adj(5)).
+// scoreFile holds this process's OOM score adjustment, which children inherit (proc_pid_oom_score_adj(5)).
 const scoreFile = "/proc/self/oom_score_adj"
 
-// starts counts the calls of Start in progress, and keeps this process's own adjustment meanwhile.
+// starts counts the Start calls in progress, and saves this process's own OOM score adjustment while they
+// run.
 var starts struct {
 	sync.Mutex
 	count int
@@ -38,7 +39,7 @@ func Start(cmd *exec.Cmd) error {
 		starts.Lock()
 		defer starts.Unlock()
 		if starts.count--; starts.count == 0 && starts.saved != nil {
-			_ = os.WriteFile(scoreFile, starts.saved, 0) // whoever may change the value may also restore it
+			_ = os.WriteFile(scoreFile, starts.saved, 0) // a process that may change the value may also restore it
 			starts.saved = nil
 		}
 	}()
@@ -64,8 +65,9 @@ func RaiseFileLimit(pid int) error {
 	return unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: own.Max, Max: own.Max}, nil)
 }
 
-// MinimalEnv returns the environment for QEMU and swtpm, which a guest may take over. It has only the variables with which they find
-// their code and the time zone, and none of the secrets that an administrator may have set for the daemon.
+// MinimalEnv returns the environment for QEMU and swtpm, which a guest might compromise. It contains only the
+// variables that locate their code and the time zone, and none of the secrets that an administrator may have
+// set for the daemon.
 func MinimalEnv() []string {
 	env := []string{"LC_ALL=C"}
 	for _, name := range []string{"PATH", "LD_LIBRARY_PATH", "QEMU_MODULE_DIR", "TZ", "TZDIR"} {

@@ -9,21 +9,21 @@ import (
 	"unicode"
 )
 
-// maxWord is the longest word that is compared with others for likeness, in bytes.
+// maxWord is the maximum length of a word that is checked for similarity, in bytes.
 const maxWord = 64
 
-// Among finds the word of a list that text is.
+// Among returns the word in the list that matches text.
 func Among(text string, words []string) (word string, is bool) {
-	text = bare(text)
+	text = normalize(text)
 	for _, word := range words {
-		if text != "" && bare(word) == text {
+		if text != "" && normalize(word) == text {
 			return word, true
 		}
 	}
 	return "", false
 }
 
-// Of is Among for a word that has to be one of the list. Its error names the nearest.
+// Of is like Among, but returns an error that suggests the nearest word if none matches.
 func Of(text string, words []string) (string, error) {
 	if word, is := Among(text, words); is {
 		return word, nil
@@ -41,8 +41,8 @@ func Of(text string, words []string) (string, error) {
 	return "", err
 }
 
-// bare is a word without what may differ: case, and what separates its parts.
-func bare(word string) string {
+// normalize lowercases a word and removes its separators.
+func normalize(word string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) || strings.ContainsRune("-_.", r) {
 			return -1
@@ -51,28 +51,28 @@ func bare(word string) string {
 	}, word)
 }
 
-// Nearest is the word of a list that text was probably meant to be, or empty: one that
-// differs in few letters, or begins with it.
+// Nearest returns the word in the list that text was probably meant to be: a word that differs in few letters
+// or has text as a prefix. It returns "" if there is none.
 func Nearest(text string, words []string) string {
-	if text = bare(text); len(text) > maxWord {
+	if text = normalize(text); len(text) > maxWord {
 		return ""
 	}
 	nearest, least := "", len(text)/3+1
 	for _, word := range words {
-		if d := distance(text, bare(word)); d < least || d == least && nearest == "" {
+		if d := distance(text, normalize(word)); d < least || d == least && nearest == "" {
 			nearest, least = word, d
 		}
 	}
 	for _, word := range words {
-		if nearest == "" && len(text) > 1 && strings.HasPrefix(bare(word), text) {
+		if nearest == "" && len(text) > 1 && strings.HasPrefix(normalize(word), text) {
 			nearest = word
 		}
 	}
 	return nearest
 }
 
-// distance is how many letters have to be added, removed, changed or swapped with their
-// neighbour to make b of a.
+// distance returns the edit distance between a and b, counting insertions, deletions, substitutions and swaps
+// of adjacent letters.
 func distance(a, b string) int {
 	before, last := []int(nil), make([]int, len(b)+1)
 	for j := range last {

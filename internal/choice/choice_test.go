@@ -7,7 +7,7 @@ import (
 
 var modes = []string{"node-majority", "node-and-disk-majority", "node-and-share-majority", "disk-only"}
 
-func TestWordsWhateverTheirCaseAndSeparators(t *testing.T) {
+func TestMatchIgnoresCaseAndSeparators(t *testing.T) {
 	for text, want := range map[string]string{
 		"node-majority": "node-majority", "Node-And-Disk-Majority": "node-and-disk-majority", "node_majority": "node-majority", " DISK ONLY ": "disk-only", "diskOnly": "disk-only",
 		"": "", "disk": "", "majority": "",
@@ -28,7 +28,7 @@ func TestErrorNamesTheNearestWord(t *testing.T) {
 		}
 	}
 	if _, err := Of("yaml", []string{"table", "json"}); err == nil || err.Error() != `"yaml" is neither table nor json` {
-		t.Errorf("%v", err)
+		t.Errorf("Of(\"yaml\") = %v, want an error that names both choices", err)
 	}
 	if _, err := Of(strings.Repeat("x", 1<<20), modes); err == nil || len(err.Error()) > 300 {
 		t.Errorf("a long word: %.400v", err)

@@ -1,12 +1,12 @@
-// Package cloudinit makes the medium from which cloud-init configures a new machine when it first
-// boots. It is of the kind NoCloud (https://docs.cloud-init.io/en/latest/reference/datasources/nocloud.html):
-// a file system with the label CIDATA, and the files user-data, meta-data and network-config.
+// Package cloudinit builds the ISO image from which cloud-init configures a new VM on its first boot. It uses
+// the NoCloud data source (https://docs.cloud-init.io/en/latest/reference/datasources/nocloud.html): a file
+// system with the label CIDATA and the files user-data, meta-data and network-config.
 //
-// clusterctl uses it to check what people ask for before anything is sent, and the API of clusterd to
-// check that again and to write the medium into the machine's folder.
+// clusterctl uses it to validate user input before sending a request. The API of clusterd validates the input
+// again and writes the image to the VM's directory.
 //
-// Trap: cloud-init ignores user data of a kind that it does not know, so that a machine would start
-// without its users and keys.
+// Caveat: cloud-init ignores user data in an unknown format, so the VM would start without its users and
+// keys.
 package cloudinit
 
 import (
@@ -24,33 +24,33 @@ import (
 	"quorate/internal/edited"
 )
 
-// Limits of what a medium contains, in bytes.
+// Size limits for the contents of an image, in bytes.
 const (
 	MaxUserData = 256 << 10
 	MaxKeys     = 64 << 10
 )
 
-// Config is what people say about a machine.
+// Config holds the user's cloud-init settings for a VM.
 type Config struct {
 	// UserData is a file for cloud-init, such as a #cloud-config; empty: none.
 	UserData []byte
-	// Keys has public SSH keys, one a line. The first user of the image gets them.
+	// Keys holds public SSH keys, one per line. They are installed for the image's default user.
 	Keys []byte
-	// Hostname is the guest's name; empty: the image's own.
+	// Hostname is the guest's host name. If it is empty, the guest keeps the name from its image.
 	Hostname string
-	// Address is the static address of the first network card with the length of its network, Gateway
-	// its router, and DNS its name servers. Without an address the guest uses DHCP.
+	// Address is the static address of the first NIC with its prefix length, Gateway its router, and DNS its
+	// name servers. Without an address the guest uses DHCP.
 	Address, Gateway string
 	DNS              []string
 }
 
-// Empty tells whether nothing is asked for, so that no medium is needed.
+// Empty reports whether nothing is configured, in which case no ISO image is needed.
 func (c Config) Empty() bool {
 	return len(c.UserData)+len(c.Keys)+len(c.Hostname)+len(c.Address)+len(c.Gateway)+len(c.DNS) == 0
 }
 
-// files are the contents of a medium, by their names. id tells one machine from another: cloud-init
-// configures a disk anew when it has changed. mac is the address of the first network card.
+// files returns the contents of the ISO image by file name. id is the instance ID: cloud-init configures a
+// disk again when it changes. mac is the address of the first NIC.
 func (c Config) files(id, mac string) (map[string][]byte, error) {
 	user, err := c.userData()
 	if err != nil {
@@ -81,21 +81,23 @@ type meta struct {
 	Keys     []string `yaml:"public-keys,omitempty"`
 }
 
-// Check refuses what cloud-init would not understand. cards is the number of the machine's network cards.
+// Check returns an error for settings that cloud-init would not understand. cards is the number of the VM's
+// NICs.
 func (c Config) Check(cards int) error {
 	if c.Address != "" && cards == 0 {
-		return fmt.Errorf("the address %s needs a network card: add one with --network", c.Address)
+		return fmt.Errorf("the address %s needs a NIC: add one with --network", c.Address)
 	}
 	_, err := c.files("", "")
 	return err
 }
 
-// kinds are the beginnings of user data that cloud-init knows ("User-data formats" of its documentation).
-var kinds = []string{"#!", "#include", "#cloud-config-archive", "#cloud-boothook", "#part-handler", "## template: jinja", "Content-Type:", "MIME-Version:"}
+// userDataPrefixes are the prefixes of user data that cloud-init recognizes ("User-data formats" in its
+// documentation).
+var userDataPrefixes = []string{"#!", "#include", "#cloud-config-archive", "#cloud-boothook", "#part-handler", "## template: jinja", "Content-Type:", "MIME-Version:"}
 
 const cloudConfig = "#cloud-config"
 
-// userData is the file in UTF-8 with the line ends that cloud-init and shells expect.
+// userData returns the user data in UTF-8, with the line endings that cloud-init and shells expect.
 func (c Config) userData() ([]byte, error) {
 	if len(c.UserData) > MaxUserData {
 		return nil, fmt.Errorf("the cloud-init file has %d bytes; at most %d are allowed", len(c.UserData), MaxUserData)
@@ -105,7 +107,7 @@ func (c Config) userData() ([]byte, error) {
 		return []byte(cloudConfig + "\n{}\n"), nil
 	}
 	first, _, _ := strings.Cut(string(text), "\n")
-	if slices.ContainsFunc(kinds, func(kind string) bool { return strings.HasPrefix(first, kind) }) {
+	if slices.ContainsFunc(userDataPrefixes, func(kind string) bool { return strings.HasPrefix(first, kind) }) {
 		return text, nil
 	}
 	if strings.TrimRight(first, " \t") != cloudConfig {
@@ -118,14 +120,14 @@ func (c Config) userData() ([]byte, error) {
 	return text, nil
 }
 
-// keys are the public keys, without comment lines.
+// keys returns the public keys, without comment lines.
 func (c Config) keys() (out []string, err error) {
 	if len(c.Keys) > MaxKeys {
 		return nil, fmt.Errorf("the files with SSH keys have %d bytes; at most %d are allowed", len(c.Keys), MaxKeys)
 	}
 	text := string(edited.Text(c.Keys))
 	if strings.Contains(text, "PRIVATE KEY-----") {
-		return nil, errors.New("this is a private SSH key, which must stay where it is: name the file with the public key, which ends with .pub")
+		return nil, errors.New("this is a private SSH key, which must not be shared: specify the public key file, which ends with .pub")
 	}
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
@@ -143,19 +145,19 @@ func (c Config) keys() (out []string, err error) {
 	return out, nil
 }
 
-// hostname is that of RFC 1123, 2.1, with or without a domain.
+// hostname matches a host name according to RFC 1123, 2.1, with or without a domain.
 var hostname = regexp.MustCompile(`^([A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?\.)*[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?$`)
 
-// IsHostname tells whether a name can be that of a host.
+// IsHostname reports whether name is a valid host name.
 func IsHostname(name string) bool { return len(name) <= 253 && hostname.MatchString(name) }
 
 type (
 	// network is "Networking config Version 2" of cloud-init's documentation.
 	network struct {
-		Version   int             `yaml:"version"`
-		Ethernets map[string]card `yaml:"ethernets"`
+		Version   int                 `yaml:"version"`
+		Ethernets map[string]ethernet `yaml:"ethernets"`
 	}
-	card struct {
+	ethernet struct {
 		Match       map[string]string   `yaml:"match"`
 		SetName     string              `yaml:"set-name"`
 		Addresses   []string            `yaml:"addresses"`
@@ -168,7 +170,7 @@ type (
 	}
 )
 
-// network is nil if the guest uses DHCP.
+// network returns the network configuration, or nil if the guest uses DHCP.
 func (c Config) network(mac string) (*network, error) {
 	if c.Address == "" {
 		if c.Gateway != "" || len(c.DNS) > 0 {
@@ -178,18 +180,18 @@ func (c Config) network(mac string) (*network, error) {
 	}
 	address, err := netip.ParsePrefix(strings.TrimSpace(c.Address))
 	if err != nil {
-		return nil, fmt.Errorf("the address %q is not valid: write it with the length of its network, as in 192.0.2.10/24", c.Address)
+		return nil, fmt.Errorf("the address %q is not valid: write it with its prefix length, as in 192.0.2.10/24", c.Address)
 	}
-	eth := card{Match: map[string]string{"macaddress": mac}, SetName: "eth0", Addresses: []string{address.String()}}
+	eth := ethernet{Match: map[string]string{"macaddress": mac}, SetName: "eth0", Addresses: []string{address.String()}}
 	if c.Gateway != "" {
 		gateway, err := netip.ParseAddr(strings.TrimSpace(c.Gateway))
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("the gateway %q is not an IP address, such as 192.0.2.1", c.Gateway)
 		case gateway == address.Addr():
-			return nil, fmt.Errorf("the gateway %s is the machine's own address", gateway)
+			return nil, fmt.Errorf("the gateway %s is the VM's own address", gateway)
 		case !address.Contains(gateway) && (!address.Addr().Is6() || !gateway.IsLinkLocalUnicast()):
-			return nil, fmt.Errorf("the gateway %s is not in the network %s of the machine", gateway, address.Masked())
+			return nil, fmt.Errorf("the gateway %s is not in the network %s of the VM", gateway, address.Masked())
 		}
 		everything := "0.0.0.0/0"
 		if address.Addr().Is6() {
@@ -208,5 +210,5 @@ func (c Config) network(mac string) (*network, error) {
 	if servers != nil {
 		eth.Nameservers = map[string][]string{"addresses": servers}
 	}
-	return &network{2, map[string]card{"eth0": eth}}, nil
+	return &network{2, map[string]ethernet{"eth0": eth}}, nil
 }

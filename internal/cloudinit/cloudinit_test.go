@@ -14,7 +14,7 @@ import (
 
 const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDGpz0ZbZwx6oXPpzk8m0bc2TgnKl8eYBWpeSLAJjS9x анна@pc"
 
-// read returns the files of a medium, as a guest reads them.
+// read returns the files in an ISO image, as a guest sees them.
 func read(t *testing.T, path string) map[string]string {
 	t.Helper()
 	f, err := os.Open(path)
@@ -23,7 +23,7 @@ func read(t *testing.T, path string) map[string]string {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err != nil || info.Size()%sectorSize != 0 {
-		t.Errorf("%v, %v", info, err)
+		t.Errorf("Stat = %v, %v, want a whole number of sectors", info, err)
 	}
 	fs, err := iso9660.Read(file.New(f, true), 0, 0, sectorSize)
 	if err != nil {
@@ -47,7 +47,7 @@ func read(t *testing.T, path string) map[string]string {
 	return out
 }
 
-func TestMediumIsWhatCloudInitReads(t *testing.T) {
+func TestImageHasNoCloudLayout(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "seed.iso")
 	c := Config{
 		UserData: []byte("\xef\xbb\xbf#cloud-config\r\npackages: [nginx]\r\n"), Keys: []byte("# mine\r\n" + key + "\r\n"),
@@ -72,7 +72,7 @@ func TestMediumIsWhatCloudInitReads(t *testing.T) {
 		}
 		var is, should any
 		if err := yaml.Unmarshal([]byte(got[name]), &is); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("parse %s: %v", name, err)
 		}
 		if err := yaml.Unmarshal([]byte(strings.ReplaceAll(text, "\t", "")), &should); err != nil {
 			t.Fatal(err)
@@ -86,11 +86,11 @@ func TestMediumIsWhatCloudInitReads(t *testing.T) {
 	}
 	again, err := Read(path)
 	if d := cmp.Diff(Config{UserData: []byte(want["user-data"]), Keys: []byte(key)}, again); d != "" || err != nil {
-		t.Error(d, err)
+		t.Errorf("Read returned error %v and diff (-want +got):\n%s", err, d)
 	}
 }
 
-func TestWhatCloudInitWouldNotUnderstandIsRefused(t *testing.T) {
+func TestInvalidConfigIsRejected(t *testing.T) {
 	for want, c := range map[string]Config{
 		"first line of a configuration must be #cloud-config": {UserData: []byte("packages: [nginx]\n")},
 		"not valid YAML":                         {UserData: []byte("#cloud-config\npackages: [nginx\n")},
@@ -101,13 +101,13 @@ func TestWhatCloudInitWouldNotUnderstandIsRefused(t *testing.T) {
 		`host name "web_1" is not valid`:         {Hostname: "web_1"},
 		"as in 192.0.2.10/24":                    {Address: "192.0.2.10"},
 		"not in the network 192.0.2.0/24":        {Address: "192.0.2.10/24", Gateway: "192.0.3.1"},
-		"is the machine's own address":           {Address: "192.0.2.10/24", Gateway: "192.0.2.10"},
+		"is the VM's own address":                {Address: "192.0.2.10/24", Gateway: "192.0.2.10"},
 		`name server "dns" is not an IP address`: {Address: "192.0.2.10/24", DNS: []string{"dns"}},
 		"need an address":                        {Gateway: "192.0.2.1"},
-		"needs a network card":                   {Address: "192.0.2.10/24"},
+		"needs a NIC":                            {Address: "192.0.2.10/24"},
 	} {
 		cards := 1
-		if strings.Contains(want, "network card") {
+		if strings.Contains(want, "NIC") {
 			cards = 0
 		}
 		if err := c.Check(cards); err == nil || !strings.Contains(err.Error(), want) {
@@ -116,7 +116,7 @@ func TestWhatCloudInitWouldNotUnderstandIsRefused(t *testing.T) {
 	}
 	for _, text := range []string{"", "\n", "#!/bin/sh\r\nexit\r\n", "#cloud-config\n{}", "#cloud-config  \nusers: []", "Content-Type: multipart/mixed"} {
 		if err := (Config{UserData: []byte(text)}).Check(0); err != nil {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("Check of user data %q = %v, want nil", text, err)
 		}
 	}
 }

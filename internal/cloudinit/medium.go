@@ -14,13 +14,14 @@ import (
 	"quorate/internal/tempdir"
 )
 
-// label is the name by which cloud-init finds the medium.
+// label is the volume label by which cloud-init finds the ISO image.
 const label = "CIDATA"
 
-// sectorSize is that of a CD, in bytes.
+// sectorSize is the sector size of a CD, in bytes.
 const sectorSize = 2048
 
-// Write makes the medium for a machine at path, durably; id and mac are as for files.
+// Write creates and syncs the ISO image for a VM at path. id is the instance ID, and mac the address of the
+// first NIC.
 func (c Config) Write(path, id, mac string) (err error) {
 	files, err := c.files(id, mac)
 	if err != nil {
@@ -29,8 +30,8 @@ func (c Config) Write(path, id, mac string) (err error) {
 	return write(path, files)
 }
 
-// Read returns the user data and the keys of a medium that Write has made. What else it has belongs to one
-// machine alone.
+// Read returns the user data and the keys from an image that Write created. The other settings are specific
+// to one VM and are omitted.
 func Read(path string) (Config, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -39,7 +40,7 @@ func Read(path string) (Config, error) {
 	defer f.Close()
 	fs, err := iso9660.Read(file.New(f, true), 0, 0, sectorSize)
 	if err != nil {
-		return Config{}, fmt.Errorf("%s is not a medium for cloud-init: %w", path, err)
+		return Config{}, fmt.Errorf("%s is not a cloud-init ISO image: %w", path, err)
 	}
 	user, err := fs.ReadFile("user-data")
 	if err != nil {
@@ -59,7 +60,7 @@ func Read(path string) (Config, error) {
 func write(path string, files map[string][]byte) (err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("the medium for cloud-init: %w", err)
+			err = fmt.Errorf("write the cloud-init ISO image: %w", err)
 		}
 	}()
 	work, err := os.MkdirTemp(tempdir.Usable(), "cloud-init-") // only root can read it
@@ -81,8 +82,8 @@ func write(path string, files map[string][]byte) (err error) {
 	if err != nil {
 		return err
 	}
-	// Linux reads the Rock Ridge names, and Windows those of Joliet. The plain ones are in capitals.
-	// The label is filled up with spaces (ECMA-119, 8.4.7).
+	// Linux reads the Rock Ridge names, and Windows the Joliet names. The plain ISO 9660 names are uppercase.
+	// The label is padded with spaces (ECMA-119, 8.4.7).
 	if err := fs.Finalize(iso9660.FinalizeOptions{VolumeIdentifier: fmt.Sprintf("%-32s", label), RockRidge: true, Joliet: true}); err != nil {
 		return err
 	}
@@ -90,7 +91,7 @@ func write(path string, files map[string][]byte) (err error) {
 	if err != nil {
 		return err
 	}
-	// A drive does not read a sector that is there only in part.
+	// A CD drive cannot read a partial sector, so round the size up.
 	if err := out.Truncate((info.Size() + sectorSize - 1) / sectorSize * sectorSize); err != nil {
 		return err
 	}

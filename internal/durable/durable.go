@@ -1,8 +1,8 @@
-// Package durable replaces files so that after a crash they are complete, with either the old or
-// the new contents. It is for state that must not be lost or incomplete.
+// Package durable replaces files atomically: after a crash a file has either its old or its new contents. It
+// is for state that must not be lost or incomplete.
 //
-// Traps: a crash can leave a hidden temporary file, which a later write to the same directory removes. If two processes
-// write at once, the last one wins.
+// Caveats: a crash can leave a hidden temporary file, which a later write to the same directory removes. If
+// two processes write at once, the last one wins.
 package durable
 
 import (
@@ -40,12 +40,12 @@ func removeAbandoned(dir string) {
 	}
 }
 
-// Write replaces the file at path. It has this mode, whatever it had before.
+// Write atomically replaces the file at path and sets its mode, regardless of the previous mode.
 func Write(path string, data []byte, mode fs.FileMode) error {
 	return write(path, data, func(f *os.File) error { return f.Chmod(mode) })
 }
 
-// WriteLike is Write for a file that keeps owner and mode: like is what it was.
+// WriteLike is like Write, but takes the owner and mode from like, which describes the previous file.
 func WriteLike(path string, data []byte, like fs.FileInfo) error {
 	return write(path, data, func(f *os.File) error {
 		if st, is := like.Sys().(*syscall.Stat_t); is {
@@ -57,23 +57,23 @@ func WriteLike(path string, data []byte, like fs.FileInfo) error {
 	})
 }
 
-func write(path string, data []byte, dress func(*os.File) error) error {
+func write(path string, data []byte, setAttrs func(*os.File) error) error {
 	removeAbandoned(filepath.Dir(path))
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".new-*")
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(data)
-	if err = errors.Join(err, dress(f), f.Sync(), f.Close()); err == nil {
+	if err = errors.Join(err, setAttrs(f), f.Sync(), f.Close()); err == nil {
 		err = Rename(f.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // err says more than its failure could
+		_ = os.Remove(f.Name()) // err is the more useful error
 	}
 	return err
 }
 
-// Rename gives a file another name, or replaces the one that has it.
+// Rename durably renames a file, replacing any file at the new path.
 func Rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err
@@ -81,7 +81,7 @@ func Rename(from, to string) error {
 	return SyncDir(filepath.Dir(to))
 }
 
-// SyncDir makes the names in a folder durable.
+// SyncDir makes the entries of a directory durable.
 func SyncDir(path string) error {
 	d, err := os.Open(path)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestFileIsThereWhole(t *testing.T) {
+func TestWriteReplacesFile(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "state")
 	if err := os.WriteFile(path, []byte("before"), 0o644); err != nil {
@@ -22,7 +22,7 @@ func TestFileIsThereWhole(t *testing.T) {
 	}
 	info, err := os.Stat(path)
 	if text, _ := os.ReadFile(path); err != nil || string(text) != "now" || info.Mode().Perm() != 0o600 {
-		t.Errorf("%q, %v, %v", text, info, err)
+		t.Errorf("after Write: contents %q, info %v, error %v; want \"now\" with mode 0600", text, info, err)
 	}
 	if err := WriteLike(path, []byte("again"), info); err != nil {
 		t.Fatal(err)
@@ -32,7 +32,7 @@ func TestFileIsThereWhole(t *testing.T) {
 	}
 }
 
-// TestFailedWriteLeavesNothing: here a folder is in the way.
+// TestFailedWriteLeavesNothing checks that no temporary file remains when the target path is a directory.
 func TestFailedWriteLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "state", "x"), 0o700); err != nil {
@@ -46,7 +46,7 @@ func TestFailedWriteLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestManyWriteAtOnce(t *testing.T) {
+func TestConcurrentWrites(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state")
 	var all sync.WaitGroup
 	for i := range 20 {

@@ -14,9 +14,9 @@ const Block = 4096
 // IsFull reports whether an error says that a file system, or a quota on it, has no space left.
 func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// Overwrite replaces the text of a file within the blocks that it has, so it works on a full file system
-// that does not copy on write. A shorter text is padded with newlines. Unlike Write it is not atomic: a
-// loss of power during its one write can leave parts of both texts.
+// Overwrite replaces the contents of a file within its allocated blocks, so it works on a full file system
+// that is not copy-on-write. Shorter contents are padded with newlines. Unlike Write it is not atomic: a
+// power loss during the write can leave a mix of old and new contents.
 func Overwrite(path string, text []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0) // a pipe without a reader never opens
 	if err != nil {

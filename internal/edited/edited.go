@@ -22,8 +22,8 @@ import (
 	"quorate/internal/choice"
 )
 
-// Text is what a file says, in UTF-8 without a byte-order mark. What has no mark stays as
-// it is.
+// Text converts a file with a byte-order mark to UTF-8 without the mark. A file without a mark is returned
+// unchanged.
 func Text(file []byte) []byte {
 	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), file)
 	if err != nil {
@@ -32,21 +32,19 @@ func Text(file []byte) []byte {
 	return text
 }
 
-// Strict reads YAML into a struct. A key that the struct does not have is an error, and so is
-// more than one document.
+// Strict decodes YAML into a struct. Unknown keys and additional documents are errors.
 func Strict(file []byte, into any) error {
-	if err := alone(Text(file)); err != nil {
+	if err := checkSingleDocument(Text(file)); err != nil {
 		return err
 	}
 	return read(file, into, true)
 }
 
-// First is Strict for the first document of a file. Those after it are left alone, as daemons do
-// with their configuration: a server must start with the file that it had.
+// First is like Strict, but ignores all documents after the first. Daemons use it for their configuration,
+// because a server must still start with a file that it accepted before.
 func First(file []byte, into any) error { return read(file, into, true) }
 
-// Lenient is Strict but for unknown keys, which it leaves alone: a later version may have
-// written them.
+// Lenient is like First, but also ignores unknown keys, which a later version may have written.
 func Lenient(file []byte, into any) error { return read(file, into, false) }
 
 func read(file []byte, into any, strict bool) error {
@@ -60,26 +58,26 @@ func read(file []byte, into any, strict bool) error {
 	return doc.Decode(into)
 }
 
-// Document is YAML as its author wrote it, with the keys spelled as the struct shape has
-// them. It is for who changes a file and keeps the rest of it.
+// Document parses YAML into a node tree, with keys respelled to match the struct shape. It is for callers
+// that edit part of a file and preserve the rest.
 func Document(file []byte, shape any) (*yaml.Node, error) { return document(file, shape, true) }
 
-// document is nil where a file says nothing.
+// document parses a file into a node tree. It returns nil for an empty file.
 func document(file []byte, shape any, strict bool) (*yaml.Node, error) {
 	text := Text(file)
 	if !utf8.Valid(text) {
-		return nil, errors.New("it is not UTF-8: save it as UTF-8")
+		return nil, errors.New("the file is not UTF-8: save it as UTF-8")
 	}
-	doc, err := understood(text, shape, strict)
+	doc, err := parseNormalized(text, shape, strict)
 	if err == nil {
 		return doc, nil
 	}
-	// Spaces that YAML does not know are made ones that it does only where the file cannot be
-	// read without: a value may have them too.
+	// Replace tabs and non-breaking spaces only if the file does not parse otherwise, because values may
+	// contain them too.
 	at := tabbed.FindIndex(text)
 	if at == nil || !spaced.Match(text) {
-		other := respaced(respaced(respaced(text, tabbed, "\t", "  "), indented, "\u00a0", " "), valued, "\u00a0", " ")
-		if doc, err := understood(other, shape, strict); err == nil {
+		other := replaceInMatches(replaceInMatches(replaceInMatches(text, tabbed, "\t", "  "), indented, "\u00a0", " "), valued, "\u00a0", " ")
+		if doc, err := parseNormalized(other, shape, strict); err == nil {
 			return doc, nil
 		}
 	} else if _, bad := parse(text); bad != nil {
@@ -88,28 +86,29 @@ func document(file []byte, shape any, strict bool) (*yaml.Node, error) {
 	return nil, err
 }
 
-// respaced is text with another space wherever it has a form.
-func respaced(text []byte, form *regexp.Regexp, from, to string) []byte {
+// replaceInMatches replaces from with to in every part of text that matches form.
+func replaceInMatches(text []byte, form *regexp.Regexp, from, to string) []byte {
 	return form.ReplaceAllFunc(text, func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(from), []byte(to)) })
 }
 
 var (
-	// YAML takes no tabs before a line. They are read where no line begins with spaces, so
-	// that it does not matter for how many a tab stands.
+	// YAML does not allow indentation with tabs. Tabs are accepted if no line is indented with spaces, so
+	// that the tab width does not matter.
 	tabbed = regexp.MustCompile(`(?m)^\t+[^\t\r\n#]`)
 	spaced = regexp.MustCompile(`(?m)^ +[^ \t\r\n#]`)
-	// A non-breaking space is no space for YAML: before a line, and behind a key.
+	// YAML does not treat a non-breaking space as white space. These patterns find it in indentation and
+	// after a key.
 	indented = regexp.MustCompile(`(?m)^[ \x{a0}]+`)
 	valued   = regexp.MustCompile(`(?m)^[ \x{a0}-]*[\w-]+:\x{a0}`)
 )
 
-// understood is a document with its keys as shape has them, or nil where a file says nothing.
-func understood(text []byte, shape any, strict bool) (*yaml.Node, error) {
+// parseNormalized parses a document and respells its keys to match shape. It returns nil for an empty file.
+func parseNormalized(text []byte, shape any, strict bool) (*yaml.Node, error) {
 	doc, err := parse(text)
 	if err != nil || doc == nil {
 		return nil, err
 	}
-	return doc, spell(doc.Content[0], reflect.TypeOf(shape), strict)
+	return doc, normalizeKeys(doc.Content[0], reflect.TypeOf(shape), strict)
 }
 
 // parse reads the first document of a file.
@@ -123,12 +122,12 @@ func parse(text []byte) (*yaml.Node, error) {
 	return &doc, nil
 }
 
-// alone refuses a file with more than one document that says something.
-func alone(text []byte) error {
+// checkSingleDocument returns an error if the file has more than one non-empty document.
+func checkSingleDocument(text []byte) error {
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	var doc, more yaml.Node
 	if d.Decode(&doc) != nil {
-		return nil // read says what is wrong with it
+		return nil // read reports the syntax error
 	}
 	if err := d.Decode(&more); err == nil && !empty(&more) {
 		return fmt.Errorf("line %d: a second document begins here: remove the line --- before it", more.Line)
@@ -142,9 +141,9 @@ func empty(doc *yaml.Node) bool {
 	return len(doc.Content) == 0 || doc.Content[0].ShortTag() == "!!null"
 }
 
-// spell gives keys the spelling that a type has for them, and says which value is not of
-// its type.
-func spell(n *yaml.Node, t reflect.Type, strict bool) error {
+// normalizeKeys respells keys to match the fields of type t, and returns an error for a value of the wrong
+// type.
+func normalizeKeys(n *yaml.Node, t reflect.Type, strict bool) error {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -153,7 +152,7 @@ func spell(n *yaml.Node, t reflect.Type, strict bool) error {
 		return nil
 	case t.Kind() == reflect.Slice && n.Kind == yaml.SequenceNode:
 		for _, item := range n.Content {
-			if err := spell(item, t.Elem(), strict); err != nil {
+			if err := normalizeKeys(item, t.Elem(), strict); err != nil {
 				return err
 			}
 		}
@@ -171,24 +170,24 @@ func spell(n *yaml.Node, t reflect.Type, strict bool) error {
 		case key.Value == "<<" || !known && !strict:
 			continue
 		case !known:
-			return unknown(key, keys(t))
+			return unknownKeyError(key, keys(t))
 		case seen[name] != 0:
 			return fmt.Errorf("line %d: %s is already set in line %d: remove one of them", key.Line, key.Value, seen[name])
 		}
 		key.Value, seen[name] = name, key.Line
 		of, _ := fieldOf(t, name)
-		if _, is, err := measured(value, of.Tag); err != nil {
+		if _, is, err := parseMeasured(value, of.Tag); err != nil {
 			return fmt.Errorf("line %d: %s: %w", value.Line, name, err)
 		} else if is {
 			continue
 		}
-		if err := spell(value, of.Type, strict); err != nil {
+		if err := normalizeKeys(value, of.Type, strict); err != nil {
 			return err
 		}
-		if inStructs(value, of.Type) { // each of its values was looked at
+		if inStructs(value, of.Type) { // its values were checked recursively
 			continue
 		}
-		if err := fits(value, of.Type); err != nil {
+		if err := checkValueType(value, of.Type); err != nil {
 			return fmt.Errorf("line %d: %s %w", value.Line, name, err)
 		}
 	}
@@ -200,8 +199,8 @@ func inStructs(value *yaml.Node, t reflect.Type) bool {
 	return list || value.Kind == yaml.MappingNode && t.Kind() == reflect.Struct
 }
 
-// fits says what is wrong with a value for a type. Numbers may be in quotes.
-func fits(value *yaml.Node, t reflect.Type) error {
+// checkValueType returns an error if value cannot be decoded as type t. Numbers may be quoted.
+func checkValueType(value *yaml.Node, t reflect.Type) error {
 	if value.Kind == yaml.ScalarNode && t.Kind() != reflect.String {
 		value.Style, value.Tag = 0, ""
 	}
@@ -218,14 +217,14 @@ func fits(value *yaml.Node, t reflect.Type) error {
 	return fmt.Errorf("is %s, not %.60q", is, value.Value)
 }
 
-func unknown(key *yaml.Node, known []string) error {
+func unknownKeyError(key *yaml.Node, known []string) error {
 	if near := choice.Nearest(key.Value, known); near != "" {
 		return fmt.Errorf("line %d: there is no setting %.60q: did you mean %s?", key.Line, key.Value, near)
 	}
 	return fmt.Errorf("line %d: there is no setting %.60q: available are %s", key.Line, key.Value, strings.Join(known, ", "))
 }
 
-// keys are those of a struct, in their order.
+// keys returns the YAML keys of a struct, in field order.
 func keys(t reflect.Type) (out []string) {
 	for f := range t.Fields() {
 		if name, _, _ := strings.Cut(f.Tag.Get("yaml"), ","); name != "" && name != "-" {
@@ -235,7 +234,7 @@ func keys(t reflect.Type) (out []string) {
 	return out
 }
 
-// fieldOf is the field of a struct that a key stands for.
+// fieldOf returns the struct field with the given YAML key.
 func fieldOf(t reflect.Type, key string) (reflect.StructField, bool) {
 	for f := range t.Fields() {
 		if name, _, _ := strings.Cut(f.Tag.Get("yaml"), ","); name == key {

@@ -27,7 +27,7 @@ type sample struct {
 	CHAP       part              `yaml:"chap,omitempty"`
 }
 
-// utf16le is text as Windows Notepad saves it as "Unicode".
+// utf16le encodes text as Windows Notepad does for the encoding "Unicode".
 func utf16le(text string) string {
 	out := []byte{0xff, 0xfe}
 	for _, u := range utf16.Encode([]rune(text)) {
@@ -36,7 +36,7 @@ func utf16le(text string) string {
 	return string(out)
 }
 
-func TestFilesAsPeopleWriteThem(t *testing.T) {
+func TestHandWrittenFiles(t *testing.T) {
 	want := sample{Name: "s1", KeeperPort: 7401, Networks: map[string]string{"Server_LAN": "br0"}, Disks: []part{{"d0", 5}}}
 	const plain = "name: s1\nkeeper-port: 7401\nnetworks:\n  Server_LAN: br0\ndisks:\n  - path: d0\n    size_mib: 5\n"
 	for what, text := range map[string]string{
@@ -61,12 +61,12 @@ func TestFilesAsPeopleWriteThem(t *testing.T) {
 	for _, text := range []string{"", "\ufeff", "# nothing\n", "---\n"} {
 		var got sample
 		if err := Strict([]byte(text), &got); err != nil || !reflect.DeepEqual(got, sample{}) {
-			t.Errorf("%q: %+v, %v", text, got, err)
+			t.Errorf("Strict(%q) = %+v, %v, want the zero value", text, got, err)
 		}
 	}
 }
 
-func TestFaultsAreNamedByLineAndKey(t *testing.T) {
+func TestErrorsNameLineAndKey(t *testing.T) {
 	for text, want := range map[string]string{
 		"name: s1\nkeper-port: 1":          `line 2: there is no setting "keper-port": did you mean keeper-port?`,
 		"colour: red":                      `line 1: there is no setting "colour": available are name, keeper-port,`,
@@ -100,36 +100,37 @@ func TestLenientLeavesUnknownKeysAlone(t *testing.T) {
 		t.Errorf("a key that is there twice is read: %+v", got)
 	}
 	if err := Lenient([]byte("NAME: s1\nlater: [1]\ndisks:\n- path: a\n  also: x\n"), &got); err != nil || got.Name != "s1" || got.Disks[0].Path != "a" {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("Lenient with unknown keys = %+v, %v, want name s1 and disk a", got, err)
 	}
 }
 
-func TestDocumentKeepsWhatItsAuthorWrote(t *testing.T) {
+func TestDocumentPreservesComments(t *testing.T) {
 	doc, err := Document([]byte("\ufeffName: s1 # ours\nKEEPER_PORT: 7401\n"), sample{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if text, err := yaml.Marshal(doc); err != nil || string(text) != "name: s1 # ours\nkeeper-port: 7401\n" {
-		t.Errorf("%s, %v", text, err)
+		t.Errorf("Marshal of the document = %q, %v, want normalized keys and the comment", text, err)
 	}
 }
 
 var yamlKey = regexp.MustCompile(`(?m)^([ -]*)([a-z_-]+):`)
 
-// TestSpacesOfValuesStay, where the file can be read as it is.
-func TestSpacesOfValuesStay(t *testing.T) {
+// TestWhitespaceInValuesIsPreserved checks that tabs and non-breaking spaces in values are kept if the file
+// parses as it is.
+func TestWhitespaceInValuesIsPreserved(t *testing.T) {
 	var got sample
 	if err := Strict([]byte("name: |\n  a\n  \u00a0b\n\tc\nkeeper-port: 1\n"), &got); err == nil {
-		t.Errorf("%+v", got)
+		t.Errorf("Strict with mixed indentation = %+v, want an error", got)
 	}
 	if err := Strict([]byte("name: |-\n  a\n  \u00a0b\n  \tc\nkeeper-port: 1\n"), &got); err != nil || got.Name != "a\n\u00a0b\n\tc" {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("Strict = %+v, %v, want the whitespace in the name preserved", got, err)
 	}
 }
 
-// TestEveryFileIsReadHoweverItIsSpelled: what a program writes is read back the same when its
-// keys are spelled another way and it is saved by another editor.
-func TestEveryFileIsReadHoweverItIsSpelled(t *testing.T) {
+// TestRoundTripWithAnySpelling checks that a generated file decodes to the same value after its keys are
+// respelled and its encoding is changed.
+func TestRoundTripWithAnySpelling(t *testing.T) {
 	word := rapid.StringMatching(`[ -~а-я"':#]{0,12}`)
 	rapid.Check(t, func(t *rapid.T) {
 		want := sample{Name: word.Draw(t, "name"), KeeperPort: rapid.Int().Draw(t, "port"), Realtime: rapid.Bool().Draw(t, "realtime"), Networks: map[string]string{}}
@@ -160,8 +161,8 @@ func TestEveryFileIsReadHoweverItIsSpelled(t *testing.T) {
 	})
 }
 
-// FuzzStrict: whatever a file has, reading it ends without a panic, and what YAML itself
-// reads into the struct is read the same.
+// FuzzStrict checks that Strict never panics, and that it agrees with the YAML library on files that the
+// library accepts.
 func FuzzStrict(f *testing.F) {
 	for _, text := range []string{"name: s1\nkeeper_port: 7401\n", "disks:\n\t- path: a\n", "\ufeffname: s1", utf16le("name: s1"), "a: &a {b: *a}", "<<: {name: a}", "? [a]\n: b", "name: !!binary aGk="} {
 		f.Add([]byte(text))

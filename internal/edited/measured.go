@@ -12,8 +12,9 @@ import (
 	"quorate/internal/quantity"
 )
 
-// measures are the values of the tag `measure`, by which a field of a number may be written with a
-// unit. Each gives the number in the field's own unit, which a bare number has too.
+// measures maps each value of the struct tag `measure` to a parser. The tag allows a numeric field to be
+// written with a unit. Each parser returns the number in the field's own unit, which also applies to a bare
+// number.
 var measures = map[string]func(text string) (int64, error){
 	"disk": func(text string) (int64, error) { return quantity.Size(text, quantity.Disk) },
 	"memory-mib": func(text string) (int64, error) {
@@ -26,17 +27,17 @@ var measures = map[string]func(text string) (int64, error){
 	},
 }
 
-// measured reads the value of a field that may have a unit, where it has one; is says whether it has.
-func measured(value *yaml.Node, tag reflect.StructTag) (number string, is bool, err error) {
+// parseMeasured parses the value of a field that accepts a unit. is reports whether the value has a unit.
+func parseMeasured(value *yaml.Node, tag reflect.StructTag) (number string, is bool, err error) {
 	measure := measures[tag.Get("measure")]
 	if measure == nil || value.Kind != yaml.ScalarNode {
 		return "", false, nil
 	}
 	if value.ShortTag() == "!!null" || value.Value == "" && value.Style == 0 {
-		return "", false, nil // as if the key were not there
+		return "", false, nil // treat the key as absent
 	}
 	if tag.Get("measure") != "time" {
-		// YAML has more numbers than quantities have, as 0x800 and 2_048.
+		// YAML accepts number formats that package quantity does not, such as 0x800 and 2_048.
 		_, bare := strconv.ParseInt(strings.TrimSpace(value.Value), 10, 64)
 		if bare == nil || value.Decode(new(int64)) == nil {
 			return "", false, nil
@@ -52,7 +53,7 @@ func measured(value *yaml.Node, tag reflect.StructTag) (number string, is bool, 
 	return strconv.FormatInt(n, 10), true, nil
 }
 
-// measureAll puts plain numbers where a document has some with units.
+// measureAll replaces all values with units in a document by plain numbers.
 func measureAll(n *yaml.Node, t reflect.Type) error {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -71,7 +72,7 @@ func measureAll(n *yaml.Node, t reflect.Type) error {
 			if !known {
 				continue
 			}
-			number, is, err := measured(value, f.Tag)
+			number, is, err := parseMeasured(value, f.Tag)
 			if err != nil {
 				return fmt.Errorf("line %d: %s: %w", value.Line, n.Content[i].Value, err)
 			}

@@ -1,6 +1,6 @@
 // Package fullfs gives tests a small file system that they can fill completely.
 //
-// Traps: it needs the right to mount, and skips the test without it.
+// Caveat: it needs the privilege to mount, and skips the test without it.
 package fullfs
 
 import (
@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Mount mounts a tmpfs of so many MiB on a directory until the test ends.
+// Mount mounts a tmpfs of mib MiB on dir until the test ends.
 func Mount(t testing.TB, dir string, mib int) {
 	t.Helper()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", mib)); err != nil {

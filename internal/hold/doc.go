@@ -1,5 +1,5 @@
-// Package hold lets a test keep an operation in its middle, so that another one can be started meanwhile.
+// Package hold lets a test pause an operation midway, so that it can start another operation concurrently.
 //
-// Operations call At where they have begun and not yet committed their result. Without the build tag `holds`, At does nothing and the
-// compiler removes it. test/pairs builds the daemons with the tag.
+// Operations call At after they have begun and before they commit their result. Without the build tag
+// `holds`, At does nothing and the compiler removes it. test/pairs builds the daemons with the tag.
 package hold

@@ -11,8 +11,8 @@ import (
 
 const pollInterval = 20 * time.Millisecond
 
-// At holds the first caller that finds the file holds/OPERATION.VM beside the program. It renames the file to OPERATION.VM.held, and
-// returns when that is removed or ctx ends.
+// At blocks the first caller that finds the file holds/OPERATION.VM next to the executable. It renames the
+// file to OPERATION.VM.held, and returns when that file is removed or ctx ends.
 func At(ctx context.Context, operation, vm string) {
 	program, err := os.Executable()
 	path := filepath.Join(filepath.Dir(program), "holds", operation+"."+vm)

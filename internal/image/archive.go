@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// Member is a file within an archive that is not packed, such as an OVA file.
+// Member is a file in an uncompressed archive, such as an OVA file.
 type Member struct {
 	Name string
-	// Offset and Size are its place in the archive, in bytes.
+	// Offset and Size locate the file in the archive, in bytes.
 	Offset, Size int64
 }
 
 // Members lists the files in a tar archive.
 func Members(f io.ReaderAt, size int64) ([]Member, error) {
-	const most = 1000 // of an appliance: a description, its checksums, and disks
+	const most = 1000 // an appliance has only a descriptor, checksums and disks
 	from := io.NewSectionReader(f, 0, size)
 	var out []Member
 	for t := tar.NewReader(from); ; {
@@ -32,16 +32,16 @@ func Members(f io.ReaderAt, size int64) ([]Member, error) {
 		}
 		for key := range h.PAXRecords {
 			if strings.HasPrefix(key, "GNU.sparse.") {
-				return nil, refuse("the archive leaves out zeros of %q: pack it again without the option --sparse of tar", h.Name)
+				return nil, refuse("the archive stores %q as a sparse file: pack it again without the option --sparse of tar", h.Name)
 			}
 		}
-		// The reader has read the header, which has a whole number of blocks, and nothing after it.
+		// The tar reader has consumed exactly the header blocks, so this is the offset of the data.
 		at, err := from.Seek(0, io.SeekCurrent)
 		if err != nil {
 			return nil, err
 		}
 		if at+h.Size > size {
-			return nil, refuse("the archive is incomplete: %q has %d bytes, and the archive ends before. Transfer it again", h.Name, h.Size)
+			return nil, refuse("the archive is incomplete: %q has %d bytes, but the archive ends earlier. Transfer it again", h.Name, h.Size)
 		}
 		if out = append(out, Member{h.Name, at, h.Size}); len(out) > most {
 			return nil, refuse("the archive has more than %d files", most)

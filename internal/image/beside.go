@@ -11,9 +11,10 @@ import (
 	"quorate/internal/qcow2header"
 )
 
-// beside names what else an image needs: a file that it is based on, or that has its data. Empty: it
-// is whole. It is for the message alone: an image can say one thing here and another to who reads it.
-func beside(f io.ReaderAt, kind Kind) (string, error) {
+// externalDependency describes another file that an image needs: a backing file or a data file. It returns ""
+// for a self-contained image. The result is only for error messages, because a crafted image can look
+// different to QEMU.
+func externalDependency(f io.ReaderAt, kind Kind) (string, error) {
 	head, err := read(f, 0, 4<<10)
 	if err != nil {
 		return "", err
@@ -27,22 +28,22 @@ func beside(f io.ReaderAt, kind Kind) (string, error) {
 			return "", err
 		}
 		if h.HasExternalData() {
-			return "a file with its data", nil
+			return "an external data file", nil
 		}
-		return basedOn(f, int64(h.BackingOffset), int64(h.BackingLength))
+		return readBackingName(f, int64(h.BackingOffset), int64(h.BackingLength))
 	case "qed": // docs/interop/qed_spec.txt of QEMU, "Header"
 		if little.Uint64(head[16:])&1 != 0 {
-			return basedOn(f, int64(little.Uint32(head[56:])), int64(little.Uint32(head[60:])))
+			return readBackingName(f, int64(little.Uint32(head[56:])), int64(little.Uint32(head[60:])))
 		}
 	case "vhd": // Virtual Hard Disk Image Format Specification, "Disk Type"
 		const differencing = 4
 		if bytes.HasPrefix(head, []byte(vhdCookie)) && big.Uint32(head[60:]) == differencing {
-			return "the disk on which its changes are based", nil
+			return "its parent disk", nil
 		}
 	case "vdi": // VDICore.h of VirtualBox, VDIIMAGETYPE
 		const undo, diff = 3, 4
 		if t := little.Uint32(head[76:]); t == undo || t == diff {
-			return "the disk on which its changes are based", nil
+			return "its parent disk", nil
 		}
 	case "vhdx":
 		return vhdxParent(f)
@@ -52,37 +53,37 @@ func beside(f io.ReaderAt, kind Kind) (string, error) {
 	return "", nil
 }
 
-// vdiWhole refuses a disk of VirtualBox's that has fewer blocks than it says (VDICore.h, VDIHEADER1): QEMU
-// would take the others for zeros.
-func vdiWhole(f io.ReaderAt, size int64, name string) error {
+// checkVDIComplete rejects a VirtualBox disk that has fewer blocks than its header declares (VDICore.h,
+// VDIHEADER1). QEMU would read the missing blocks as zeros.
+func checkVDIComplete(f io.ReaderAt, size int64, name string) error {
 	head, err := read(f, 0, 392)
 	if err != nil || len(head) < 392 {
-		return err // QEMU says that it is too short
+		return err // QEMU reports a truncated header itself
 	}
 	little := binary.LittleEndian
 	data, block, blocks := uint64(little.Uint32(head[344:])), uint64(little.Uint32(head[376:])), uint64(little.Uint32(head[388:]))
-	if uint64(size) < data+block*blocks { // each has 32 bits, and so this does not overflow
+	if uint64(size) < data+block*blocks { // the operands have 32 bits, so this cannot overflow
 		return refuse("%s is incomplete: it has only %d bytes. Transfer it again", name, size)
 	}
 	return nil
 }
 
-// longest is the longest name of a file that is believed, in bytes (PATH_MAX of limits.h).
-const longest = 4096
+// maxNameLength is the maximum accepted length of a file name, in bytes (PATH_MAX in limits.h).
+const maxNameLength = 4096
 
-// basedOn reads the name of a file that an image is based on.
-func basedOn(f io.ReaderAt, at, size int64) (string, error) {
+// readBackingName reads the name of an image's backing file.
+func readBackingName(f io.ReaderAt, at, size int64) (string, error) {
 	if at == 0 {
 		return "", nil
 	}
-	if at < 0 || size <= 0 || size > longest {
+	if at < 0 || size <= 0 || size > maxNameLength {
 		return "another file", nil
 	}
 	name, err := read(f, at, int(size))
 	return fmt.Sprintf("%q", name), err
 }
 
-// vhdxParent looks for the bit HasParent of a disk's parameters ([MS-VHDX], 2.2.3, 2.6.1 and 2.6.2.1).
+// vhdxParent checks the HasParent bit in a disk's file parameters ([MS-VHDX], 2.2.3, 2.6.1 and 2.6.2.1).
 func vhdxParent(f io.ReaderAt) (string, error) {
 	const (
 		regions  = 192 << 10
@@ -97,7 +98,7 @@ func vhdxParent(f io.ReaderAt) (string, error) {
 	}
 	found := bytes.Index(table, []byte(metadata))
 	if found < 0 || len(table) < found+entry {
-		return "", nil // it is damaged: who converts it says so
+		return "", nil // the image is damaged, which the conversion will report
 	}
 	at := int64(little.Uint64(table[found+16:]))
 	if at < 0 {
@@ -110,26 +111,27 @@ func vhdxParent(f io.ReaderAt) (string, error) {
 	}
 	value, err := read(f, at+int64(little.Uint32(items[found+16:])), 8)
 	if err == nil && len(value) == 8 && value[4]&2 != 0 {
-		return "the disk on which its changes are based (it is a checkpoint)", nil
+		return "its parent disk (it is a checkpoint)", nil
 	}
 	return "", err
 }
 
 var (
-	// vmdkExtent is a line of a description that names a file (Virtual Disk Format 5.0, "The Extent
+	// vmdkExtent matches a descriptor line that names a file (Virtual Disk Format 5.0, "The Extent
 	// Description").
 	vmdkExtent = regexp.MustCompile(`(?m)^(?:RW|RDONLY|NOACCESS) \d+ [A-Z]+ "([^"\n]+)"`)
 	vmdkParent = regexp.MustCompile(`(?m)^parentFileNameHint\s*=\s*"([^"\n]*)"`)
 	vmdkChild  = regexp.MustCompile(`(?m)^parentCID\s*=\s*([0-9a-fA-F]+)`)
 )
 
-// vmdkParts reads the description of a disk of VMware's: the file itself, or a part of it.
+// vmdkParts returns the other files that a VMware disk needs, according to its standalone or embedded
+// descriptor.
 func vmdkParts(f io.ReaderAt, head []byte) (string, error) {
 	text, alone := head, false
 	if bytes.HasPrefix(head, []byte("KDMV")) { // "Hosted Sparse Extents"
 		const sector, most = 512, 20 << 10
 		at := int64(binary.LittleEndian.Uint64(head[28:])) * sector
-		alone = binary.LittleEndian.Uint64(head[12:]) != 0 // else its data lies elsewhere
+		alone = binary.LittleEndian.Uint64(head[12:]) != 0 // otherwise the data is in other files
 		if at <= 0 {
 			return "", nil
 		}
@@ -144,7 +146,7 @@ func vmdkParts(f io.ReaderAt, head []byte) (string, error) {
 		if parent := vmdkParent.FindSubmatch(text); parent != nil {
 			return fmt.Sprintf("%q", parent[1]), nil
 		}
-		return "the disk on which its changes are based", nil
+		return "its parent disk", nil
 	}
 	if alone {
 		return "", nil

@@ -5,19 +5,19 @@ import (
 	"encoding/binary"
 )
 
-// HeadSize is how much of a disk NeedsUEFI looks at, in bytes: its partition table, also with
-// sectors of 4 KiB.
+// HeadSize is the number of bytes at the start of a disk that NeedsUEFI needs. It covers the partition table,
+// even with 4 KiB sectors.
 const HeadSize = 64 << 10
 
-// Types of partitions in their order on the disk: that with the systems that UEFI starts (UEFI
-// 2.10, table 5.7), and that of GRUB's second part for a BIOS (GRUB manual, "BIOS installation").
+// Partition type GUIDs in on-disk byte order: the EFI system partition (UEFI 2.10, table 5.7) and GRUB's BIOS
+// boot partition (GRUB manual, "BIOS installation").
 var (
 	systemPartition = []byte("\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3e\xc9\x3b")
 	biosPartition   = []byte("\x48\x61\x68\x21\x49\x64\x6f\x6e\x74\x4e\x65\x65\x64\x45\x46\x49")
 )
 
-// NeedsUEFI tells whether a disk that begins like this has a system that only UEFI can start (UEFI
-// 2.10, 5.3.2 and 5.3.3).
+// NeedsUEFI reports whether the disk that starts with head can boot only with UEFI (UEFI 2.10, 5.3.2 and
+// 5.3.3).
 func NeedsUEFI(head []byte) bool {
 	for _, sector := range []int{512, 4096} {
 		if len(head) < 2*sector || !bytes.HasPrefix(head[sector:], []byte("EFI PART")) {

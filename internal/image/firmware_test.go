@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// gpt is the beginning of a disk with partitions of these types (UEFI 2.10, 5.3.2 and 5.3.3).
+// gpt returns the start of a disk with partitions of these types (UEFI 2.10, 5.3.2 and 5.3.3).
 func gpt(sector int, types ...[]byte) []byte {
 	disk := with(sector, "EFI PART", HeadSize)
 	binary.LittleEndian.PutUint64(disk[sector+72:], 2)
@@ -16,7 +16,8 @@ func gpt(sector int, types ...[]byte) []byte {
 	return disk
 }
 
-// TestFirmwareByPartitions: a disk with both partitions starts on a BIOS too.
+// TestFirmwareByPartitions checks NeedsUEFI. A disk with both an EFI and a BIOS boot partition does not need
+// UEFI.
 func TestFirmwareByPartitions(t *testing.T) {
 	data := []byte("\xaf\x3d\xc6\x0f\x83\x84\x72\x47\x8e\x79\x3d\x69\xd8\x47\x7d\xe4") // Linux
 	for i, c := range []struct {
@@ -36,7 +37,7 @@ func TestFirmwareByPartitions(t *testing.T) {
 	}
 }
 
-// FuzzNeedsUEFI: no table of partitions breaks the reader.
+// FuzzNeedsUEFI checks that no partition table causes a panic.
 func FuzzNeedsUEFI(f *testing.F) {
 	f.Add(with(512, "EFI PART", 64<<10))
 	f.Add(with(4096, "EFI PART", 64<<10))

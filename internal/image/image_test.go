@@ -17,7 +17,7 @@ func with(at int, text string, size int) []byte {
 
 func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 
-// hybrid is an ISO file that also boots from a stick.
+// hybrid returns an ISO image that also boots from a USB stick.
 func hybrid() []byte {
 	b := with(sectorOfISO+1, "CD001", 64<<10)
 	copy(b[510:], "\x55\xaa")
@@ -62,15 +62,15 @@ func archives(t *testing.T) (ova, zipped []byte) {
 	return o.Bytes(), z.Bytes()
 }
 
-// TestWhatToTypeInstead: who names a file that cannot be used so is told by which command it can.
-func TestWhatToTypeInstead(t *testing.T) {
+// TestErrorsSuggestCommand checks that the error for an unusable file names the command that makes it usable.
+func TestErrorsSuggestCommand(t *testing.T) {
 	ova, zipped := archives(t)
 	child := join([]byte("KDMV"), with(8, "\x01", 508), []byte("# Disk DescriptorFile\nparentCID=12345678\nparentFileNameHint=\"base.vmdk\"\n"))
 	child[28] = 1
 	for _, c := range []struct {
 		name       string
 		data       []byte
-		disk, disc string // parts of what is said, or empty
+		disk, disc string // expected substrings of the errors; empty for no error
 	}{
 		{"raw.img", with(0, "boots", 1<<20), "", ""},
 		{"disk.img", with(510, "\x55\xaa", 1<<20), "", "vm create NAME --image disk.img`"},
@@ -86,16 +86,16 @@ func TestWhatToTypeInstead(t *testing.T) {
 	} {
 		if c.name == "diff.vhd" {
 			copy(c.data, vhdCookie)
-			c.disk, c.disc = "the disk on which its changes are based", "--image"
+			c.disk, c.disc = "its parent disk", "--image"
 		}
 		f := bytes.NewReader(c.data)
 		_, err := DiskDriver(f, int64(len(c.data)), c.name)
-		said(t, c.name+" as a disk", err, c.disk)
-		said(t, c.name+" as a medium", CheckMedium(f, int64(len(c.data)), c.name), c.disc)
+		wantError(t, c.name+" as a disk", err, c.disk)
+		wantError(t, c.name+" as a medium", CheckMedium(f, int64(len(c.data)), c.name), c.disc)
 	}
 }
 
-func said(t *testing.T, what string, err error, part string) {
+func wantError(t *testing.T, what string, err error, part string) {
 	t.Helper()
 	if part == "" && err == nil {
 		return
@@ -105,7 +105,7 @@ func said(t *testing.T, what string, err error, part string) {
 	}
 }
 
-// FuzzImage: nothing breaks the recogniser, whatever an image says of itself.
+// FuzzImage checks that format detection never panics, whatever the image's metadata says.
 func FuzzImage(f *testing.F) {
 	for _, s := range signatures {
 		f.Add(with(s.at, s.text, 64<<10))

@@ -1,10 +1,9 @@
-// Package image detects by its contents what kind of file somebody uses for a disk or a drive:
-// which driver of QEMU reads it, whether it needs other files, and what to do with a file that no
-// machine can use.
+// Package image detects the format of a disk or ISO image from its contents: which QEMU driver reads it,
+// whether it needs other files, and what the user should do with a file that no VM can use.
 //
-// It only reads, and does not trust what an image says about itself, because images may come from
-// strangers. Whoever converts an image must make sure that the converter cannot access any other
-// file, whatever this package returns.
+// It only reads, and does not trust an image's metadata, because images may come from untrusted sources. A
+// caller that converts an image must make sure that the converter cannot access any other file, whatever this
+// package returns.
 package image
 
 import (
@@ -14,31 +13,31 @@ import (
 	"io"
 )
 
-// Kind is what a file is, as operators know it.
+// Kind is the type of a file, by the name that operators use.
 type Kind string
 
-// Kinds that are more than the name of a format.
+// Kinds with a special meaning. All others are format names.
 const (
 	ISO   Kind = "iso"
 	Empty Kind = "empty"
-	// Raw is any other: a disk as it is.
+	// Raw is any unrecognized file, which is treated as a raw disk.
 	Raw Kind = "raw"
 )
 
-// signature is by what a kind of file is known.
+// signature is the magic string that identifies a kind of file.
 type signature struct {
 	kind   Kind
-	driver string // QEMU's, by which disks are made of it; empty: none are
+	driver string // the QEMU driver that reads it as a disk; empty if it is not a disk
 	at     int
 	text   string
 }
 
-// sectorOfISO is where an ISO 9660 or UDF file system says what it is: sector 16 of 2048 bytes
-// (ECMA-119, 8.1.1; ECMA-167, 2/8.3.1).
+// sectorOfISO is the offset of the identifier of an ISO 9660 or UDF file system: sector 16, with 2048-byte
+// sectors (ECMA-119, 8.1.1; ECMA-167, 2/8.3.1).
 const sectorOfISO = 16 * 2048
 
-// signatures are how files of a kind begin, or what they have at another place. The drivers are
-// those of qemu-img(1), "Disk image file formats".
+// signatures lists the magic string of each kind with its offset. The driver names are from qemu-img(1),
+// "Disk image file formats".
 var signatures = []signature{
 	{ISO, "", sectorOfISO + 1, "CD001"},
 	{ISO, "", sectorOfISO + 1, "BEA01"},
@@ -46,12 +45,12 @@ var signatures = []signature{
 	{"qcow2", "qcow2", 0, "QFI\xfb"},
 	{"qed", "qed", 0, "QED\x00"},                          // docs/interop/qed_spec.txt of QEMU, "Header"
 	{"vmdk", "vmdk", 0, "KDMV"},                           // Virtual Disk Format 5.0 of VMware, "Hosted Sparse Extents"
-	{"vmdk", "vmdk", 0, "COWD"},                           // the same, "ESX Server Sparse Extents"
+	{"vmdk", "vmdk", 0, "COWD"},                           // Virtual Disk Format 5.0, "ESX Server Sparse Extents"
 	{"vhdx", "vhdx", 0, "vhdxfile"},                       // [MS-VHDX], 2.2.1
-	{"vhd", "vpc", 0, vhdCookie},                          // Virtual Hard Disk Image Format Specification, "Hard Disk Footer Format"; one that grows has a copy in front
+	{"vhd", "vpc", 0, vhdCookie},                          // Virtual Hard Disk Image Format Specification, "Hard Disk Footer Format"; a dynamic disk starts with a copy of the footer
 	{"vdi", "vdi", 64, "\x7f\x10\xda\xbe"},                // VDICore.h of VirtualBox, VDI_IMAGE_SIGNATURE
 	{"parallels", "parallels", 0, "WithoutFreeSpace"},     // docs/interop/parallels.txt of QEMU
-	{"parallels", "parallels", 0, "WithouFreSpacExt"},     // the same
+	{"parallels", "parallels", 0, "WithouFreSpacExt"},     // docs/interop/parallels.txt of QEMU
 	{"bochs", "bochs", 0, "Bochs Virtual HD Image"},       // "Disk image formats" of Bochs' user manual
 	{"cloop", "cloop", 0, "#!/bin/sh\n#V2.0 Format\nmod"}, // block/cloop.c of QEMU
 
@@ -62,16 +61,17 @@ var signatures = []signature{
 	{"lz4", "", 0, "\x04\x22\x4d\x18"},  // LZ4 Frame Format Description
 	{"zip", "", 0, "PK\x03\x04"},        // APPNOTE.TXT, 4.3.7
 	{"7z", "", 0, "7z\xbc\xaf\x27\x1c"}, // 7zFormat.txt, "SignatureHeader"
-	{"tar", "", 257, "ustar"},           // IEEE 1003.1, pax; OVA files are such
+	{"tar", "", 257, "ustar"},           // IEEE 1003.1, pax; OVA files are tar archives
 }
 
 const (
 	vhdCookie = "conectix"
-	// vhdFooter is its length. Virtual PC before 2004 wrote one byte less (the specification, at its end).
+	// vhdFooter is the length of a VHD footer. Virtual PC before 2004 wrote one byte less (see the end of the
+	// specification).
 	vhdFooter = 512
 )
 
-// Of reads what a file of so many bytes is.
+// Of detects the kind of a file of the given size.
 func Of(f io.ReaderAt, size int64) (Kind, error) {
 	s, err := signatureOf(f, size)
 	return s.kind, err
@@ -93,7 +93,7 @@ func signatureOf(f io.ReaderAt, size int64) (signature, error) {
 	if describesVMDK(head) {
 		return signature{kind: "vmdk", driver: "vmdk"}, nil
 	}
-	// A fixed VHD is a disk with a footer, and says at its end alone what it is.
+	// A fixed VHD is a raw disk followed by a footer, so only its end identifies it.
 	foot, err := read(f, (size-1)/vhdFooter*vhdFooter, len(vhdCookie))
 	if err != nil {
 		return signature{}, err
@@ -107,7 +107,7 @@ func signatureOf(f io.ReaderAt, size int64) (signature, error) {
 	return signature{kind: Raw, driver: "raw"}, nil
 }
 
-// read is what a file has at a place: less where it ends before.
+// read returns n bytes at the given offset, or fewer if the file ends earlier.
 func read(f io.ReaderAt, at int64, n int) ([]byte, error) {
 	b := make([]byte, n)
 	n, err := f.ReadAt(b, at)
@@ -117,10 +117,10 @@ func read(f io.ReaderAt, at int64, n int) ([]byte, error) {
 	return b[:n], err
 }
 
-// describesVMDK tells whether a text describes a disk of VMware's, whose data lies in other files
-// (Virtual Disk Format 5.0, "The Header"). Comments may come first.
+// describesVMDK reports whether text is the descriptor of a VMware disk whose data is in other files (Virtual
+// Disk Format 5.0, "The Header"). Comments may come first.
 func describesVMDK(text []byte) bool {
-	const most = 1 << 10 // bytes in which it must say so
+	const most = 1 << 10 // the header must be within this many bytes
 	for line := range bytes.Lines(text[:min(len(text), most)]) {
 		line = bytes.TrimSpace(line)
 		if bytes.Equal(line, []byte("# Disk DescriptorFile")) {
@@ -133,7 +133,7 @@ func describesVMDK(text []byte) bool {
 	return false
 }
 
-// partitioned tells whether a raw disk begins with a table of partitions (UEFI 2.10, 5.2.1 and 5.3.2).
+// partitioned reports whether a raw disk begins with a partition table (UEFI 2.10, 5.2.1 and 5.3.2).
 func partitioned(head []byte) bool {
 	return len(head) >= 512 && binary.LittleEndian.Uint16(head[510:]) == 0xaa55 || len(head) >= 520 && string(head[512:520]) == "EFI PART"
 }

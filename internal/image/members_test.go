@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// TestMembersAreWhereTheArchiveHasThem, also after long names, which have headers of their own.
-func TestMembersAreWhereTheArchiveHasThem(t *testing.T) {
+// TestMemberOffsets checks the offsets of members, including those after long names, which have extra
+// headers.
+func TestMemberOffsets(t *testing.T) {
 	for _, format := range []tar.Format{tar.FormatPAX, tar.FormatGNU} {
 		var b bytes.Buffer
 		to := tar.NewWriter(&b)
@@ -32,7 +33,7 @@ func TestMembersAreWhereTheArchiveHasThem(t *testing.T) {
 		}
 		got, err := Members(bytes.NewReader(b.Bytes()), int64(b.Len()))
 		if err != nil || len(got) != len(names) {
-			t.Fatalf("%v, %v", got, err)
+			t.Fatalf("Members = %v, %v, want %d members", got, err, len(names))
 		}
 		for i, m := range got {
 			text := string(b.Bytes()[m.Offset : m.Offset+m.Size])
@@ -47,7 +48,7 @@ func TestMembersAreWhereTheArchiveHasThem(t *testing.T) {
 	}
 }
 
-// FuzzMembers: no archive breaks the reader, or has members outside of itself.
+// FuzzMembers checks that Members never panics and never returns a range outside the archive.
 func FuzzMembers(f *testing.F) {
 	f.Add(with(257, "ustar\x0000", 1024))
 	f.Fuzz(func(t *testing.T, data []byte) {

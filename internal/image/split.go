@@ -13,19 +13,19 @@ import (
 
 // Limits of a disk that VMware has split into files.
 const (
-	// mostSplit is the longest description that is read, in bytes.
-	mostSplit = 1 << 20
-	// MostParts is in how many files a disk may be: 2 TB in files of 2 GB, as VMware splits it.
+	// maxDescriptorSize is the maximum size of a descriptor, in bytes.
+	maxDescriptorSize = 1 << 20
+	// MostParts is the maximum number of files of a disk: 2 TB in files of 2 GB, as VMware splits it.
 	MostParts = 1024
-	// sector is the unit of a description's sizes, in bytes.
+	// sector is the unit of the sizes in a descriptor, in bytes.
 	sector = 512
 )
 
-// Part is a file that has a part of a disk.
+// Part is one extent file of a split disk.
 type Part struct {
-	// Name is the file's name beside the description.
+	// Name is the file's name, relative to the descriptor.
 	Name string
-	// Least is how many bytes the file must have; 0: the file itself says whether it is complete.
+	// Least is the minimum size of the file in bytes. It is 0 if the file's own header determines the size.
 	Least   int64
 	sectors int64
 	kind    string // SPARSE, FLAT or ZERO, which has no file
@@ -37,12 +37,12 @@ var (
 	vmdkEncoding = regexp.MustCompile(`(?m)^encoding[ \t]*=[ \t]*"([^"\r\n]+)"`)
 )
 
-// Split reads the description of a disk of VMware's whose data lies in other files (Virtual Disk
-// Format 5.0, "The Extent Description"). It returns nothing for any other file, and for a disk
-// that needs more than its parts. DiskDriver says then what is missing.
+// Split parses the descriptor of a VMware disk whose data is in other files (Virtual Disk Format 5.0, "The
+// Extent Description"). It returns nil for any other file, and for a disk that needs more than its extents.
+// In that case DiskDriver reports what is missing.
 func Split(f io.ReaderAt, size int64) ([]Part, error) {
 	head, err := read(f, 0, 1<<10)
-	if err != nil || !describesVMDK(head) || size > mostSplit {
+	if err != nil || !describesVMDK(head) || size > maxDescriptorSize {
 		return nil, err
 	}
 	content, err := read(f, 0, int(size))
@@ -71,7 +71,7 @@ func Split(f io.ReaderAt, size int64) ([]Part, error) {
 			wrong = err
 		}
 		switch {
-		case p.kind == "VMFS": // as FLAT, on ESXi's own file system
+		case p.kind == "VMFS": // the equivalent of FLAT on ESXi's own file system
 			p.kind = "FLAT"
 			fallthrough
 		case p.kind == "FLAT":
@@ -81,15 +81,15 @@ func Split(f io.ReaderAt, size int64) ([]Part, error) {
 			return nil, nil
 		}
 		if wrong != nil || p.Name == "" && p.kind != "ZERO" || len(out) >= MostParts {
-			return nil, refuse("the description of the disk is damaged, or has more than %d files: %q", MostParts, line[0])
+			return nil, refuse("the disk descriptor is damaged, or has more than %d files: %q", MostParts, line[0])
 		}
 		out = append(out, p)
 	}
 	return out, nil
 }
 
-// Joined describes a disk with these parts to QEMU. path returns the path of a part by its number.
-// Nothing else of the original description is in it, because its author may be a stranger.
+// Joined returns a descriptor for QEMU of a disk with these parts. path returns the path of a part by its
+// index. Nothing else is copied from the original descriptor, because it is untrusted.
 func Joined(parts []Part, path func(i int) string) string {
 	text := "# Disk DescriptorFile\nversion=1\nCID=fffffffe\nparentCID=ffffffff\ncreateType=\"twoGbMaxExtentSparse\"\n\n# Extent description\n"
 	for i, p := range parts {

@@ -17,8 +17,8 @@ func split(t *testing.T, text string) ([]Part, error) {
 	return Split(strings.NewReader(text), int64(len(text)))
 }
 
-// TestDescriptionOfASplitDisk as ESXi and Workstation write it.
-func TestDescriptionOfASplitDisk(t *testing.T) {
+// TestSplitDiskDescriptor checks that descriptors written by ESXi and Workstation are parsed.
+func TestSplitDiskDescriptor(t *testing.T) {
 	text, err := charmap.Windows1251.NewEncoder().String("# Disk DescriptorFile\r\nversion=1\r\nencoding=\"windows-1251\"\r\nparentCID=ffffffff\r\ncreateType=\"vmfs\"\r\n\r\n" +
 		"RW 4194304 VMFS \"Диск 1-flat.vmdk\"\r\nRW 100 SPARSE \"a-s002.vmdk\"\r\nRW 8 FLAT \"b.vmdk\" 16\r\nRW 7 ZERO\r\n")
 	if err != nil {
@@ -27,17 +27,17 @@ func TestDescriptionOfASplitDisk(t *testing.T) {
 	got, err := split(t, text)
 	want := []Part{{Name: "Диск 1-flat.vmdk", Least: 2 << 30}, {Name: "a-s002.vmdk"}, {Name: "b.vmdk", Least: 24 * 512}, {}}
 	if d := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Part{})); err != nil || d != "" {
-		t.Errorf("%v %s", err, d)
+		t.Errorf("Split returned error %v and diff (-want +got):\n%s", err, d)
 	}
 	joined := Joined(got, func(i int) string { return fmt.Sprint("/part", i) })
 	if !strings.Contains(joined, "RW 4194304 FLAT \"/part0\" 0\nRW 100 SPARSE \"/part1\"\nRW 8 FLAT \"/part2\" 16\nRW 7 ZERO\n") || strings.Contains(joined, "Диск") {
-		t.Error(joined)
+		t.Errorf("Joined = %q, want the four extents with their new paths only", joined)
 	}
 	for what, text := range map[string]string{
 		"a raw disk": "RW 1 FLAT \"a\"", "a snapshot": "# Disk DescriptorFile\nparentCID=12345678\nRW 1 SPARSE \"a\"\n", "of ESXi": "# Disk DescriptorFile\nRW 1 VMFSSPARSE \"a\"\n",
 	} {
 		if parts, err := split(t, text); len(parts) != 0 || err != nil {
-			t.Errorf("%s: %v, %v", what, parts, err)
+			t.Errorf("Split of %s = %v, %v, want no parts", what, parts, err)
 		}
 	}
 	many := "# Disk DescriptorFile\n" + strings.Repeat("RW 1 SPARSE \"a\"\n", MostParts+1)
@@ -49,8 +49,8 @@ func TestDescriptionOfASplitDisk(t *testing.T) {
 	}
 }
 
-// TestJoinedIsReadAsItWas: what QEMU is told is the disk that was described.
-func TestJoinedIsReadAsItWas(t *testing.T) {
+// TestJoinedRoundTrips checks that the descriptor for QEMU describes the same disk as the original.
+func TestJoinedRoundTrips(t *testing.T) {
 	const seed = 22
 	r := rand.New(rand.NewPCG(seed, seed))
 	for range 200 {
@@ -68,12 +68,12 @@ func TestJoinedIsReadAsItWas(t *testing.T) {
 		}
 		got, err := split(t, Joined(want, func(i int) string { return want[i].Name }))
 		if d := cmp.Diff(want, got, cmp.AllowUnexported(Part{})); err != nil || d != "" {
-			t.Fatalf("%v %s", err, d)
+			t.Fatalf("Split(Joined) returned error %v and diff (-want +got):\n%s", err, d)
 		}
 	}
 }
 
-// FuzzSplit: nothing breaks the reader, and no part has a name that QEMU would take for something else.
+// FuzzSplit checks that Split never panics, and that no part has a name that QEMU would misinterpret.
 func FuzzSplit(f *testing.F) {
 	f.Add([]byte("# Disk DescriptorFile\nencoding=\"UTF-8\"\nRW 1 FLAT \"a\" 0\nRW 1 ZERO\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {

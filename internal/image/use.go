@@ -14,11 +14,11 @@ import (
 	"quorate/internal/shell"
 )
 
-// ErrUnfit says that no disk can be made of a file, or that it belongs into no drive. The text says what
-// to do instead.
-var ErrUnfit = errors.New("it cannot be used like this")
+// ErrUnfit means that a file cannot be used as a disk or as an ISO image. The error text says what to do
+// instead.
+var ErrUnfit = errors.New("the file cannot be used for this purpose")
 
-// unfit is an ErrUnfit with a text of its own.
+// unfit is an error that matches ErrUnfit and has its own message.
 type unfit string
 
 func (e unfit) Error() string        { return string(e) }
@@ -26,8 +26,8 @@ func (e unfit) Is(target error) bool { return target == ErrUnfit }
 
 func refuse(format string, a ...any) error { return unfit(fmt.Sprintf(format, a...)) }
 
-// DiskDriver is QEMU's driver that reads a file as a disk. name is how its user knows the file. The
-// error is ErrUnfit where it is none that a disk can be made of.
+// DiskDriver returns the QEMU driver that reads a file as a disk. name is the file name to use in messages.
+// The error is ErrUnfit if the file cannot be used as a disk.
 func DiskDriver(f io.ReaderAt, size int64, name string) (string, error) {
 	s, err := signatureOf(f, size)
 	switch {
@@ -40,7 +40,7 @@ func DiskDriver(f io.ReaderAt, size int64, name string) (string, error) {
 	case s.driver == "":
 		return "", refuse("%s is compressed (%s): unpack it first with `%s`", name, s.kind, Unpack(f, size, s.kind, name))
 	}
-	needs, err := beside(f, s.kind)
+	needs, err := externalDependency(f, s.kind)
 	if err != nil {
 		return "", err
 	}
@@ -49,14 +49,14 @@ func DiskDriver(f io.ReaderAt, size int64, name string) (string, error) {
 			name, s.kind, needs, Quote(name), Quote(path.Join(path.Dir(name), stem(name)+"-whole.qcow2")))
 	}
 	if s.kind == "vdi" {
-		if err := vdiWhole(f, size, name); err != nil {
+		if err := checkVDIComplete(f, size, name); err != nil {
 			return "", err
 		}
 	}
 	return s.driver, nil
 }
 
-// CheckMedium refuses what is known to be no medium for a CD drive.
+// CheckMedium returns an error if a file is known to be unusable in a CD drive.
 func CheckMedium(f io.ReaderAt, size int64, name string) error {
 	s, err := signatureOf(f, size)
 	if err != nil {
@@ -71,25 +71,25 @@ func CheckMedium(f io.ReaderAt, size int64, name string) error {
 		}
 		fallthrough
 	case s.driver != "":
-		return refuse("%s is a disk image (%s), but a CD drive needs an ISO file: create a machine from the image with `clusterctl vm create NAME --image %s`", name, s.kind, Quote(name))
+		return refuse("%s is a disk image (%s), but a CD drive needs an ISO file: create a VM from the image with `clusterctl vm create NAME --image %s`", name, s.kind, Quote(name))
 	}
 	return refuse("%s is compressed (%s), but a CD drive needs an ISO file: unpack it with `%s`", name, s.kind, Unpack(f, size, s.kind, name))
 }
 
-// Unpack is the command that brings what is in a packed file of this kind to the cluster; empty for
-// other kinds.
+// Unpack returns the shell command that extracts an archive or compressed file and uploads the result to the
+// cluster. It returns "" for other kinds.
 func Unpack(f io.ReaderAt, size int64, kind Kind, name string) string {
 	command, to := "", stem(name)
 	switch kind {
 	case "tar", "zip":
-		member := cmp.Or(within(f, size, kind), "MEMBER")
+		member := cmp.Or(findImageMember(f, size, kind), "MEMBER")
 		to = path.Base(member)
 		if command = "tar -xOf " + Quote(name) + " " + Quote(member); kind == "zip" {
 			command = "unzip -p " + Quote(name) + " " + Quote(member)
 		}
 	case "7z":
 		command = "7z x -so " + Quote(name)
-	case "gzip", "xz", "zstd", "bzip2", "lz4": // their programs take the same
+	case "gzip", "xz", "zstd", "bzip2", "lz4": // these programs take the same options
 		command = string(kind) + " -dc " + Quote(name)
 	default:
 		return ""
@@ -97,23 +97,24 @@ func Unpack(f io.ReaderAt, size int64, kind Kind, name string) string {
 	return command + " | clusterctl media add - --name " + Quote(to)
 }
 
-// imageNames end the names of images.
-var imageNames = []string{".vmdk", ".qcow2", ".vhdx", ".vhd", ".vdi", ".img", ".raw", ".iso", ".qed", ".dmg"}
+// imageSuffixes are the file name extensions of images.
+var imageSuffixes = []string{".vmdk", ".qcow2", ".vhdx", ".vhd", ".vdi", ".img", ".raw", ".iso", ".qed", ".dmg"}
 
-// within is the image in an archive; of several the first, and of other files the largest.
-func within(f io.ReaderAt, size int64, kind Kind) (name string) {
-	const mostMembers, mostRead = 1000, 4 << 20 // an archive may say that it has any number
+// findImageMember returns the name of the first image in an archive, or of the largest file if there is no
+// image.
+func findImageMember(f io.ReaderAt, size int64, kind Kind) (name string) {
+	const mostMembers, mostRead = 1000, 4 << 20 // an archive can claim any number of members
 	var largest int64
 	add := func(member string, size int64) (is bool) {
 		if strings.HasPrefix(member, "-") || strings.ContainsFunc(member, unicode.IsControl) {
-			return false // somebody may run the command, for which this would be an option
+			return false // the user may run the suggested command, which would treat this name as an option
 		}
 		if size > largest {
 			name, largest = member, size
 		}
-		return slices.Contains(imageNames, strings.ToLower(path.Ext(member)))
+		return slices.Contains(imageSuffixes, strings.ToLower(path.Ext(member)))
 	}
-	f = &little{f, mostRead}
+	f = &limitedReaderAt{f, mostRead}
 	if kind == "zip" {
 		is := ""
 		zipMembers(f, size, func(member string, size int64) bool {
@@ -137,21 +138,21 @@ func within(f io.ReaderAt, size int64, kind Kind) (name string) {
 	return name
 }
 
-// little is a file of which no more than so much is read.
-type little struct {
+// limitedReaderAt limits the total number of bytes that are read from a file.
+type limitedReaderAt struct {
 	io.ReaderAt
 	left int
 }
 
 // ReadAt implements io.ReaderAt.
-func (l *little) ReadAt(b []byte, at int64) (int, error) {
+func (l *limitedReaderAt) ReadAt(b []byte, at int64) (int, error) {
 	if l.left -= len(b); l.left < 0 {
-		return 0, errors.New("it is too large to examine")
+		return 0, errors.New("the archive is too large to examine")
 	}
 	return l.ReaderAt.ReadAt(b, at)
 }
 
-// stem is a name without its last ending.
+// stem returns the base name without its last extension.
 func stem(name string) string {
 	base := path.Base(name)
 	if s := strings.TrimSuffix(base, path.Ext(base)); s != "" {
@@ -160,5 +161,5 @@ func stem(name string) string {
 	return base
 }
 
-// Quote is a word as a shell takes it.
+// Quote quotes a word for the shell.
 func Quote(word string) string { return shell.Quote(word) }

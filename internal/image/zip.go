@@ -6,14 +6,14 @@ import (
 	"io"
 )
 
-// zipMembers passes the names and sizes of an archive's files to yield, until that has enough (APPNOTE.TXT,
-// 4.3.12 to 4.3.16). archive/zip is not for archives of strangers: it takes memory for as many files as one
-// says that it has.
+// zipMembers calls yield with the name and size of each file in an archive, until yield returns true
+// (APPNOTE.TXT, 4.3.12 to 4.3.16). archive/zip is unsafe for untrusted archives: it allocates memory for as
+// many files as the archive claims to have.
 func zipMembers(f io.ReaderAt, size int64, yield func(name string, size int64) bool) {
 	const (
 		footer, locator, entry = 22, 20, 46
 		longestComment         = 64 << 10
-		most                   = 1 << 20 // bytes that are read of the list
+		most                   = 1 << 20 // maximum bytes read from the central directory
 		wide                   = 1<<32 - 1
 	)
 	little := binary.LittleEndian

@@ -28,27 +28,28 @@ const markerFile = ".quorate-directory"
 // fstab lists the file systems that should be mounted (fstab(5)).
 const fstab = "/etc/fstab"
 
-// Record is what a node has found at a path.
+// Record describes the directory that a node found at a path.
 type Record struct {
 	Directory string `json:"directory"`
 	ID        string `json:"id"`
-	// MountPoint and Source are those of the file system that had the directory.
+	// MountPoint and Source identify the file system that contained the directory.
 	MountPoint string `json:"mount_point"`
 	Source     string `json:"source"`
 	// Remote means that the file system is of a kind that several servers mount.
 	Remote bool `json:"remote,omitempty"`
 }
 
-// remoteTypes are the types of such file systems, as the table of mounts names them.
+// remoteTypes are the types of shared file systems, as named in the mount table.
 var remoteTypes = []string{
 	"nfs", "nfs4", "cifs", "smb3", "ceph", "gfs2", "ocfs2", "lustre", "fuse.glusterfs", "fuse.ceph-fuse", "fuse.sshfs",
 }
 
-// Check returns an error if dir is not the directory that the node with this state directory has used under that path, or if it lacks
-// a file system that /etc/fstab or the expected records have for it. It accepts a new directory on the same file system, and one on a
-// file system that was mounted over the old one. The record that it returns has no ID while an automounter has mounted nothing.
+// Check returns an error if dir is not the directory that this node (identified by stateDir) used at that
+// path before, or if a file system that /etc/fstab or the expected records list for dir is not mounted. It
+// accepts a new directory on the same file system, and one on a file system that was mounted over the old
+// one. The returned record has no ID while an automounter has mounted nothing.
 func Check(stateDir, dir string, expected []Record) (Record, error) {
-	configured, _ := bounded.ReadFile(fstab, bounded.Settings) // a server need not have one
+	configured, _ := bounded.ReadFile(fstab, bounded.Settings) // a server need not have an fstab
 	return check(stateDir, filepath.Clean(dir), expected, string(configured), mounttable.Read)
 }
 
@@ -80,7 +81,7 @@ func check(stateDir, dir string, expected []Record, configured string, mounts fu
 			"or run `rm %s` if it was replaced on purpose", dir, was.Source, was.MountPoint, shell.Quote(path))
 	case mount.Type == "autofs": // nothing can be written there
 		return Record{}, nil
-	case now.ID == "", mountedOver && now.ID == was.ID: // the latter: the marker was copied to the share, and the mount point still has it
+	case now.ID == "", mountedOver && now.ID == was.ID: // in the second case the marker was copied to the share, and the bare mount point still has it
 		// A directory that is missing or read-only gets no marker, and is then known only by its file system.
 		if now.ID = rand.Text(); durable.Write(marker, []byte(now.ID+"\n"), 0o644) != nil && sameMount {
 			now.ID = cmp.Or(was.ID, now.ID)
@@ -93,7 +94,7 @@ func check(stateDir, dir string, expected []Record, configured string, mounts fu
 	if err != nil {
 		return Record{}, err
 	}
-	_ = durable.Write(path, text, 0o600) // a full system disk must not keep the node from the directory; the next call retries
+	_ = durable.Write(path, text, 0o600) // a full system disk must not block the use of the directory; the next call retries
 	return now, nil
 }
 
@@ -108,7 +109,8 @@ func checkExpected(now Record, expected []Record) error {
 		now.Directory, r.Source, r.MountPoint, shell.Quote(r.ID), shell.Quote(filepath.Join(now.Directory, markerFile)))
 }
 
-// checkConfigured fails if the text of /etc/fstab has a file system for a directory that is not mounted.
+// checkConfigured fails if /etc/fstab lists a file system for the directory and that file system is not
+// mounted.
 func checkConfigured(now Record, resolved, configured string) error {
 	for line := range strings.Lines(configured) {
 		fields := strings.Fields(line)

@@ -1,6 +1,7 @@
-// Package mutant breaks the product on purpose, so that the simulator can prove that its checks
-// work. Next to the code of a rule is its opposite, behind On. Without the build tag `mutants`, On
-// is the constant false and the compiler removes that code.
+// Package mutant injects deliberate bugs into the product, so that the simulator can prove that its checks
+// detect them. Each bug is next to the correct code, guarded by On. Without the build tag `mutants`, On is
+// the constant false and the compiler removes that code.
 //
-// Code that has a rule to break imports it, and test/sim switches it. Only one mutant is active at a time.
+// Code that enforces a safety rule imports this package, and test/sim selects the mutant. Only one mutant is
+// active at a time.
 package mutant

@@ -2,5 +2,5 @@
 
 package mutant
 
-// On tells whether the product is broken in the way that is named.
+// On reports whether the named mutant is active.
 func On(string) bool { return false }

@@ -2,9 +2,8 @@
 
 package mutant
 
-// Alive names the way in which the product is broken, or is empty. It is set while
-// nothing of the product runs.
+// Alive is the name of the active mutant, or empty. It must be set only while no product code is running.
 var Alive string
 
-// On tells whether the product is broken in the way that is named.
+// On reports whether the named mutant is active.
 func On(name string) bool { return Alive == name }

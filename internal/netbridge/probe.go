@@ -149,7 +149,7 @@ var probeFilter = []unix.SockFilter{
 // is promiscuous until the socket is closed, so that the NIC does not drop VLANs that no guest uses yet.
 func openPacketSocket(link netlink.Link) (*os.File, error) {
 	if link.Attrs().RawFlags&unix.IFF_LOWER_UP == 0 {
-		return nil, errors.New("it has no link")
+		return nil, errors.New("the interface has no link")
 	}
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {

@@ -135,7 +135,7 @@ func TestProbeTestsTheStandbyMemberOfABond(t *testing.T) {
 	}
 	for i, r := range got {
 		if r.Uplink != "bond0" || !slices.Equal(r.Received[Sender{"s1", got[1-i].Name}], []uint32{42}) || r.Diverted[42] != "bond0.42" {
-			t.Errorf("%+v", *r)
+			t.Errorf("probe result = %+v, want uplink bond0, VLAN 42 received from the other member and diverted to bond0.42", *r)
 		}
 	}
 }

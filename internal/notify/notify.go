@@ -1,9 +1,9 @@
-// Package notify tells systemd that a daemon has started, and that it still works (sd_notify(3)).
+// Package notify reports to systemd that a daemon has started and is still healthy (sd_notify(3)).
 //
-// A unit asks for this with Type=notify and WatchdogSec=. Elsewhere, nothing happens.
+// A unit enables this with Type=notify and WatchdogSec=. Without them the package does nothing.
 //
-// Traps: a daemon that replaces itself by exec(2) keeps its process ID and has to report again. It
-// needs NOTIFY_SOCKET and WATCHDOG_PID in its environment, so it must not call Take.
+// Caveat: a daemon that replaces itself by exec(2) keeps its process ID and has to report again. It needs
+// NOTIFY_SOCKET and WATCHDOG_PID in its environment, so it must not call Take.
 package notify
 
 import (
@@ -16,15 +16,15 @@ import (
 	"go.uber.org/zap"
 )
 
-// reports is how often the daemon reports within the time that the watchdog allows. sd_watchdog_enabled(3)
-// recommends 2; with 4, one report that comes late does no harm.
-const reports = 4
+// reportsPerTimeout is the number of keep-alives per watchdog timeout. sd_watchdog_enabled(3) recommends 2;
+// with 4, one late keep-alive does no harm.
+const reportsPerTimeout = 4
 
-// Manager is systemd as the environment describes it to this process.
+// Manager holds the systemd notification settings from this process's environment.
 type Manager struct {
 	socket   string        // empty: systemd expects no reports
-	watchdog time.Duration // 0: there is none
-	err      error         // why the watchdog's limit is unknown
+	watchdog time.Duration // 0 if the watchdog is disabled
+	err      error         // why the watchdog timeout could not be read
 }
 
 func fromEnvironment() Manager {
@@ -62,18 +62,19 @@ func Running(ctx context.Context, log *zap.Logger, works func(context.Context) e
 	fromEnvironment().Running(ctx, log, works)
 }
 
-// Running tells systemd that the daemon has started. Then it reports until ctx ends, as often as the unit's
-// WatchdogSec= requires, that the daemon works. works returns nil if that is so; it may block if the daemon
-// hangs. Without a report for WatchdogSec=, systemd ends the daemon and starts it again.
+// Running notifies systemd that the daemon has started. It then sends keep-alives as often as the unit's
+// WatchdogSec= requires, until ctx ends. works is the health check: it returns nil if the daemon is healthy,
+// and may block if the daemon hangs. After WatchdogSec= without a keep-alive, systemd kills and restarts the
+// daemon.
 func (m Manager) Running(ctx context.Context, log *zap.Logger, works func(context.Context) error) {
 	if m.socket == "" {
 		return
 	}
 	if err := m.send(daemon.SdNotifyReady); err != nil {
-		log.Error("cannot tell systemd that the start is complete", zap.Error(err))
+		log.Error("cannot notify systemd that startup is complete", zap.Error(err))
 	}
 	if m.err != nil {
-		log.Error("cannot read for how long systemd's watchdog waits", zap.Error(m.err))
+		log.Error("cannot read the systemd watchdog timeout", zap.Error(m.err))
 	}
 	if m.watchdog > 0 {
 		go m.report(ctx, log, works)
@@ -82,19 +83,19 @@ func (m Manager) Running(ctx context.Context, log *zap.Logger, works func(contex
 
 func (m Manager) report(ctx context.Context, log *zap.Logger, works func(context.Context) error) {
 	limit := m.watchdog
-	tick := time.NewTicker(limit / reports)
+	tick := time.NewTicker(limit / reportsPerTimeout)
 	defer tick.Stop()
 	for {
-		err := try(ctx, limit, works)
+		err := checkWithTimeout(ctx, limit, works)
 		if err == nil {
 			err = m.send(daemon.SdNotifyWatchdog)
 		}
 		if err != nil && ctx.Err() == nil {
-			log.Error("systemd will restart this daemon unless it works again in time", zap.Duration("limit", limit), zap.Error(err))
+			log.Error("health check failed; systemd will restart this daemon unless it recovers in time", zap.Duration("limit", limit), zap.Error(err))
 		}
 		select {
 		case <-ctx.Done():
-			// Stopping may take longer than the limit, and systemd limits it by TimeoutStopSec= anyway.
+			// Stopping may take longer than the watchdog timeout, and TimeoutStopSec= limits it anyway.
 			_ = m.send(daemon.SdNotifyStopping)
 			return
 		case <-tick.C:
@@ -102,9 +103,9 @@ func (m Manager) report(ctx context.Context, log *zap.Logger, works func(context
 	}
 }
 
-// try limits one check, so that one that was lost is repeated in time.
-func try(ctx context.Context, limit time.Duration, works func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit/reports)
+// checkWithTimeout runs one health check with a timeout, so that a stuck check is retried in time.
+func checkWithTimeout(ctx context.Context, limit time.Duration, works func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit/reportsPerTimeout)
 	defer cancel()
 	return works(ctx)
 }

@@ -14,8 +14,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// manager is the socket that systemd has for a service.
-func manager(t *testing.T, watchdog time.Duration) *net.UnixConn {
+// fakeSystemd returns a notification socket like the one that systemd provides to a service.
+func fakeSystemd(t *testing.T, watchdog time.Duration) *net.UnixConn {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "notify")
 	c, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
@@ -29,8 +29,8 @@ func manager(t *testing.T, watchdog time.Duration) *net.UnixConn {
 	return c
 }
 
-// hears returns the next message, or nothing if none comes within a time.
-func hears(t *testing.T, c *net.UnixConn, within time.Duration) string {
+// nextMessage returns the next message, or "" if none arrives within the timeout.
+func nextMessage(t *testing.T, c *net.UnixConn, within time.Duration) string {
 	t.Helper()
 	if err := c.SetReadDeadline(time.Now().Add(within)); err != nil {
 		t.Fatal(err)
@@ -38,17 +38,17 @@ func hears(t *testing.T, c *net.UnixConn, within time.Duration) string {
 	b := make([]byte, 100)
 	n, err := c.Read(b)
 	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatal(err)
+		t.Fatalf("read the notification socket: %v", err)
 	}
 	return string(b[:n])
 }
 
 const patience = 10 * time.Second
 
-// TestReportsAsLongAsItWorks: the watchdog hears of a daemon that works, and not of one that does not.
-func TestReportsAsLongAsItWorks(t *testing.T) {
+// TestReportsOnlyWhileHealthy checks that keep-alives are sent only while the health check passes.
+func TestReportsOnlyWhileHealthy(t *testing.T) {
 	const limit = 200 * time.Millisecond
-	c := manager(t, limit)
+	c := fakeSystemd(t, limit)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var broken atomic.Bool
@@ -60,42 +60,42 @@ func TestReportsAsLongAsItWorks(t *testing.T) {
 		}
 		return nil
 	})
-	if got := hears(t, c, patience); got != "READY=1" {
+	if got := nextMessage(t, c, patience); got != "READY=1" {
 		t.Fatalf("it began with %q", got)
 	}
 	for range 3 {
-		if got := hears(t, c, patience); got != "WATCHDOG=1" {
+		if got := nextMessage(t, c, patience); got != "WATCHDOG=1" {
 			t.Fatalf("it reported %q", got)
 		}
 	}
 	broken.Store(true)
-	<-failed // any report from before is in the socket now
-	for hears(t, c, time.Millisecond) != "" {
+	<-failed // all earlier reports are in the socket now
+	for nextMessage(t, c, time.Millisecond) != "" {
 	}
 	<-failed
-	if got := hears(t, c, time.Millisecond); got != "" {
+	if got := nextMessage(t, c, time.Millisecond); got != "" {
 		t.Errorf("it reported %q although it does not work", got)
 	}
 	broken.Store(false)
-	if got := hears(t, c, patience); got != "WATCHDOG=1" {
+	if got := nextMessage(t, c, patience); got != "WATCHDOG=1" {
 		t.Errorf("after it worked again, it reported %q", got)
 	}
 	cancel()
 	for got := ""; got != "STOPPING=1"; {
-		if got = hears(t, c, patience); got == "" {
+		if got = nextMessage(t, c, patience); got == "" {
 			t.Fatal("it did not report that it stops")
 		}
 	}
 }
 
-// TestWithoutWatchdog: a unit without WatchdogSec= hears only that the daemon has started, and a
-// daemon that systemd did not start checks nothing.
+// TestWithoutWatchdog checks that a unit without WatchdogSec= gets only the ready message, and that a daemon
+// outside systemd runs no health checks.
 func TestWithoutWatchdog(t *testing.T) {
 	never := func(context.Context) error { t.Error("it was checked"); return nil }
-	c := manager(t, time.Hour)
-	t.Setenv("WATCHDOG_PID", "1") // another process's
+	c := fakeSystemd(t, time.Hour)
+	t.Setenv("WATCHDOG_PID", "1") // the watchdog belongs to another process
 	Running(t.Context(), zap.NewNop(), never)
-	if got := hears(t, c, patience); got != "READY=1" {
+	if got := nextMessage(t, c, patience); got != "READY=1" {
 		t.Errorf("it began with %q", got)
 	}
 	t.Setenv("NOTIFY_SOCKET", "")
@@ -104,7 +104,7 @@ func TestWithoutWatchdog(t *testing.T) {
 }
 
 func TestDaemonReportsAfterItHasClearedItsEnvironment(t *testing.T) {
-	c := manager(t, time.Minute)
+	c := fakeSystemd(t, time.Minute)
 	m := Take()
 	for _, name := range []string{"NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC"} {
 		if _, set := os.LookupEnv(name); set {
@@ -113,7 +113,7 @@ func TestDaemonReportsAfterItHasClearedItsEnvironment(t *testing.T) {
 	}
 	m.Running(t.Context(), zap.NewNop(), func(context.Context) error { return nil })
 	for _, want := range []string{"READY=1", "WATCHDOG=1"} {
-		if got := hears(t, c, patience); got != want {
+		if got := nextMessage(t, c, patience); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -1,5 +1,5 @@
-// Package qemucaps asks QEMU which optional features its build has. Distributions leave out devices,
-// block drivers and compression methods, so the version does not tell.
+// Package qemucaps queries the optional features of a QEMU build. Distributions omit devices, block drivers
+// and compression methods, so the version alone is not enough.
 package qemucaps
 
 import (
@@ -116,7 +116,7 @@ func probe(ctx context.Context, path string) (Build, error) {
 	return ask(in, out)
 }
 
-// commands are sent at once. They have no quit, at which QEMU would discard responses that were not read yet.
+// commands are sent in one batch. They do not include quit, because QEMU would then discard unread responses.
 const commands = `{"execute": "qmp_capabilities"}
 {"execute": "query-qmp-schema", "id": "schema"}
 {"execute": "qom-list-types", "arguments": {"implements": "device"}, "id": "devices"}

@@ -1,11 +1,11 @@
-// Package qga sends requests to QEMU's guest agent, a program inside a machine, through its port on
-// the host (docs/interop/qemu-ga.rst of QEMU): whether it answers, to run a command, and to freeze.
+// Package qga sends requests to the QEMU guest agent, a program inside a VM, through its socket on the host
+// (docs/interop/qemu-ga.rst of QEMU). It can ping the agent, run a command, and freeze file systems.
 //
-// The node's agent and backups call it. It knows nothing of machines except a socket's path.
+// The node's agent and backups use it. It knows nothing about a VM except the socket's path.
 //
-// Traps: an agent that hung later answers old requests, so each request begins with a number that
-// must come back. A port serves one client at a time. The socket accepts connections and data even
-// if there is no agent.
+// Caveats: an agent that was stuck responds to old requests later, so each request is preceded by a sync ID
+// that the agent must echo. A port serves one client at a time. The socket accepts connections and data even
+// if no agent is running.
 package qga
 
 import (
@@ -20,50 +20,47 @@ import (
 	"quorate/internal/socket"
 )
 
-// maxAnswer bounds one line of an agent's, in bytes: it is the guest's, which may send
-// anything.
-const maxAnswer = 64 << 10
+// maxResponse limits the length of one response line, in bytes, because the guest is untrusted.
+const maxResponse = 64 << 10
 
-// NotThere is the class of an Error where an agent has no such command, or is not to carry
-// it out.
+// NotThere is the Error class for a command that the agent lacks or has disabled.
 const NotThere = "CommandNotFound"
 
-// Error is an agent's refusal of a command.
+// Error is an error response from the guest agent.
 type Error struct {
 	Class string `json:"class"`
 	Desc  string `json:"desc"`
 }
 
-// Error gives the agent's own reason.
+// Error returns the agent's error description.
 func (e *Error) Error() string { return "the guest agent refused the request: " + e.Desc }
 
-// Client is a connection to one agent. It is used by one goroutine at a time. After an
-// error that is no *Error it is of no use any more, and is closed.
+// Client is a connection to one guest agent. It is not safe for concurrent use. After any error other than an
+// *Error, the connection is closed.
 type Client struct {
 	conn net.Conn
 	in   *bufio.Scanner
 	last int64
 }
 
-// Dial connects to the port's socket. It says nothing on whether there is an agent.
+// Dial connects to the port's socket. Success does not mean that an agent is running.
 func Dial(ctx context.Context, path string) (*Client, error) {
 	conn, err := socket.Dial(ctx, path)
 	if err != nil {
 		return nil, fmt.Errorf("qga: %w", err)
 	}
 	in := bufio.NewScanner(conn)
-	in.Buffer(make([]byte, 0, 4096), maxAnswer)
+	in.Buffer(make([]byte, 0, 4096), maxResponse)
 	return &Client{conn: conn, in: in, last: time.Now().UnixNano() >> 20 & (1<<31 - 1)}, nil
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (c *Client) Close() error { return c.conn.Close() }
 
-// Ping waits until the agent answers, as long as ctx lets it.
-func (c *Client) Ping(ctx context.Context) error { return c.within(ctx, c.sync) }
+// Ping waits until the agent responds or ctx ends.
+func (c *Client) Ping(ctx context.Context) error { return c.withContext(ctx, c.sync) }
 
-// Start runs a program in the guest: the path of its file, and arguments. It returns its
-// process.
+// Start runs the program at path in the guest with the given arguments, and returns its process ID.
 func (c *Client) Start(ctx context.Context, path string, args ...string) (pid int, err error) {
 	var out struct {
 		PID int `json:"pid"`
@@ -72,8 +69,8 @@ func (c *Client) Start(ctx context.Context, path string, args ...string) (pid in
 	return out.PID, err
 }
 
-// Ended tells whether a process that was started has ended, and with which status: that of
-// one that a signal ended is -1. The agent forgets it then.
+// Ended reports whether a started process has exited, and its exit status, which is -1 if a signal killed it.
+// The agent then forgets the process.
 func (c *Client) Ended(ctx context.Context, pid int) (ended bool, status int, err error) {
 	var out struct {
 		Exited   bool `json:"exited"`
@@ -88,7 +85,7 @@ func (c *Client) Ended(ctx context.Context, pid int) (ended bool, status int, er
 	return true, *out.ExitCode, nil
 }
 
-// Time is the guest's clock.
+// Time returns the time of the guest's clock.
 func (c *Client) Time(ctx context.Context) (time.Time, error) {
 	var ns int64
 	err := c.execute(ctx, "guest-get-time", map[string]any{}, &ns)
@@ -100,7 +97,7 @@ func (c *Client) SetTime(ctx context.Context, to time.Time) error {
 	return c.execute(ctx, "guest-set-time", map[string]int64{"time": to.UnixNano()}, &struct{}{})
 }
 
-// Frozen tells whether the guest's file systems are frozen.
+// Frozen reports whether the guest's file systems are frozen.
 func (c *Client) Frozen(ctx context.Context) (bool, error) {
 	var status string
 	err := c.execute(ctx, "guest-fsfreeze-status", map[string]any{}, &status)
@@ -114,14 +111,15 @@ func (c *Client) Freeze(ctx context.Context) (n int, err error) {
 	return n, err
 }
 
-// Thaw ends Freeze. The agent of Windows refuses it if the guest has thawed by itself, after ten seconds.
+// Thaw undoes Freeze. The Windows agent returns an error if the guest has already thawed by itself, which it
+// does after ten seconds.
 func (c *Client) Thaw(ctx context.Context) error {
 	return c.execute(ctx, "guest-fsfreeze-thaw", map[string]any{}, new(int))
 }
 
-// within does something that ends when ctx does. What failed closes the connection, but for
-// a refusal.
-func (c *Client) within(ctx context.Context, do func() error) error {
+// withContext runs do and interrupts it when ctx ends. Any error except an error response from the agent
+// closes the connection.
+func (c *Client) withContext(ctx context.Context, do func() error) error {
 	defer context.AfterFunc(ctx, func() { _ = c.conn.SetDeadline(time.Unix(1, 0)) })()
 	err := do()
 	var refused *Error
@@ -132,7 +130,7 @@ func (c *Client) within(ctx context.Context, do func() error) error {
 }
 
 func (c *Client) execute(ctx context.Context, command string, args, out any) error {
-	return c.within(ctx, func() error {
+	return c.withContext(ctx, func() error {
 		if err := c.sync(); err != nil {
 			return err
 		}
@@ -147,7 +145,7 @@ func (c *Client) execute(ctx context.Context, command string, args, out any) err
 	})
 }
 
-// sync passes over all that the agent still had to say.
+// sync discards all pending responses to earlier requests.
 func (c *Client) sync() error {
 	c.last++
 	if err := c.send("guest-sync", map[string]int64{"id": c.last}); err != nil {
@@ -183,7 +181,7 @@ func (c *Client) receive() (json.RawMessage, error) {
 		Error  *Error          `json:"error"`
 	}
 	if err := json.Unmarshal(c.in.Bytes(), &answer); err != nil {
-		return nil, &Error{Desc: "its answer cannot be parsed"} // the rest of a line that was cut off
+		return nil, &Error{Desc: "the response cannot be parsed"} // the rest of a line that was cut off
 	}
 	if answer.Error != nil {
 		return nil, answer.Error

@@ -26,8 +26,8 @@ func dial(t *testing.T, path string) *Client {
 	return c
 }
 
-// TestOverQEMUsOwnAgent asks the agent that guests have, which here runs beside the test.
-func TestOverQEMUsOwnAgent(t *testing.T) {
+// TestWithRealAgent runs the client against a real qemu-ga, started on the host.
+func TestWithRealAgent(t *testing.T) {
 	program, err := exec.LookPath("qemu-ga")
 	if err != nil {
 		t.Skip("qemu-ga is not here: Debian's qemu-guest-agent has it")
@@ -70,9 +70,9 @@ func TestOverQEMUsOwnAgent(t *testing.T) {
 	}
 }
 
-// TestLateAnswersAreNoSignOfLife: what an agent says of questions of before, and nonsense,
-// are passed over; one that says nothing else does not answer.
-func TestLateAnswersAreNoSignOfLife(t *testing.T) {
+// TestStaleResponsesAreIgnored checks that responses to earlier requests and garbage are skipped, and do not
+// satisfy a ping.
+func TestStaleResponsesAreIgnored(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", path)
 	if err != nil {
@@ -98,8 +98,8 @@ func TestLateAnswersAreNoSignOfLife(t *testing.T) {
 	if err := c.Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	_ = c.Close() // a port serves one at a time
-	for what, says := range map[string]string{"an answer of before": `{"return": 1}`, "a line without end": strings.Repeat("x", 2*maxAnswer)} {
+	_ = c.Close() // a port serves one client at a time
+	for what, says := range map[string]string{"an answer of before": `{"return": 1}`, "a line without end": strings.Repeat("x", 2*maxResponse)} {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		answers <- says
 		if err := dial(t, path).Ping(ctx); err == nil {

@@ -7,20 +7,21 @@ import (
 	"strings"
 )
 
-// OwnBitmap is the beginning of the names of the dirty bitmaps that follow a machine when it moves.
+// OwnBitmap is the name prefix of the dirty bitmaps that are carried along when a VM is migrated or its
+// storage is moved.
 const OwnBitmap = "quorate-"
 
 // Bitmap is a record of the writes to a block node (BlockDirtyInfo in qapi/block-core.json).
 type Bitmap struct {
 	Name string `json:"name"`
-	// Granularity is what one bit stands for, in bytes.
+	// Granularity is the number of bytes that one bit covers.
 	Granularity  int64 `json:"granularity"`
 	Recording    bool  `json:"recording"`
 	Busy         bool  `json:"busy"`
 	Inconsistent bool  `json:"inconsistent"`
 }
 
-// Sound tells whether it is one of ours, and still notices every write.
+// Sound reports whether the bitmap belongs to Quorate and still records every write.
 func (b Bitmap) Sound() bool {
 	return strings.HasPrefix(b.Name, OwnBitmap) && b.Recording && !b.Busy && !b.Inconsistent
 }
@@ -29,7 +30,7 @@ func (b Bitmap) Sound() bool {
 type TrackedNode struct {
 	BlockNode
 	Bitmaps []Bitmap `json:"dirty-bitmaps"`
-	// Device is the path or id of the guest's device that uses it; empty if none does.
+	// Device is the path or ID of the guest device that uses the node, or empty if none does.
 	Device string `json:"-"`
 }
 
@@ -45,7 +46,7 @@ func (m *Monitor) QueryTrackedNodes(ctx context.Context) (nodes []TrackedNode, e
 	err = m.Execute(ctx, "query-named-block-nodes", map[string]any{"flat": true}, &nodes)
 	for _, d := range devices {
 		if at := slices.IndexFunc(nodes, func(n TrackedNode) bool { return n.Name == d.Inserted.Name }); at >= 0 {
-			nodes[at].Device = strings.TrimSuffix(d.Device, "/virtio-backend") // its parent has the property drive
+			nodes[at].Device = strings.TrimSuffix(d.Device, "/virtio-backend") // the drive property is on the parent device
 		}
 	}
 	return nodes, err
@@ -57,7 +58,7 @@ type Action struct {
 	Data map[string]any `json:"data"`
 }
 
-// Transaction carries out all actions at one moment, or none.
+// Transaction executes all actions atomically.
 func (m *Monitor) Transaction(ctx context.Context, actions ...Action) error {
 	if len(actions) == 0 {
 		return nil
@@ -65,12 +66,12 @@ func (m *Monitor) Transaction(ctx context.Context, actions ...Action) error {
 	return m.Execute(ctx, "transaction", map[string]any{"actions": actions}, nil)
 }
 
-// AddBitmap is the action that gives a node an empty bitmap.
+// AddBitmap returns the action that adds an empty bitmap to a node.
 func AddBitmap(node string, b Bitmap) Action {
 	return Action{"block-dirty-bitmap-add", map[string]any{"node": node, "name": b.Name, "granularity": b.Granularity, "disabled": !b.Recording}}
 }
 
-// MergeBitmap is the action that sets the bits of one bitmap in another.
+// MergeBitmap returns the action that merges one bitmap into another.
 func MergeBitmap(node, name, fromNode, fromName string) Action {
 	return Action{"block-dirty-bitmap-merge", map[string]any{"node": node, "target": name, "bitmaps": []any{map[string]string{"node": fromNode, "name": fromName}}}}
 }
@@ -80,15 +81,14 @@ func (m *Monitor) RemoveBitmap(ctx context.Context, node, name string) error {
 	return m.Execute(ctx, "block-dirty-bitmap-remove", map[string]any{"node": node, "name": name}, nil)
 }
 
-// isMirror tells whether a node is the copy that a storage move makes of a disk's node, by the names
-// of resources/vm: disk1-m7 is that of disk1 or disk1-m3.
+// isMirror reports whether node is the copy of a disk's node that a storage move creates. It relies on the
+// naming of resources/vm: disk1-m7 mirrors disk1 or disk1-m3.
 func isMirror(node, disk string) bool {
 	return strings.HasPrefix(node, strings.Split(disk, "-")[0]+"-m") && !strings.HasSuffix(node, "-file")
 }
 
-// CopyBitmaps copies the sound bitmaps of the guest's disks to the nodes that mirror them. The
-// mirrors must be ready: from then on each copy notices the guest's writes too. A bitmap is copied
-// whole or not at all.
+// CopyBitmaps copies the valid bitmaps of the guest's disks to their mirror nodes. The mirrors must be ready,
+// so that each copy records the guest's writes from then on. Each bitmap is copied atomically.
 func (m *Monitor) CopyBitmaps(ctx context.Context) error {
 	nodes, err := m.QueryTrackedNodes(ctx)
 	for _, from := range nodes {

@@ -5,49 +5,48 @@ import (
 	"slices"
 )
 
-// JobStatus is QEMU's word for what a job does (JobStatus in qapi/job.json).
+// JobStatus is the state of a QEMU job (JobStatus in qapi/job.json).
 type JobStatus string
 
-// The states of a job that Quorate tells apart.
+// The job states that Quorate distinguishes.
 const (
 	JobRunning   JobStatus = "running"
-	JobReady     JobStatus = "ready"     // both ends are equal, and stay so
-	JobWaiting   JobStatus = "waiting"   // it was told to complete
-	JobPending   JobStatus = "pending"   // it is complete, and waits for JobFinalize
-	JobConcluded JobStatus = "concluded" // it is over, and waits for JobDismiss
+	JobReady     JobStatus = "ready"     // source and target are in sync, and stay so
+	JobWaiting   JobStatus = "waiting"   // completion was requested
+	JobPending   JobStatus = "pending"   // the work is done; waiting for JobFinalize
+	JobConcluded JobStatus = "concluded" // the job has ended; waiting for JobDismiss
 )
 
-// Job is one of the answers to query-jobs. Progress is in bytes.
+// Job is an element of the response to query-jobs. Progress is in bytes.
 type Job struct {
 	ID       string    `json:"id"`
 	Type     string    `json:"type"`
 	Status   JobStatus `json:"status"`
 	Progress int64     `json:"current-progress"`
 	Total    int64     `json:"total-progress"`
-	Error    string    `json:"error"` // empty where it did not fail
+	Error    string    `json:"error"` // empty unless the job failed
 }
 
-// QueryJobs tells of all jobs that were not dismissed.
+// QueryJobs returns all jobs that have not been dismissed.
 func (m *Monitor) QueryJobs(ctx context.Context) (jobs []Job, err error) {
 	err = m.Execute(ctx, "query-jobs", nil, &jobs)
 	return jobs, err
 }
 
-// Mirror is a copy of a block device to another node that is kept equal.
+// Mirror describes a job that copies a block device to another node and keeps the copy in sync.
 type Mirror struct {
-	// Job names it; Device is the node that is copied, Target the one that is written.
+	// Job is the job ID, Device the source node, and Target the destination node.
 	Job, Device, Target string
-	// Speed is the most that it copies in a second, in bytes; 0: no limit.
+	// Speed is the bandwidth limit in bytes per second, or 0 for no limit.
 	Speed int64
-	// Top copies only what is not in the device's backing nodes: the target has the same ones.
+	// Top skips the data in the device's backing nodes, which the target shares.
 	Top bool
 }
 
-// BlockdevMirror begins to copy all of a device. What the guest writes meanwhile goes to
-// both, so that it is done however much that is. It ends by JobComplete, JobFinalize,
-// which has the guest go on with the target, and JobDismiss; a fault of either end ends
-// it, and shows the guest nothing. From JobComplete to JobFinalize or JobCancel the
-// guest's reads and writes wait.
+// BlockdevMirror starts copying a device. Guest writes go to both source and target, so the job converges at
+// any write rate. To finish it, call JobComplete, JobFinalize (which switches the guest to the target) and
+// JobDismiss. An I/O error on either side ends the job and is not visible to the guest. Guest I/O blocks from
+// JobComplete until JobFinalize or JobCancel.
 func (m *Monitor) BlockdevMirror(ctx context.Context, b Mirror) error {
 	sync := "full"
 	if b.Top {
@@ -59,28 +58,27 @@ func (m *Monitor) BlockdevMirror(ctx context.Context, b Mirror) error {
 	}, nil)
 }
 
-// JobComplete tells a job that is ready to come to its end.
+// JobComplete asks a ready job to complete.
 func (m *Monitor) JobComplete(ctx context.Context, id string) error {
 	return m.Execute(ctx, "job-complete", map[string]any{"id": id}, nil)
 }
 
-// JobFinalize lets what a pending job has prepared count.
+// JobFinalize applies the changes that a pending job has prepared.
 func (m *Monitor) JobFinalize(ctx context.Context, id string) error {
 	return m.Execute(ctx, "job-finalize", map[string]any{"id": id}, nil)
 }
 
-// JobCancel gives a job up; it is over some time after.
+// JobCancel cancels a job. The job ends asynchronously.
 func (m *Monitor) JobCancel(ctx context.Context, id string) error {
 	return m.Execute(ctx, "job-cancel", map[string]any{"id": id}, nil)
 }
 
-// JobDismiss lets QEMU forget a job that is concluded.
+// JobDismiss removes a concluded job from QEMU's list.
 func (m *Monitor) JobDismiss(ctx context.Context, id string) error {
 	return m.Execute(ctx, "job-dismiss", map[string]any{"id": id}, nil)
 }
 
-// BlockdevAdd opens a block node by QEMU's options (BlockdevOptions in
-// qapi/block-core.json).
+// BlockdevAdd opens a block node with the given QEMU options (BlockdevOptions in qapi/block-core.json).
 func (m *Monitor) BlockdevAdd(ctx context.Context, options map[string]any) error {
 	return m.Execute(ctx, "blockdev-add", options, nil)
 }
@@ -90,41 +88,40 @@ func (m *Monitor) BlockdevDel(ctx context.Context, node string) error {
 	return m.Execute(ctx, "blockdev-del", map[string]any{"node-name": node}, nil)
 }
 
-// BlockNode is a block node.
+// BlockNode is a node in QEMU's block graph.
 type BlockNode struct {
 	Name string `json:"node-name"`
 	File string `json:"file"`
-	// Image is told by query-block alone (ImageInfo in qapi/block-core.json of QEMU).
+	// Image is set only by query-block (ImageInfo in qapi/block-core.json of QEMU).
 	Image BlockImage `json:"image"`
 }
 
-// BlockImage is what a block node shows of its image.
+// BlockImage describes the image of a block node.
 type BlockImage struct {
-	// VirtualSize is what the guest sees, in bytes.
+	// VirtualSize is the size that the guest sees, in bytes.
 	VirtualSize int64 `json:"virtual-size"`
-	// Snapshots lie within the image.
+	// Snapshots lists the image's internal snapshots.
 	Snapshots []struct {
 		Name string `json:"name"`
 	} `json:"snapshots"`
 }
 
-// Drive is a device of the guest's with a block node, or one for media, which may be empty.
+// Drive is a guest block device: a disk, or a removable drive, which may be empty.
 type Drive struct {
-	// ID is by what the commands for media know it.
+	// ID identifies the drive in the tray and medium commands.
 	ID        string    `json:"qdev"`
 	Removable bool      `json:"removable"`
 	Open      bool      `json:"tray_open"`
-	Medium    BlockNode `json:"inserted"` // without a name: there is none
+	Medium    BlockNode `json:"inserted"` // has no name if the drive is empty
 }
 
-// queryDrives are all of them.
+// queryDrives returns all drives, both fixed and removable.
 func (m *Monitor) queryDrives(ctx context.Context) (drives []Drive, err error) {
 	err = m.Execute(ctx, "query-block", nil, &drives)
 	return drives, err
 }
 
-// QueryBlock tells which block nodes the guest's devices use, without those that have
-// no medium.
+// QueryBlock returns the block nodes that the guest's devices use. Empty drives are omitted.
 func (m *Monitor) QueryBlock(ctx context.Context) ([]BlockNode, error) {
 	drives, err := m.queryDrives(ctx)
 	var out []BlockNode
@@ -136,14 +133,14 @@ func (m *Monitor) QueryBlock(ctx context.Context) ([]BlockNode, error) {
 	return out, err
 }
 
-// QueryDrives tells of the drives whose medium can be changed.
+// QueryDrives returns the removable drives.
 func (m *Monitor) QueryDrives(ctx context.Context) ([]Drive, error) {
 	drives, err := m.queryDrives(ctx)
 	return slices.DeleteFunc(drives, func(d Drive) bool { return !d.Removable }), err
 }
 
-// OpenTray opens a drive. Where the guest has locked it, it is asked to open it, and may do
-// so later or not; with force it is opened all the same.
+// OpenTray opens a drive's tray. If the guest has locked the tray, it is asked to open it, and may do so
+// later or never. With force the tray is opened anyway.
 func (m *Monitor) OpenTray(ctx context.Context, drive string, force bool) error {
 	return m.Execute(ctx, "blockdev-open-tray", map[string]any{"id": drive, "force": force}, nil)
 }
@@ -158,21 +155,20 @@ func (m *Monitor) InsertMedium(ctx context.Context, drive, node string) error {
 	return m.Execute(ctx, "blockdev-insert-medium", map[string]any{"id": drive, "node-name": node}, nil)
 }
 
-// CloseTray closes a drive: from then on the guest sees what is in it.
+// CloseTray closes a drive's tray, which makes its contents visible to the guest.
 func (m *Monitor) CloseTray(ctx context.Context, drive string) error {
 	return m.Execute(ctx, "blockdev-close-tray", map[string]any{"id": drive}, nil)
 }
 
-// QueryBlockNodes names all block nodes.
+// QueryBlockNodes returns all named block nodes.
 func (m *Monitor) QueryBlockNodes(ctx context.Context) (nodes []BlockNode, err error) {
 	err = m.Execute(ctx, "query-named-block-nodes", map[string]any{"flat": true}, &nodes)
 	return nodes, err
 }
 
-// BlockStats is what a guest has done with one device since QEMU began (BlockStats in
-// qapi/block-core.json).
+// BlockStats holds the I/O counters of one device since QEMU started (BlockStats in qapi/block-core.json).
 type BlockStats struct {
-	// Device is the name of a device that was made with -drive, and Node that of its block node.
+	// Device is the name of a device that was created with -drive, and Node the name of its block node.
 	Device string `json:"device"`
 	Node   string `json:"node-name"`
 	Stats  struct {
@@ -187,7 +183,7 @@ type BlockStats struct {
 	} `json:"stats"`
 }
 
-// QueryBlockStats tells of all devices that the guest has.
+// QueryBlockStats returns the I/O counters of all guest devices.
 func (m *Monitor) QueryBlockStats(ctx context.Context) (stats []BlockStats, err error) {
 	err = m.Execute(ctx, "query-blockstats", nil, &stats)
 	return stats, err

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Version of a QEMU.
+// Version is a QEMU version.
 type Version struct {
 	QEMU struct {
 		Major int `json:"major"`
@@ -17,16 +17,15 @@ type Version struct {
 	Package string `json:"package"`
 }
 
-// String gives the version as "7.2.22".
+// String formats the version as in "7.2.22".
 func (v Version) String() string {
 	return fmt.Sprintf("%d.%d.%d", v.QEMU.Major, v.QEMU.Minor, v.QEMU.Micro)
 }
 
-// RunState is QEMU's word for what a machine does (RunState in
-// qapi/run-state.json).
+// RunState is the run state of a QEMU VM (RunState in qapi/run-state.json).
 type RunState string
 
-// The run states that Quorate tells apart.
+// The run states that Quorate distinguishes.
 const (
 	RunStateRunning       RunState = "running"
 	RunStatePaused        RunState = "paused"
@@ -39,49 +38,47 @@ const (
 	RunStateInternalError RunState = "internal-error"
 )
 
-// Status is the answer to query-status.
+// Status is the response to query-status.
 type Status struct {
 	Running bool     `json:"running"`
 	Status  RunState `json:"status"`
 }
 
-// QueryStatus says what the machine does.
+// QueryStatus returns the VM's run state.
 func (m *Monitor) QueryStatus(ctx context.Context) (Status, error) {
 	var s Status
 	err := m.Execute(ctx, "query-status", nil, &s)
 	return s, err
 }
 
-// QueryVersion asks QEMU's version.
+// QueryVersion returns QEMU's version.
 func (m *Monitor) QueryVersion(ctx context.Context) (Version, error) {
 	var v Version
 	err := m.Execute(ctx, "query-version", nil, &v)
 	return v, err
 }
 
-// KVM is the answer to query-kvm.
+// KVM is the response to query-kvm.
 type KVM struct {
 	Enabled bool `json:"enabled"`
 	Present bool `json:"present"`
 }
 
-// QueryKVM says whether the machine runs on KVM.
+// QueryKVM reports whether the VM runs on KVM.
 func (m *Monitor) QueryKVM(ctx context.Context) (KVM, error) {
 	var k KVM
 	err := m.Execute(ctx, "query-kvm", nil, &k)
 	return k, err
 }
 
-// LosesChanges says that a QEMU of this version does not notice all that a
-// running machine writes while it is migrated, so that the machine arrives with
-// old memory here and there, and crashes or worse. Without KVM, QEMU's look at
-// what was changed left the processors' own note of it as it was, until "physmem:
-// Fix migration dirty bitmap coherency with TCG memory access" of March 2024, in
-// 9.0. Debian's 7.2 does not have it: of machines that were busy, most arrived
-// broken, from plain QEMU to plain QEMU too.
+// LosesChanges reports whether this QEMU version can miss memory writes during a live migration, so that the
+// VM arrives with stale pages and crashes or corrupts data. Without KVM, syncing the dirty bitmap did not
+// reset the vCPUs' own dirty tracking, until "physmem: Fix migration dirty bitmap coherency with TCG memory
+// access" of March 2024, in 9.0. Debian's 7.2 lacks the fix: most busy VMs arrived corrupted, even between
+// two plain QEMU processes.
 func (v Version) LosesChanges(k KVM) bool { return !k.Enabled && v.QEMU.Major < 9 }
 
-// QueryName asks for the name of the guest.
+// QueryName returns the name of the VM.
 func (m *Monitor) QueryName(ctx context.Context) (string, error) {
 	var n struct {
 		Name string `json:"name"`
@@ -90,7 +87,7 @@ func (m *Monitor) QueryName(ctx context.Context) (string, error) {
 	return n.Name, err
 }
 
-// QueryUUID asks for the UUID of the guest.
+// QueryUUID returns the UUID of the VM.
 func (m *Monitor) QueryUUID(ctx context.Context) (string, error) {
 	var u struct {
 		UUID string `json:"UUID"`
@@ -99,35 +96,35 @@ func (m *Monitor) QueryUUID(ctx context.Context) (string, error) {
 	return u.UUID, err
 }
 
-// Cont lets the machine run. QEMU refuses it while a migration is at its
-// switchover or still to come in.
+// Cont resumes the VM. QEMU rejects it during a migration's switchover and while it waits for an incoming
+// migration.
 func (m *Monitor) Cont(ctx context.Context) error { return m.Execute(ctx, "cont", nil, nil) }
 
-// Stop pauses the machine.
+// Stop pauses the VM.
 func (m *Monitor) Stop(ctx context.Context) error { return m.Execute(ctx, "stop", nil, nil) }
 
-// Quit ends QEMU at once, after its disks were flushed.
+// Quit makes QEMU flush its disks and exit immediately.
 func (m *Monitor) Quit(ctx context.Context) error { return m.Execute(ctx, "quit", nil, nil) }
 
-// SystemPowerdown presses the machine's power button (ACPI).
+// SystemPowerdown presses the VM's ACPI power button.
 func (m *Monitor) SystemPowerdown(ctx context.Context) error {
 	return m.Execute(ctx, "system_powerdown", nil, nil)
 }
 
-// SystemReset starts the guest anew, as the machine's reset button does.
+// SystemReset resets the VM, like a reset button.
 func (m *Monitor) SystemReset(ctx context.Context) error {
 	return m.Execute(ctx, "system_reset", nil, nil)
 }
 
-// PortOpen says whether a program in the guest has opened the port behind a character
-// device. A reset closes it.
+// PortOpen reports whether a program in the guest has opened the port behind a character device. A reset
+// closes the port.
 func (m *Monitor) PortOpen(ctx context.Context, chardev string) (bool, error) {
 	c, err := m.queryChardev(ctx, chardev)
 	return c.Open, err
 }
 
-// SocketHeld says whether a program is connected to the socket of a character device. QEMU says so in the
-// device's filename (update_disconnected_filename in its chardev/char-socket.c).
+// SocketHeld reports whether a client is connected to the socket of a character device. QEMU encodes this in
+// the device's filename (update_disconnected_filename in its chardev/char-socket.c).
 func (m *Monitor) SocketHeld(ctx context.Context, chardev string) (bool, error) {
 	c, err := m.queryChardev(ctx, chardev)
 	return c.Filename != "" && !strings.HasPrefix(c.Filename, "disconnected:"), err
@@ -151,8 +148,8 @@ func (m *Monitor) queryChardev(ctx context.Context, label string) (chardevInfo, 
 	return chardevInfo{}, err
 }
 
-// Announce says how often a machine's network cards tell the switches where
-// they are now. Times are milliseconds.
+// Announce is the schedule on which a VM's NICs announce their new location to the switches. Times are in
+// milliseconds.
 type Announce struct {
 	Initial int64 `json:"initial"`
 	Max     int64 `json:"max"`
@@ -160,12 +157,12 @@ type Announce struct {
 	Step    int64 `json:"step"`
 }
 
-// AnnounceSelf sends the announcements; it returns before they are out.
+// AnnounceSelf starts the announcements, and returns before they are sent.
 func (m *Monitor) AnnounceSelf(ctx context.Context, a Announce) error {
 	return m.Execute(ctx, "announce-self", a, nil)
 }
 
-// Screendump has QEMU write a picture of the machine's screen to a file, as PNG. It takes QEMU 7.1.
+// Screendump makes QEMU write a PNG screenshot of the VM to a file. It requires QEMU 7.1.
 func (m *Monitor) Screendump(ctx context.Context, filename string) error {
 	return m.Execute(ctx, "screendump", map[string]any{"filename": filename, "format": "png"}, nil)
 }

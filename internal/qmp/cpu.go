@@ -2,30 +2,28 @@ package qmp
 
 import "context"
 
-// CPUDefinition is a processor model that a QEMU knows (CpuDefinitionInfo in
-// qapi/machine-target.json).
+// CPUDefinition is a CPU model that QEMU supports (CpuDefinitionInfo in qapi/machine-target.json).
 type CPUDefinition struct {
 	Name string `json:"name"`
-	// Unavailable are the features of the model that cannot be had here.
+	// Unavailable lists the features of the model that this host cannot provide.
 	Unavailable []string `json:"unavailable-features"`
 }
 
-// QueryCPUDefinitions lists the models that QEMU knows, as its machine type has them
-// and its accelerator can run them.
+// QueryCPUDefinitions lists QEMU's CPU models for its current machine type and accelerator.
 func (m *Monitor) QueryCPUDefinitions(ctx context.Context) ([]CPUDefinition, error) {
 	var d []CPUDefinition
 	err := m.Execute(ctx, "query-cpu-definitions", nil, &d)
 	return d, err
 }
 
-// CPUModel is a processor model with properties of it.
+// CPUModel is a CPU model with its properties.
 type CPUModel struct {
 	Name  string         `json:"name"`
 	Props map[string]any `json:"props,omitempty"`
 }
 
-// ExpandCPUModel returns all properties that a model has here: features are those of
-// them that are true.
+// ExpandCPUModel returns all properties of a CPU model on this host. The properties that are true are its
+// features.
 func (m *Monitor) ExpandCPUModel(ctx context.Context, model CPUModel) (CPUModel, error) {
 	var r struct {
 		Model CPUModel `json:"model"`

@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DescriptorSet is an open file that QEMU was given, and opens by the path /dev/fdset/ID.
+// DescriptorSet is a set of file descriptors that were passed to QEMU, which opens them by the path
+// /dev/fdset/ID.
 type DescriptorSet struct {
 	ID          int `json:"fdset-id"`
 	Descriptors []struct {
@@ -15,16 +16,15 @@ type DescriptorSet struct {
 	} `json:"fds"`
 }
 
-// AddDescriptor gives QEMU an open file, in a set of its own, and returns the set's number. The
-// caller keeps its own descriptor, and had better close it. note is what
-// QueryDescriptorSets tells of it.
+// AddDescriptor passes an open file to QEMU in a new descriptor set, and returns the set's ID. The caller
+// keeps its own descriptor and should close it. QueryDescriptorSets returns note with the set.
 func (m *Monitor) AddDescriptor(ctx context.Context, f *os.File, note string) (set int, err error) {
 	c, err := f.SyscallConn()
 	if err != nil {
 		return 0, err
 	}
 	var out DescriptorSet
-	ctl := c.Control(func(fd uintptr) { // so that nobody closes it meanwhile
+	ctl := c.Control(func(fd uintptr) { // keeps the descriptor open during the call
 		err = m.execute(ctx, "add-fd", map[string]any{"opaque": note}, &out, unix.UnixRights(int(fd)))
 	})
 	if ctl != nil {
@@ -33,26 +33,26 @@ func (m *Monitor) AddDescriptor(ctx context.Context, f *os.File, note string) (s
 	return out.ID, err
 }
 
-// QueryDescriptorSets tells of all sets of descriptors.
+// QueryDescriptorSets returns all descriptor sets.
 func (m *Monitor) QueryDescriptorSets(ctx context.Context) (sets []DescriptorSet, err error) {
 	err = m.Execute(ctx, "query-fdsets", nil, &sets)
 	return sets, err
 }
 
-// RemoveDescriptorSet has QEMU close a set; what it has opened by it stays open. QEMU 7.2 waits
-// with it until the machine runs.
+// RemoveDescriptorSet makes QEMU close a descriptor set. Files that were opened through it stay open. QEMU
+// 7.2 defers the close until the VM runs.
 func (m *Monitor) RemoveDescriptorSet(ctx context.Context, set int) error {
 	return m.Execute(ctx, "remove-fd", map[string]any{"fdset-id": set}, nil)
 }
 
-// NameDescriptor gives QEMU an open file, which a later command takes by that name. The caller keeps
+// NameDescriptor passes an open file to QEMU under a name that a later command can refer to. The caller keeps
 // its own descriptor.
 func (m *Monitor) NameDescriptor(ctx context.Context, name string, f *os.File) error {
 	c, err := f.SyscallConn()
 	if err != nil {
 		return err
 	}
-	ctl := c.Control(func(fd uintptr) { // so that nobody closes it meanwhile
+	ctl := c.Control(func(fd uintptr) { // keeps the descriptor open during the call
 		err = m.execute(ctx, "getfd", map[string]any{"fdname": name}, nil, unix.UnixRights(int(fd)))
 	})
 	if ctl != nil {
@@ -61,7 +61,7 @@ func (m *Monitor) NameDescriptor(ctx context.Context, name string, f *os.File) e
 	return err
 }
 
-// CloseDescriptor has QEMU close a named file that no command has taken.
+// CloseDescriptor makes QEMU close a named descriptor that no command has consumed.
 func (m *Monitor) CloseDescriptor(ctx context.Context, name string) error {
 	return m.Execute(ctx, "closefd", map[string]any{"fdname": name}, nil)
 }

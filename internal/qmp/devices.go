@@ -5,17 +5,17 @@ import (
 	"os"
 )
 
-// DeviceAdd plugs a device into the machine, by the options of -device.
+// DeviceAdd hot-plugs a device into the VM. The options are those of -device.
 func (m *Monitor) DeviceAdd(ctx context.Context, options map[string]any) error {
 	return m.Execute(ctx, "device_add", options, nil)
 }
 
-// DeviceDel asks the guest to release a device, which may take any time.
+// DeviceDel asks the guest to release a device, which may take arbitrarily long.
 func (m *Monitor) DeviceDel(ctx context.Context, id string) error {
 	return m.Execute(ctx, "device_del", map[string]any{"id": id}, nil)
 }
 
-// QueryDevices returns the identifiers of the devices that were given one.
+// QueryDevices returns the IDs of all devices that have one.
 func (m *Monitor) QueryDevices(ctx context.Context) (map[string]bool, error) {
 	var list []struct {
 		Name string `json:"name"`
@@ -29,13 +29,12 @@ func (m *Monitor) QueryDevices(ctx context.Context) (map[string]bool, error) {
 	return ids, err
 }
 
-// BlockResize gives a block node another size, in bytes. It also makes it smaller without asking.
+// BlockResize sets the size of a block node, in bytes. It also shrinks the node, without any check.
 func (m *Monitor) BlockResize(ctx context.Context, node string, size int64) error {
 	return m.Execute(ctx, "block_resize", map[string]any{"node-name": node, "size": size}, nil)
 }
 
-// NetdevAdd creates the end of a network card outside the machine, from an open tap, of which the
-// caller keeps its own descriptor.
+// NetdevAdd creates the host backend of a NIC from an open tap. The caller keeps its own descriptor.
 func (m *Monitor) NetdevAdd(ctx context.Context, id string, tap *os.File) error {
 	err := m.NameDescriptor(ctx, id, tap)
 	if err != nil {
@@ -47,7 +46,7 @@ func (m *Monitor) NetdevAdd(ctx context.Context, id string, tap *os.File) error 
 	return err
 }
 
-// NetdevDel removes what NetdevAdd, or an option of the command line, has created.
+// NetdevDel removes a network backend that NetdevAdd or a command-line option created.
 func (m *Monitor) NetdevDel(ctx context.Context, id string) error {
 	return m.Execute(ctx, "netdev_del", map[string]any{"id": id}, nil)
 }

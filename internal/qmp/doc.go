@@ -1,12 +1,11 @@
-// Package qmp speaks QEMU's machine protocol (docs/interop/qmp-spec.txt of
-// QEMU) over a unix socket: the wire (greeting, capabilities, replies matched
-// by id), events by subscription, and the typed commands that Quorate uses.
+// Package qmp implements the QEMU Machine Protocol (docs/interop/qmp-spec.txt of QEMU) over a Unix socket:
+// the wire protocol (greeting, capabilities, replies matched by ID), event subscriptions, and the typed
+// commands that Quorate uses.
 //
-// It is called by resources/vm, which owns the processes, and by
-// migration/agent, which moves them. It never starts, kills or judges a QEMU.
+// Its callers are resources/vm, which owns the QEMU processes, and migration/agent, which migrates VMs. It
+// never starts, kills or health-checks QEMU.
 //
-// Traps: QEMU serves one client per monitor socket; a second one connects and
-// then waits for its greeting until the first has gone. A QEMU that hangs
-// accepts connections and commands and answers nothing, so every call here has
-// a deadline, and a command whose deadline passed may still be carried out.
+// Caveats: QEMU serves one client per monitor socket; a second client can connect, but gets no greeting until
+// the first disconnects. A hung QEMU accepts connections and commands without responding, so every call has a
+// deadline. A command that timed out may still be executed.
 package qmp

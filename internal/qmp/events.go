@@ -9,7 +9,7 @@ import (
 // qapi/run-state.json).
 const GuestShutdown = "guest-shutdown"
 
-// ShutdownCause is why QEMU has ended, or is about to, if it said so over this connection.
+// ShutdownCause returns why QEMU has exited or is about to, if QEMU reported that on this connection.
 func (m *Monitor) ShutdownCause() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -29,8 +29,8 @@ func (m *Monitor) noteShutdown(e Event) {
 	}
 }
 
-// Subscription delivers events of one connection. What a subscriber is too slow
-// to take is dropped and counted, never waited for.
+// Subscription delivers the events of one connection. If the subscriber is too slow, events are dropped and
+// counted; delivery never blocks.
 type Subscription struct {
 	m       *Monitor
 	c       chan Event
@@ -55,10 +55,10 @@ func (m *Monitor) Subscribe(names ...string) *Subscription {
 	return s
 }
 
-// C is where the events come; up to 256 wait there.
+// C returns the event channel, which buffers 256 events.
 func (s *Subscription) C() <-chan Event { return s.c }
 
-// Dropped counts the events that were lost because nobody took them in time.
+// Dropped returns the number of events that were lost because the buffer was full.
 func (s *Subscription) Dropped() int64 { return s.dropped.Load() }
 
 // Cancel ends the subscription and closes its channel. It may be called twice.

@@ -10,22 +10,22 @@ import (
 
 const greeting = `{"QMP": {"version": {"qemu": {"micro": 22, "minor": 2, "major": 7}, "package": "Debian"}, "capabilities": ["oob"]}}`
 
-// asked is one command as the fake server got it.
-type asked struct {
+// fakeRequest is a command as the fake server received it.
+type fakeRequest struct {
 	Execute string          `json:"execute"`
 	ID      json.Number     `json:"id"`
 	Args    json.RawMessage `json:"arguments"`
 }
 
-// fakeQEMU is a monitor that answers as it is told to.
+// fakeQEMU is a QMP server with scripted responses.
 type fakeQEMU struct {
 	path string
 	conn chan net.Conn
 }
 
-// serve starts a server that greets and then lets answer write what it likes
-// for each command. An answer of "" is silence.
-func serve(t *testing.T, hello string, answer func(asked) string) *fakeQEMU {
+// serve starts a server that sends the greeting, and then the result of answer for each command. If answer
+// returns "", nothing is sent.
+func serve(t *testing.T, hello string, answer func(fakeRequest) string) *fakeQEMU {
 	t.Helper()
 	f := &fakeQEMU{path: filepath.Join(t.TempDir(), "qmp.sock"), conn: make(chan net.Conn, 1)}
 	l, err := net.Listen("unix", f.path)
@@ -47,7 +47,7 @@ func serve(t *testing.T, hello string, answer func(asked) string) *fakeQEMU {
 			}
 		}
 		for in := bufio.NewScanner(c); in.Scan(); {
-			var a asked
+			var a fakeRequest
 			if err := json.Unmarshal(in.Bytes(), &a); err != nil {
 				t.Errorf("client sent %q: %v", in.Bytes(), err)
 				return

@@ -12,8 +12,8 @@ import (
 // ErrKey means that a keyboard has no such key.
 var ErrKey = errors.New("there is no such key")
 
-// namedKeys are keys with a name, as people write it, and QEMU's names of them (QKeyCode of
-// qapi/ui.json). Letters, digits and f1 to f12 are called the same there.
+// namedKeys maps the key names that users type to QEMU's names (QKeyCode in qapi/ui.json). Letters, digits
+// and f1 to f12 need no mapping.
 var namedKeys = map[string]string{
 	"alt": "alt", "altgr": "alt_r", "backslash": "backslash", "backspace": "backspace", "capslock": "caps_lock", "comma": "comma",
 	"control": "ctrl", "ctrl": "ctrl", "del": "delete", "delete": "delete", "dot": "dot", "down": "down", "end": "end", "enter": "ret",
@@ -25,7 +25,7 @@ var namedKeys = map[string]string{
 
 var plainKey = regexp.MustCompile(`^([a-z0-9]|f[1-9]|f1[0-2])$`)
 
-// ParseKeys reads keys that are pressed at the same time, as in ctrl-alt-delete or Ctrl+Alt+F2.
+// ParseKeys parses a key combination such as ctrl-alt-delete or Ctrl+Alt+F2.
 func ParseKeys(text string) (keys []string, err error) {
 	for _, word := range strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return strings.ContainsRune("-+ ", r) }) {
 		key := namedKeys[word]

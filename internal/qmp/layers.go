@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// QueryChains returns, for each device with a medium, the block nodes that back each other, the lowest
-// first (BlockStats in qapi/block-core.json, "backing").
+// QueryChains returns the backing chain of each non-empty device, base node first (BlockStats in
+// qapi/block-core.json, "backing").
 func (m *Monitor) QueryChains(ctx context.Context) (chains [][]string, err error) {
 	type node struct {
 		Name    string `json:"node-name"`
@@ -26,13 +26,13 @@ func (m *Monitor) QueryChains(ctx context.Context) (chains [][]string, err error
 	return chains, err
 }
 
-// Snapshot puts a block node without a backing node on top of another one, which is then only read.
+// Snapshot puts an overlay that has no backing node on top of another block node, which becomes read-only.
 type Snapshot struct {
 	Node    string `json:"node"`
 	Overlay string `json:"overlay"`
 }
 
-// Snapshot makes all snapshots at the same moment, or none (transaction in qapi/transaction.json).
+// Snapshot creates all snapshots atomically (transaction in qapi/transaction.json).
 func (m *Monitor) Snapshot(ctx context.Context, all []Snapshot) error {
 	var actions []map[string]any
 	for _, s := range all {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// MigrationStatus is QEMU's word for the state of a migration (MigrationStatus
-// in qapi/migration.json). It is empty before the first.
+// MigrationStatus is the state of a QEMU migration (MigrationStatus in qapi/migration.json). It is empty
+// before the first migration.
 type MigrationStatus string
 
 // The states of a migration.
@@ -29,8 +29,7 @@ const (
 	MigrationPostcopyRecover MigrationStatus = "postcopy-recover"
 )
 
-// MigrationInfo is the answer to query-migrate. Times are milliseconds, amounts
-// bytes.
+// MigrationInfo is the response to query-migrate. Times are in milliseconds, sizes in bytes.
 type MigrationInfo struct {
 	Status       MigrationStatus `json:"status"`
 	ErrorDesc    string          `json:"error-desc"`
@@ -41,21 +40,21 @@ type MigrationInfo struct {
 	RAM          MigrationRAM    `json:"ram"`
 }
 
-// MigrationRAM counts the memory of a migration, in bytes unless said.
+// MigrationRAM holds the memory counters of a migration, in bytes unless noted otherwise.
 type MigrationRAM struct {
 	Transferred int64 `json:"transferred"`
 	Remaining   int64 `json:"remaining"`
 	Total       int64 `json:"total"`
-	// DirtyPagesRate is pages a second, each of PageSize bytes.
+	// DirtyPagesRate is in pages per second; a page has PageSize bytes.
 	DirtyPagesRate int64 `json:"dirty-pages-rate"`
 	PageSize       int64 `json:"page-size"`
-	// DirtySyncCount counts the rounds.
+	// DirtySyncCount is the number of pre-copy rounds.
 	DirtySyncCount int64 `json:"dirty-sync-count"`
-	// Mbps is the rate of sending in megabits a second.
+	// Mbps is the send rate in megabits per second.
 	Mbps float64 `json:"mbps"`
 }
 
-// QueryMigrate says how the latest migration, out or in, stands.
+// QueryMigrate returns the status of the latest outgoing or incoming migration.
 func (m *Monitor) QueryMigrate(ctx context.Context) (MigrationInfo, error) {
 	var i MigrationInfo
 	err := m.Execute(ctx, "query-migrate", nil, &i)
@@ -81,7 +80,7 @@ func (m *Monitor) MigrateSetParameters(ctx context.Context, params map[string]an
 	return m.Execute(ctx, "migrate-set-parameters", params, nil)
 }
 
-// Migrate begins to send the machine to uri; it returns before that is done.
+// Migrate starts migrating the VM to uri, and returns without waiting for completion.
 func (m *Monitor) Migrate(ctx context.Context, uri string) error {
 	return m.Execute(ctx, "migrate", map[string]any{"uri": uri}, nil)
 }
@@ -91,33 +90,33 @@ func (m *Monitor) MigrateIncoming(ctx context.Context, uri string) error {
 	return m.Execute(ctx, "migrate-incoming", map[string]any{"uri": uri}, nil)
 }
 
-// MigrateCancel gives a migration up. It must not be relied on once the last
-// phase has begun: it answers nothing while the target hangs.
+// MigrateCancel cancels a migration. It is unreliable once the final phase has begun: QEMU does not respond
+// while the target hangs.
 func (m *Monitor) MigrateCancel(ctx context.Context) error {
 	return m.Execute(ctx, "migrate_cancel", nil, nil)
 }
 
-// MigrateContinue goes on from a migration that waits in state.
+// MigrateContinue resumes a migration that is paused in the given state.
 func (m *Monitor) MigrateContinue(ctx context.Context, state MigrationStatus) error {
 	return m.Execute(ctx, "migrate-continue", map[string]any{"state": state}, nil)
 }
 
-// MigrationChange reads the state out of a MIGRATION event.
+// MigrationChange returns the status in a MIGRATION event.
 func MigrationChange(e Event) (MigrationStatus, error) {
 	var d struct {
 		Status MigrationStatus `json:"status"`
 	}
 	if err := json.Unmarshal(e.Data, &d); err != nil {
-		return "", fmt.Errorf("qmp: event %s with %q is not understood: %w", e.Name, clip(e.Data), err)
+		return "", fmt.Errorf("qmp: cannot parse event %s with data %q: %w", e.Name, clip(e.Data), err)
 	}
 	return d.Status, nil
 }
 
-// ErrNoDirtyRate says that QEMU has not found out how much a machine changes.
-var ErrNoDirtyRate = errors.New("qmp: how fast the machine changes its memory could not be measured")
+// ErrNoDirtyRate means that QEMU could not measure the VM's dirty page rate.
+var ErrNoDirtyRate = errors.New("qmp: the VM's dirty page rate could not be measured")
 
-// DirtyRate measures for a time, in whole seconds, how much a machine changes, in bytes
-// a second (calc-dirty-rate, by samples of its pages). It must be asked with KVM alone.
+// DirtyRate measures the rate at which a VM dirties memory, in bytes per second, over a whole number of
+// seconds (calc-dirty-rate, by page sampling). It must be called only for VMs that run on KVM.
 func (m *Monitor) DirtyRate(ctx context.Context, over time.Duration) (int64, error) {
 	args := map[string]any{"calc-time": int64(over / time.Second), "sample-pages": 4096}
 	if err := m.Execute(ctx, "calc-dirty-rate", args, nil); err != nil {
@@ -125,7 +124,7 @@ func (m *Monitor) DirtyRate(ctx context.Context, over time.Duration) (int64, err
 	}
 	var r struct {
 		Status string `json:"status"`
-		Rate   *int64 `json:"dirty-rate"` // MiB a second
+		Rate   *int64 `json:"dirty-rate"` // MiB per second
 	}
 	for until := time.Now().Add(over + 2*time.Second); time.Now().Before(until); {
 		select {

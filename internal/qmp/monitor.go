@@ -12,7 +12,7 @@ import (
 	"quorate/internal/socket"
 )
 
-// Bounds of a monitor, used where Options says nothing.
+// Default limits of a monitor.
 const (
 	// DefaultTimeout is the longest wait for one reply.
 	DefaultTimeout = 5 * time.Second
@@ -21,18 +21,16 @@ const (
 )
 
 var (
-	// ErrTimeout says that QEMU did not answer in time. The command may still
-	// be carried out.
-	ErrTimeout = errors.New("qmp: QEMU did not answer in time")
-	// ErrClosed says that the connection is gone: QEMU ended, or Close was
-	// called.
+	// ErrTimeout means that QEMU did not respond in time. The command may still be executed.
+	ErrTimeout = errors.New("qmp: QEMU did not respond in time")
+	// ErrClosed means that the connection is closed: QEMU exited, or Close was called.
 	ErrClosed = errors.New("qmp: the connection to QEMU is closed")
 )
 
-// Options of a monitor.
+// Options configures a monitor.
 type Options struct {
-	// Timeout is the longest wait for a reply, for the greeting, and for the
-	// socket to take a command. 0 means DefaultTimeout.
+	// Timeout limits the wait for a reply, for the greeting, and for writing a command. 0 means
+	// DefaultTimeout.
 	Timeout time.Duration
 }
 
@@ -51,8 +49,8 @@ type Monitor struct {
 		lastID  uint64
 		pending map[uint64]chan message
 		subs    map[*Subscription]struct{}
-		err     error // why the connection ended; nil while it lives
-		// shutdown is why QEMU is about to end, in its own words; empty: it has not said so
+		err     error // why the connection ended; nil while it is open
+		// shutdown is the reason from QEMU's SHUTDOWN event, or empty if there was none.
 		shutdown string
 	}
 }
@@ -73,13 +71,13 @@ func Dial(ctx context.Context, path string, o Options) (*Monitor, error) {
 	}
 	m, err := attach(ctx, conn.(*net.UnixConn), timeout)
 	if err != nil {
-		_ = conn.Close() // err says more than its failure could
+		_ = conn.Close() // err is the more useful error
 		return nil, fmt.Errorf("qmp: the monitor at %s: %w", path, err)
 	}
 	return m, nil
 }
 
-// attach greets QEMU over a connection and starts the reader.
+// attach performs the QMP handshake on a connection and starts the reader.
 func attach(ctx context.Context, conn *net.UnixConn, timeout time.Duration) (*Monitor, error) {
 	m := &Monitor{conn: conn, timeout: timeout, done: make(chan struct{})}
 	m.mu.pending = make(map[uint64]chan message)
@@ -108,13 +106,13 @@ func attach(ctx context.Context, conn *net.UnixConn, timeout time.Duration) (*Mo
 	return m, nil
 }
 
-// Version is what QEMU said of itself in its greeting.
+// Version returns the version from QEMU's greeting.
 func (m *Monitor) Version() Version { return m.version }
 
 // Done is closed when the connection has ended, for whatever reason.
 func (m *Monitor) Done() <-chan struct{} { return m.done }
 
-// Close ends the connection and waits for the reader. QEMU itself runs on.
+// Close closes the connection and waits for the reader. QEMU keeps running.
 func (m *Monitor) Close() error {
 	err := m.conn.Close()
 	<-m.done
@@ -124,16 +122,15 @@ func (m *Monitor) Close() error {
 	return err
 }
 
-// Execute asks QEMU to carry out a command with arguments args (anything that
-// encodes to a JSON object, or nil) and decodes its answer into out, unless out
-// is nil. It returns an *Error when QEMU refused, ErrTimeout when it did not
-// answer within the monitor's timeout or before ctx ended, and ErrClosed when the
-// connection is gone.
+// Execute runs a command with the arguments args (anything that encodes to a JSON object, or nil) and decodes
+// the response into out, unless out is nil. It returns an *Error if QEMU rejected the command, ErrTimeout if
+// QEMU did not respond within the monitor's timeout or before ctx ended, and ErrClosed if the connection is
+// closed.
 func (m *Monitor) Execute(ctx context.Context, command string, args, out any) error {
 	return m.execute(ctx, command, args, out, nil)
 }
 
-// execute is Execute, with control messages that go along with the command (unix(7)).
+// execute is like Execute, but also sends socket control messages with the command (unix(7)).
 func (m *Monitor) execute(ctx context.Context, command string, args, out any, control []byte) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, m.timeout, ErrTimeout)
 	defer cancel()
@@ -147,16 +144,16 @@ func (m *Monitor) execute(ctx context.Context, command string, args, out any, co
 	}
 	select {
 	case r := <-reply:
-		return finish(command, r, out)
+		return decodeReply(command, r, out)
 	case <-ctx.Done():
-		return fmt.Errorf("qmp: wait for the answer to %s: %w", command, unanswered{context.Cause(ctx)})
+		return fmt.Errorf("qmp: wait for the response to %s: %w", command, unanswered{context.Cause(ctx)})
 	case <-m.done:
-		// The answer may have come just before the end.
+		// The response may have arrived just before the connection closed.
 		select {
 		case r := <-reply:
-			return finish(command, r, out)
+			return decodeReply(command, r, out)
 		default:
-			return m.ended(command)
+			return m.closedError(command)
 		}
 	}
 }
@@ -168,8 +165,8 @@ type unanswered struct{ cause error }
 func (e unanswered) Error() string   { return e.cause.Error() }
 func (e unanswered) Unwrap() []error { return []error{e.cause, ErrTimeout} }
 
-// finish turns a reply into an error or a decoded value.
-func finish(command string, r message, out any) error {
+// decodeReply turns a reply into an error or a decoded value.
+func decodeReply(command string, r message, out any) error {
 	if r.Error != nil {
 		r.Error.Command = command
 		return r.Error
@@ -178,7 +175,7 @@ func finish(command string, r message, out any) error {
 		return nil
 	}
 	if err := json.Unmarshal(r.Return, out); err != nil {
-		return fmt.Errorf("qmp: cannot parse the answer to %s, %q: %w", command, clip(r.Return), err)
+		return fmt.Errorf("qmp: cannot parse the response to %s, %q: %w", command, clip(r.Return), err)
 	}
 	return nil
 }
@@ -201,10 +198,10 @@ func (m *Monitor) forget(id uint64) {
 	delete(m.mu.pending, id)
 }
 
-func (m *Monitor) ended(command string) error {
+func (m *Monitor) closedError(command string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return fmt.Errorf("qmp: wait for the answer to %s: %w: %w", command, ErrClosed, m.mu.err)
+	return fmt.Errorf("qmp: wait for the response to %s: %w: %w", command, ErrClosed, m.mu.err)
 }
 
 // send writes one command. A command that could only be written in part would
@@ -234,7 +231,7 @@ func (m *Monitor) send(ctx context.Context, r request, control []byte) error {
 	return nil
 }
 
-// read hands replies and events on until the connection ends.
+// read dispatches replies and events until the connection ends.
 func (m *Monitor) read(dec *decoder) {
 	defer close(m.done)
 	for {
@@ -258,7 +255,7 @@ func (m *Monitor) deliver(msg message) {
 		return
 	}
 	if msg.ID == nil {
-		return // an answer to nothing that was asked here
+		return // not a response to a command of this monitor
 	}
 	if reply, ok := m.mu.pending[*msg.ID]; ok {
 		delete(m.mu.pending, *msg.ID)
@@ -275,5 +272,5 @@ func (m *Monitor) end(why error) {
 		delete(m.mu.subs, s)
 		close(s.c)
 	}
-	_ = m.conn.Close() // its error would say nothing that why does not
+	_ = m.conn.Close() // why is the more useful error
 }

@@ -29,7 +29,7 @@ func dial(t *testing.T, f *fakeQEMU, timeout time.Duration) *Monitor {
 func TestRepliesAreMatchedByID(t *testing.T) {
 	// The first command is answered only after the second.
 	var held string
-	f := serve(t, greeting, func(a asked) string {
+	f := serve(t, greeting, func(a fakeRequest) string {
 		if a.Execute == "query-status" {
 			held = `{"return": {"running": true, "status": "running"}, "id": ` + a.ID.String() + `}`
 			return ""
@@ -78,7 +78,7 @@ func waitPending(t *testing.T, m *Monitor, n int) {
 }
 
 func TestRefusal(t *testing.T) {
-	f := serve(t, greeting, func(a asked) string {
+	f := serve(t, greeting, func(a fakeRequest) string {
 		return `{"error": {"class": "GenericError", "desc": "not now"}, "id": ` + a.ID.String() + `}`
 	})
 	err := dial(t, f, time.Minute).Cont(t.Context())
@@ -90,12 +90,12 @@ func TestRefusal(t *testing.T) {
 
 func TestSilenceEndsInTimeout(t *testing.T) {
 	late := make(chan string, 1)
-	f := serve(t, greeting, func(a asked) string {
+	f := serve(t, greeting, func(a fakeRequest) string {
 		if a.Execute == "stop" {
 			late <- `{"return": {}, "id": ` + a.ID.String() + `}`
 			return ""
 		}
-		// The late answer comes first: it must not be taken for this one's.
+		// The late response arrives first, and must not be mistaken for the response to this command.
 		return <-late + "\r\n" + `{"return": {"name": "x"}, "id": ` + a.ID.String() + `}`
 	})
 	m := dial(t, f, 50*time.Millisecond)
@@ -120,9 +120,9 @@ func TestNoGreeting(t *testing.T) {
 	}
 }
 
-func TestDeathOfQEMU(t *testing.T) {
+func TestQEMUExit(t *testing.T) {
 	var f *fakeQEMU
-	f = serve(t, greeting, func(asked) string {
+	f = serve(t, greeting, func(fakeRequest) string {
 		_ = (<-f.conn).Close()
 		return ""
 	})
@@ -147,7 +147,7 @@ func TestDeathOfQEMU(t *testing.T) {
 func TestEventsAreFilteredAndBounded(t *testing.T) {
 	stop := `{"timestamp": {"seconds": 5, "microseconds": 7}, "event": "STOP"}` + "\r\n"
 	migr := `{"timestamp": {"seconds": 5, "microseconds": 7}, "event": "MIGRATION", "data": {"status": "completed"}}` + "\r\n"
-	f := serve(t, greeting, func(a asked) string {
+	f := serve(t, greeting, func(a fakeRequest) string {
 		return strings.Repeat(stop, eventBuffer+10) + migr + `{"return": {}, "id": ` + a.ID.String() + `}`
 	})
 	m := dial(t, f, time.Minute)
@@ -160,7 +160,7 @@ func TestEventsAreFilteredAndBounded(t *testing.T) {
 	}
 	e := <-some.C()
 	if s, err := MigrationChange(e); err != nil || s != MigrationCompleted || !e.At.Equal(time.Unix(5, 7000)) {
-		t.Errorf("%+v: %s, %v", e, s, err)
+		t.Errorf("MigrationChange(%+v) = %s, %v, want completed at 5.000007 s", e, s, err)
 	}
 }
 

@@ -13,8 +13,7 @@ import (
 	"time"
 )
 
-// startQEMU starts a QEMU without a guest and waits until it listens: its socket is
-// there a moment before.
+// startQEMU starts QEMU without a guest and waits until it listens. The socket file appears slightly earlier.
 func startQEMU(t *testing.T) (path string, proc *os.Process) {
 	t.Helper()
 	const binary = "qemu-system-x86_64"
@@ -35,7 +34,7 @@ func startQEMU(t *testing.T) (path string, proc *os.Process) {
 		} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED) || time.Since(start) > time.Minute {
 			t.Fatalf("QEMU does not listen: %v", err)
 		}
-		time.Sleep(5 * time.Millisecond) // between two looks
+		time.Sleep(5 * time.Millisecond) // poll interval
 	}
 }
 
@@ -98,7 +97,7 @@ func TestRealQEMU(t *testing.T) {
 		}
 	})
 	if err := m.Quit(t.Context()); err != nil && !errors.Is(err, ErrClosed) {
-		t.Error(err)
+		t.Errorf("Quit = %v, want nil or ErrClosed", err)
 	}
 	<-m.Done()
 }

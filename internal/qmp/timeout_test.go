@@ -38,7 +38,7 @@ func TestSilenceAfterTheGreetingIsATimeout(t *testing.T) {
 func TestCommandThatOutlastsItsContextIsATimeout(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cause := errors.New("the caller's own limit")
-	f := serve(t, greeting, func(asked) string {
+	f := serve(t, greeting, func(fakeRequest) string {
 		cancel(cause)
 		return ""
 	})

@@ -11,16 +11,15 @@ import (
 	"time"
 )
 
-// maxMessage bounds one message of QEMU in bytes. The largest that is asked for
-// here is a few kilobytes.
+// maxMessage limits the size of a message from QEMU, in bytes.
 const maxMessage = 4 << 20
 
 // ErrTooLong is returned for a message beyond the bound of 4 MiB.
 var ErrTooLong = errors.New("qmp: a message of QEMU is longer than 4 MiB")
 
-// Error is QEMU's refusal of a command.
+// Error is an error response from QEMU.
 type Error struct {
-	// Command is what was asked.
+	// Command is the command that failed.
 	Command string `json:"-"`
 	// Class is QEMU's error class, nearly always GenericError.
 	Class string `json:"class"`
@@ -33,17 +32,17 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("qmp: QEMU refused %s: %s (%s)", e.Command, e.Desc, e.Class)
 }
 
-// Event is something that QEMU told without being asked.
+// Event is an asynchronous notification from QEMU.
 type Event struct {
-	// Name is QEMU's name of it, such as STOP, RESUME or MIGRATION.
+	// Name is QEMU's event name, such as STOP, RESUME or MIGRATION.
 	Name string
-	// Data is its content as JSON; it may be empty.
+	// Data is the event's JSON payload, which may be empty.
 	Data json.RawMessage
-	// At is the time by QEMU's host clock, to the microsecond.
+	// At is the event's time on the host's clock, with microsecond precision.
 	At time.Time
 }
 
-// message is any of the four shapes that a server sends.
+// message is any message from the server: a greeting, a result, an error or an event.
 type message struct {
 	Greeting *struct {
 		Version Version `json:"version"`
@@ -59,14 +58,14 @@ type message struct {
 	ID *uint64 `json:"id"`
 }
 
-// request is one command on its way to QEMU.
+// request is a command that is sent to QEMU.
 type request struct {
 	Execute   string `json:"execute"`
 	Arguments any    `json:"arguments,omitempty"`
 	ID        uint64 `json:"id"`
 }
 
-// decoder takes messages, one a line, off a stream.
+// decoder reads newline-delimited messages from a stream.
 type decoder struct {
 	r *bufio.Reader
 }
@@ -113,8 +112,7 @@ func (d *decoder) line() ([]byte, error) {
 	}
 }
 
-// decode reads one message. Numbers beyond an event's time are left as they
-// are, for the typed commands to read.
+// decode parses one message. Payloads stay raw JSON, which the typed commands decode.
 func decode(line []byte) (message, error) {
 	var m message
 	if err := json.Unmarshal(line, &m); err != nil {
@@ -126,13 +124,13 @@ func decode(line []byte) (message, error) {
 	return m, nil
 }
 
-// event makes an Event of a message that is one.
+// event converts an event message to an Event.
 func (m message) event() Event {
 	t := m.Timestamp
 	return Event{Name: m.Event, Data: m.Data, At: time.Unix(t.Seconds, t.Microseconds*1000)}
 }
 
-// clip shortens what is quoted in an error.
+// clip truncates data for use in an error message.
 func clip(b []byte) string {
 	const most = 120
 	if len(b) > most {

@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// moments are the notations of a moment, with day and then without. The last ones are those of Europe.
-var moments = []string{
+// timestampLayouts are the accepted layouts that include a date. The last ones are European.
+var timestampLayouts = []string{
 	time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05", "2006-01-02 15:04", time.DateOnly,
 	"02.01.2006 15:04:05", "02.01.2006 15:04", "02.01.2006",
 }
 
-// Moment reads a moment before now: how long ago it was, as in 2h or 3 days, or when, as in 17:30 or
-// 2026-12-24 17:30, in the time zone of now. A time of day that is still to come is yesterday's.
+// Moment parses a time in the past: either relative, as in 2h or 3 days, or absolute, as in 17:30 or
+// 2026-12-24 17:30, in the time zone of now. A time of day that is later than now refers to yesterday.
 func Moment(text string, now time.Time) (time.Time, error) {
-	clean, err := plain(text)
+	clean, err := normalize(text)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -28,17 +28,17 @@ func Moment(text string, now time.Time) (time.Time, error) {
 			return at, nil
 		}
 	}
-	for _, form := range moments {
+	for _, form := range timestampLayouts {
 		at, err := time.ParseInLocation(form, strings.ToUpper(clean), now.Location())
 		if err == nil && at.After(now) {
-			return time.Time{}, fmt.Errorf("%s is still to come: it is %s now", shown(text), now.Format("2006-01-02 15:04"))
+			return time.Time{}, fmt.Errorf("%s is in the future: it is %s now", quoteInput(text), now.Format("2006-01-02 15:04"))
 		}
 		if err == nil {
 			return at, nil
 		}
 	}
 	if strings.Contains(clean, ":") || strings.Count(clean, "-") > 1 || strings.Count(clean, ".") > 1 {
-		return time.Time{}, fmt.Errorf("%s is not a time: write it as in 17:30 or \"2026-12-24 17:30\"", shown(text))
+		return time.Time{}, fmt.Errorf("%s is not a time: write it as in 17:30 or \"2026-12-24 17:30\"", quoteInput(text))
 	}
 	ago, err := Time(text)
 	if err != nil {

@@ -28,7 +28,7 @@ func TestSizesAsPeopleTypeThem(t *testing.T) {
 		"40Г": {40 * gib, 40 * gib}, "512М": {512 * mib, 512 * mib}, "512К": {512 * kib, 512 * kib}, "1Т": {tib, tib}, "40 Гбайт": {40e9, 40 * gib}, "40 ГБайт": {40e9, 40 * gib},
 		"40ГB": {40e9, 40 * gib}, "40 ГіБ": {40 * gib, 40 * gib}, // letters of both alphabets
 		"40\u00a0GB": {40e9, 40 * gib}, "40\u2009GiB": {40 * gib, 40 * gib}, "40\u202fGiB": {40 * gib, 40 * gib}, "\ufeff40\tGiB\u200b": {40 * gib, 40 * gib}, "４０ＧｉＢ": {40 * gib, 40 * gib},
-		"40 Go": {40e9, 40 * gib}, "40 Gio": {40 * gib, 40 * gib}, // as it is in French
+		"40 Go": {40e9, 40 * gib}, "40 Gio": {40 * gib, 40 * gib}, // French units
 		"1 500 MB": {1500e6, 1500 * mib}, "1\u202f500 MB": {1500e6, 1500 * mib}, "1'500 MB": {1500e6, 1500 * mib}, "1’500 MB": {1500e6, 1500 * mib},
 		"1,500,000 KB": {15e8, 1500000 * kib}, "1.500.000 KB": {15e8, 1500000 * kib}, "1.500 GB": {15e8, 1536 * mib}, "1,500.5 MB": {15005e5, 1500*mib + mib/2}, "1.500,5 MB": {15005e5, 1500*mib + mib/2},
 		"1500.250 MB": {150025e4, 1500*mib + mib/4},
@@ -43,8 +43,8 @@ func TestSizesAsPeopleTypeThem(t *testing.T) {
 	}
 }
 
-// refused tells whether an error names the value and how to write it.
-func refused(t *testing.T, text string, got any, err error, remedy string) {
+// wantRejected checks that an error names the value and the correct notation.
+func wantRejected(t *testing.T, text string, got any, err error, remedy string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), remedy) {
 		t.Errorf("%q is read as %v, error %v, want one with %q", text, got, err, remedy)
@@ -63,7 +63,7 @@ func TestSizesThatAreRefused(t *testing.T) {
 		strings.Repeat("9", 1<<20): "too long",
 	} {
 		got, err := Size(text, Disk)
-		refused(t, text, got, err, remedy)
+		wantRejected(t, text, got, err, remedy)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestRatesAsPeopleTypeThem(t *testing.T) {
 	}
 	for text, remedy := range map[string]string{"100mb/s": "Mbit/s or MB/s", "1 gbps": "Gbit/s or GB/s", "100": "100MiB", "fast": "100MiB/s", "1,500 MB/s": "1.5MB or 1500MB"} {
 		got, err := Rate(text)
-		refused(t, text, got, err, remedy)
+		wantRejected(t, text, got, err, remedy)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestTimesAsPeopleTypeThem(t *testing.T) {
 		"1e3s": "1h30m", "1h ago": "1h30m", "300000w": "longer", "9999999999999h": "longer", "200y": "1h30m", "15000w15000w": "longer", strings.Repeat("1h", 1<<20): "too long",
 	} {
 		got, err := Time(text)
-		refused(t, text, got, err, remedy)
+		wantRejected(t, text, got, err, remedy)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestEveryPrintedTimeIsReadBack(t *testing.T) {
 	})
 }
 
-// TestEverySizeIsReadInAnySpelling of its unit.
+// TestEverySizeIsReadInAnySpelling checks that all spellings of a unit give the same size.
 func TestEverySizeIsReadInAnySpelling(t *testing.T) {
 	units := map[string]int64{"KiB": kib, "MiB": mib, "GiB": gib, "КиБ": kib, "МиБ": mib, "ГиБ": gib, "K": kib, "M": mib, "G": gib, "К": kib, "М": mib, "Г": gib}
 	rapid.Check(t, func(t *rapid.T) {
@@ -135,7 +135,7 @@ func TestPercentages(t *testing.T) {
 	}
 	for text, remedy := range map[string]string{"": "80%", "%": "80%", "-1": "80%", "0.8": "80%", "1,000%": "80%", "80%%": "80%", "99999999999%": "too large"} {
 		got, err := Percent(text)
-		refused(t, text, got, err, remedy)
+		wantRejected(t, text, got, err, remedy)
 	}
 }
 

@@ -12,14 +12,13 @@ import (
 var (
 	timeForm = regexp.MustCompile(`^\+?(?:` + numeral + ` ?\pL+ ?)+$`)
 	timePart = regexp.MustCompile(`(` + numeral + `) ?(\pL+)`)
-	// pointed is a number in which the one mark is a point: no thousands are written so in a
-	// time, and time.Duration prints it, as in 1.234s.
+	// pointed matches a number with at most one dot, which is a decimal point: durations have no thousands
+	// separators, and time.Duration prints values such as 1.234s.
 	pointed = regexp.MustCompile(`^(?:[0-9]+\.?[0-9]*|\.[0-9]+)$`)
 	bare    = regexp.MustCompile(`^[0-9]+$`)
 )
 
-// timeUnits are the units of times in small letters, with what time.ParseDuration calls
-// them, and how many of those each has.
+// timeUnits maps lowercase unit names to a unit of time.ParseDuration and a multiplier.
 var timeUnits = func() map[string]timeUnit {
 	units := map[string]timeUnit{}
 	for names, u := range map[string]timeUnit{
@@ -44,19 +43,19 @@ type timeUnit struct {
 	many time.Duration
 }
 
-// Time reads a time, as in 90s, 30 min, 1h30m, 1.5h, 2 days or 1w. It needs a unit, but
-// for 0. It reads all that time.Duration prints.
+// Time parses a duration such as 90s, 30 min, 1h30m, 1.5h, 2 days or 1w. Every value except 0 needs a unit.
+// It accepts the output of time.Duration.String.
 func Time(text string) (time.Duration, error) {
-	clean, err := plain(text)
+	clean, err := normalize(text)
 	if err != nil {
 		return 0, err
 	}
-	no := fmt.Errorf("%s is not a time: write it as in 90s, 30m, 1h30m or 2d", shown(text))
+	no := fmt.Errorf("%s is not a time: write it as in 90s, 30m, 1h30m or 2d", quoteInput(text))
 	switch {
 	case strings.Trim(clean, "0") == "" && clean != "":
 		return 0, nil
 	case bare.MatchString(clean):
-		return 0, fmt.Errorf("%s has no unit: write %ss, %sm or %sh", shown(text), clean, clean, clean)
+		return 0, fmt.Errorf("%s has no unit: write %ss, %sm or %sh", quoteInput(text), clean, clean, clean)
 	case !timeForm.MatchString(clean):
 		return 0, no
 	}
@@ -67,16 +66,16 @@ func Time(text string) (time.Duration, error) {
 		if !pointed.MatchString(value) {
 			value, err = number(value)
 		}
-		var two *twoReadings
+		var two *ambiguousError
 		if errors.As(err, &two) {
-			return 0, fmt.Errorf("%s is ambiguous: write %s%s or %s%s", shown(text), two.fraction, part[2], two.whole, part[2])
+			return 0, fmt.Errorf("%s is ambiguous: write %s%s or %s%s", quoteInput(text), two.fraction, part[2], two.whole, part[2])
 		}
 		d, bad := time.ParseDuration(value + unit.name)
 		switch {
 		case err != nil || !known || strings.ContainsAny(value, "eE"):
 			return 0, no
 		case bad != nil || d > (math.MaxInt64-sum)/unit.many:
-			return 0, fmt.Errorf("%s is longer than possible: write it as in 30m or 2d", shown(text))
+			return 0, fmt.Errorf("%s is longer than possible: write it as in 30m or 2d", quoteInput(text))
 		}
 		sum += d * unit.many
 	}

@@ -24,7 +24,7 @@ func VLAN(text string) (uint32, error) {
 	case err != nil || len(ids) == 0:
 		return 0, err
 	case len(ids) > 1:
-		return 0, fmt.Errorf("%s names several VLANs: write one number from 1 to %d", shown(text), MaxVLAN)
+		return 0, fmt.Errorf("%s names several VLANs: write one number from 1 to %d", quoteInput(text), MaxVLAN)
 	}
 	return ids[0], nil
 }
@@ -34,9 +34,9 @@ func VLAN(text string) (uint32, error) {
 func VLANs(text string) ([]uint32, error) {
 	var items []string
 	for _, field := range vlanSeparators.Split(vlanDash.ReplaceAllString(text, "-"), -1) {
-		item, err := plain(field)
+		item, err := normalize(field)
 		if err != nil {
-			return nil, fmt.Errorf("%s is not a list of VLANs: write it as in 10-30,40", shown(text))
+			return nil, fmt.Errorf("%s is not a list of VLANs: write it as in 10-30,40", quoteInput(text))
 		}
 		if item != "" {
 			items = append(items, strings.ToLower(item))
@@ -44,7 +44,7 @@ func VLANs(text string) ([]uint32, error) {
 	}
 	switch strings.Join(items, ",") {
 	case "":
-		return nil, fmt.Errorf("%s names no VLAN: write numbers from 1 to %d, or none", shown(text), MaxVLAN)
+		return nil, fmt.Errorf("%s names no VLAN: write numbers from 1 to %d, or none", quoteInput(text), MaxVLAN)
 	case "none", "0":
 		return nil, nil
 	case "all":
@@ -76,7 +76,7 @@ func vlanRange(item string) (first, last int, err error) {
 		to = from
 	}
 	if !digitsOnly.MatchString(from) || !digitsOnly.MatchString(to) {
-		return 0, 0, fmt.Errorf("%s is not a VLAN: write a number from 1 to %d, or a list such as 10-30,40", shown(item), MaxVLAN)
+		return 0, 0, fmt.Errorf("%s is not a VLAN: write a number from 1 to %d, or a list such as 10-30,40", quoteInput(item), MaxVLAN)
 	}
 	var ends [2]int
 	for i, text := range []string{from, to} {

@@ -44,7 +44,7 @@ func TestVLANTextRoundTrips(t *testing.T) {
 			}
 		}
 		if got, err := quantity.VLANs(quantity.VLANText(ids)); err != nil || !slices.Equal(got, ids) {
-			t.Fatalf("%s: %v, %v", quantity.VLANText(ids), got, err)
+			t.Fatalf("VLANs(%q) = %v, %v, want %v", quantity.VLANText(ids), got, err, ids)
 		}
 	}
 }

@@ -1,5 +1,5 @@
-// Package secret reads passwords, passphrases and tokens from files, so that they appear in no list of
-// processes. The secret is the first line that is not empty. The file may have been saved by any editor.
+// Package secret reads passwords, passphrases and tokens from files, so that they do not appear in process
+// listings. The secret is the first non-empty line. The file may have been saved by any editor.
 package secret
 
 import (
@@ -11,14 +11,14 @@ import (
 	"quorate/internal/edited"
 )
 
-// ReadFile returns the secret in a file, or nothing if the file is empty. It does not wait for a pipe
-// that nobody writes to.
+// ReadFile returns the secret in a file, or "" if the file is empty. It does not block on a pipe without a
+// writer.
 func ReadFile(path string) (string, error) {
 	text, err := bounded.ReadFile(path, bounded.Settings)
 	return first(text), err
 }
 
-// Read is ReadFile for what is open, such as standard input. It waits for whoever writes to it.
+// Read is like ReadFile for an open reader such as standard input. It blocks until the writer is done.
 func Read(r io.Reader) (string, error) {
 	if f, is := r.(*os.File); is {
 		text, err := bounded.Read(f, bounded.Settings)

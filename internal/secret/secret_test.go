@@ -11,7 +11,7 @@ import (
 	"quorate/internal/bounded"
 )
 
-// TestSecretAsEditorsSaveIt, and as other programs write it.
+// TestSecretAsEditorsSaveIt checks the encodings and line endings that editors and other programs produce.
 func TestSecretAsEditorsSaveIt(t *testing.T) {
 	for file, want := range map[string]string{
 		"pa ss": "pa ss", "pa ss\n": "pa ss", "pa ss\r\n": "pa ss", "\ufeffpa ss\r\n": "pa ss", "\xff\xfep\x00w\x00\r\x00\n\x00": "pw",
@@ -37,7 +37,7 @@ func TestSecretAsEditorsSaveIt(t *testing.T) {
 
 func TestFileThatHasNoSecret(t *testing.T) {
 	if _, err := ReadFile(filepath.Join(t.TempDir(), "none")); !errors.Is(err, fs.ErrNotExist) {
-		t.Error(err)
+		t.Errorf("ReadFile of a missing file = %v, want ErrNotExist", err)
 	}
 	image := filepath.Join(t.TempDir(), "image")
 	if err := os.WriteFile(image, make([]byte, bounded.Settings+1), 0o600); err != nil {

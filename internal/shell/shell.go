@@ -1,10 +1,10 @@
-// Package shell writes words so that a shell takes them as they are: for commands that a
-// message tells people to type, where a name may have spaces.
+// Package shell quotes words for a shell. It is for the commands that messages suggest, in which a name may
+// contain spaces.
 package shell
 
 import "strings"
 
-// Quote is a word as a shell takes it.
+// Quote quotes a word, if necessary, so that a shell reads it literally.
 func Quote(word string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("@%+=:,./_-", r)

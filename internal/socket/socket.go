@@ -1,6 +1,6 @@
-// Package socket reaches unix sockets whose paths are longer than an address can hold. It is
-// called by whoever talks to a machine's process: the socket lies in a folder with the machine's
-// name, of which each character may take several bytes.
+// Package socket supports Unix sockets whose paths are too long for a socket address. Code that talks to a
+// VM's process uses it: the socket is in a directory named after the VM, and each character of the name may
+// take several bytes.
 package socket
 
 import (
@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxPath is what the address of a unix socket can hold (unix(7), sun_path) less its end, in bytes.
+// maxPath is the maximum path length in a Unix socket address (unix(7), sun_path) without the terminating
+// NUL, in bytes.
 const maxPath = 107
 
 // Dial connects to the socket at path.
@@ -26,7 +27,7 @@ func Dial(ctx context.Context, path string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "unix", short)
 }
 
-// Listen makes the socket at path. One whose path is long stays when the listener is closed.
+// Listen creates a socket at path. A socket with a long path is not removed when the listener is closed.
 func Listen(path string) (net.Listener, error) {
 	short, done, err := shorten(path)
 	if err != nil {
@@ -40,7 +41,8 @@ func Listen(path string) (net.Listener, error) {
 	return l, err
 }
 
-// shorten is a path of the same socket by a descriptor of its folder, good until done is called.
+// shorten returns a short path to the same socket, through a descriptor of its directory. The path is valid
+// until done is called.
 func shorten(path string) (short string, done func(), err error) {
 	if len(path) <= maxPath {
 		return path, func() {}, nil

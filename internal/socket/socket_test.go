@@ -22,7 +22,7 @@ func TestSocketsAreReachedHoweverLongTheirPaths(t *testing.T) {
 		}
 		l, err := Listen(path)
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("Listen in %s: %v", name, err)
 		}
 		go func() {
 			c, err := l.Accept()
@@ -33,10 +33,10 @@ func TestSocketsAreReachedHoweverLongTheirPaths(t *testing.T) {
 		}()
 		c, err := Dial(context.Background(), path)
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("Dial in %s: %v", name, err)
 		}
 		if got, err := io.ReadAll(c); string(got) != "there" || err != nil {
-			t.Errorf("%s: %q, %v", name, got, err)
+			t.Errorf("read from the socket in %s = %q, %v, want \"there\"", name, got, err)
 		}
 		_, _ = c.Close(), l.Close()
 	}

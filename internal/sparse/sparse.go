@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// blockSize is the unit in which zeros become holes, in bytes. It is that of a volume.
+	// blockSize is the unit in which zeros become holes, in bytes. It equals the block size of a volume.
 	blockSize = 64 << 10
-	// bufferSize is the most that is read at once, in bytes.
+	// bufferSize is the maximum size of one read, in bytes.
 	bufferSize = 1 << 20
 	// readsPerSecond keeps the progress moving under a low bandwidth limit.
 	readsPerSecond = 10

@@ -18,7 +18,7 @@ func newFile(t *testing.T) *os.File {
 	return f
 }
 
-// TestCopyEqualsItsSource for random layouts of data, zeros and holes, and for random parts of them.
+// TestCopyEqualsItsSource checks whole and partial copies of random layouts of data, zeros and holes.
 func TestCopyEqualsItsSource(t *testing.T) {
 	for seed := range uint64(60) {
 		random := rand.New(rand.NewPCG(seed, 0))

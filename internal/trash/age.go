@@ -20,9 +20,9 @@ const (
 	ageStep = 10 * time.Minute
 )
 
-// Ages measures for how long the entries of one trash have been there, by a monotonic clock. The time in an
-// entry is of no use for that: the wall clock of its node, or of this one, may be wrong by years. The zero
-// value is ready for use.
+// Ages measures how long the entries of one trash have been there, by a monotonic clock. An entry's timestamp
+// cannot be used for that: the wall clock of the node that wrote it, or of this node, may be wrong by years.
+// The zero value is ready for use.
 type Ages struct {
 	since map[ageKey]time.Time // when the age was 0
 }

@@ -31,7 +31,7 @@ func TestAgesSurviveARestartAndIgnoreWallClocks(t *testing.T) {
 	want(&other, 0, 0)
 	put("second", 1970)
 	want(&node, time.Hour+time.Minute, time.Hour+time.Minute)
-	want(&other, 0, time.Hour+time.Minute) // two nodes do not count twice
+	want(&other, 0, time.Hour+time.Minute) // time measured by two nodes is not added up
 	want(&restarted, 1000*time.Hour, time.Hour)
 	want(&restarted, time.Minute, time.Hour+time.Minute)
 }

@@ -14,18 +14,18 @@ import (
 )
 
 const (
-	// goneSuffix ends the name of a content, and then of an entry's directory, while it is deleted.
+	// goneSuffix is appended to the name of an entry's content, and then of its directory, during deletion.
 	goneSuffix = ".gone"
-	// abandonedAfter is the age from which a directory without a content is not being filled any more.
+	// abandonedAfter is the age after which an entry directory without content is considered abandoned.
 	abandonedAfter = time.Hour
-	// freePoll is how often the free space is read after a deletion, and freeStall for how long it may
-	// stay the same before the volume is considered to have freed all that it will.
+	// freePoll is the interval at which free space is polled after a deletion. If it does not grow for
+	// freeStall, the volume is assumed to have finished freeing space.
 	freePoll, freeStall = 10 * time.Millisecond, 300 * time.Millisecond
 	// deletionWait is how long Available waits for a deletion. One that a crash has interrupted ends with the next Sweep.
 	deletionWait = 3 * time.Second
 )
 
-// spaceOf returns the space that a file or a directory takes, in bytes. What cannot be read counts as nothing.
+// spaceOf returns the disk usage of a file or directory, in bytes. Unreadable files are ignored.
 func spaceOf(path string) (bytes int64) {
 	seen := map[uint64]bool{}
 	_ = filepath.WalkDir(path, func(path string, _ fs.DirEntry, _ error) error {
@@ -48,8 +48,9 @@ func (b Bin) Space() (size, free int64, err error) {
 	return int64(st.Blocks) * st.Frsize, int64(st.Bavail) * st.Frsize, nil
 }
 
-// Available returns how much can be written to the volume, in bytes: the trash gives way to whatever is
-// written. It waits for a deletion in progress, whose space is neither in the trash nor free for a moment.
+// Available returns how many bytes can be written to the volume. This includes the trash, which is purged to
+// make space for writes. It waits for a deletion in progress, whose space is briefly neither in the trash nor
+// free.
 func (b Bin) Available() (int64, error) {
 	for end := time.Now().Add(deletionWait); ; time.Sleep(freePoll) {
 		entries, _ := b.List() // a trash that cannot be read frees nothing
@@ -64,8 +65,8 @@ func (b Bin) Available() (int64, error) {
 	}
 }
 
-// AvailableBeside is Available for the volume in whose root a directory is. It returns 0 if the parent of the
-// directory has no trash: it may be another file system.
+// AvailableBeside is like Available for the volume whose root contains dir. It returns 0 if the parent of dir
+// has no trash, because it may be another file system.
 func AvailableBeside(dir string) int64 {
 	b := Bin{Volume: filepath.Dir(dir)}
 	if b.check() != nil {
@@ -84,15 +85,15 @@ func (b Bin) deleting() bool {
 	})
 }
 
-// HoldsSpace reports whether a name in the directory of a trash is an entry, or one that is being deleted. has
-// reports whether a name exists below it. An entry that has no content yet has no space to give, and
-// the write that asks may be that of its own description.
+// HoldsSpace reports whether a name in the trash directory is an entry, possibly one that is being deleted.
+// has reports whether a name exists below it. An entry without content yet has no space to free, and the
+// write that needs space may be that of the entry's own description.
 func HoldsSpace(name string, has func(name string) bool) bool {
 	id, gone := strings.CutSuffix(name, goneSuffix)
 	return validID.MatchString(id) && (gone || has(contentName) || has(contentName+goneSuffix))
 }
 
-// Delete deletes an entry for good, and returns when the volume has its space back.
+// Delete permanently deletes an entry, and returns when the volume has freed its space.
 func (b Bin) Delete(id string) error {
 	if !validID.MatchString(id) {
 		return ErrNoEntry
@@ -112,7 +113,7 @@ func (b Bin) Forget(id string) error {
 		return nil
 	}
 	if err := os.Rename(dir, dir+goneSuffix); errors.Is(err, fs.ErrNotExist) {
-		return nil // another node sweeps
+		return nil // another node is removing it
 	} else if err != nil {
 		return b.remove(dir)
 	}
@@ -163,7 +164,7 @@ func (b Bin) Sweep() error {
 	return err
 }
 
-// AvailableFor is Available for a caller that needs so many bytes. It does not read the entries if that much is free without them.
+// AvailableFor is like Available, but skips reading the entries if need bytes are already free.
 func (b Bin) AvailableFor(need int64) (int64, error) {
 	if _, free, err := b.Space(); err != nil || free >= need {
 		return free, err

@@ -1,17 +1,17 @@
-// Package trash stores what commands have discarded on a volume, so that it can be restored.
+// Package trash stores data that commands have discarded on a volume, so that it can be restored.
 //
-// The node's agent and the API call it. It decides nothing: package cluster says which entries are
-// deleted, and when. The volume is the only record of its trash:
+// The node's agent and the API use it. It has no policy: package cluster decides which entries are deleted,
+// and when. The volume is the only record of its trash:
 //
-//	.trash/ID/entry.json   what the entry is
-//	.trash/ID/age          for how long it has been kept, in seconds; absent at first
-//	.trash/ID/content      the discarded file or directory
+//	.trash/ID/entry.json  the description of the entry
+//	.trash/ID/age         how long it has been kept, in seconds; absent at first
+//	.trash/ID/content     the discarded file or directory
 //
-// An entry exists exactly while it has a content. A content comes and goes by one rename, so a crash
-// leaves it either whole in the trash or whole elsewhere. Of several nodes that restore or delete one
-// entry at once, only one succeeds. Sweep removes what an interrupted step has left.
+// An entry exists exactly while it has content. Content is added and removed by a single rename, so a crash
+// leaves it intact either in the trash or elsewhere. If several nodes restore or delete an entry at once,
+// only one succeeds. Sweep removes the leftovers of interrupted steps.
 //
-// Traps: a volume frees the space of a file some time after the file was removed.
+// Caveat: a volume frees the space of a file some time after the file was removed.
 package trash
 
 import (
@@ -34,7 +34,7 @@ import (
 	"quorate/internal/durable"
 )
 
-// Dir is the name of the trash in the root of a volume. No machine can have that name.
+// Dir is the name of the trash directory in the root of a volume. No VM can have that name.
 const Dir = ".trash"
 
 const (
@@ -44,9 +44,9 @@ const (
 
 // The kinds of entries.
 const (
-	// Deleted is the directory of a deleted machine.
+	// Deleted is the directory of a deleted VM.
 	Deleted = "deleted"
-	// Replaced is the directory of a machine that a restore has replaced.
+	// Replaced is the directory of a VM that a restore has replaced.
 	Replaced = "replaced"
 	// Disk is the file of a removed disk.
 	Disk = "disk"
@@ -66,41 +66,41 @@ type Entry struct {
 	ID string `json:"-"`
 	// Bytes is the space that the content takes.
 	Bytes int64 `json:"-"`
-	// Age is for how long the trash has had it at least; see Ages.
+	// Age is a lower bound on how long the entry has been in the trash; see Ages.
 	Age  time.Duration `json:"-"`
 	Kind string        `json:"kind"`
 	Time time.Time     `json:"time"`
-	// Machine is the name that the machine had at that time.
+	// Machine is the name that the VM had when the entry was created.
 	Machine string `json:"machine"`
 	UUID    string `json:"uuid,omitempty"`
-	// Group is what the database had of a deleted machine that was highly available.
+	// Group is the database record of a deleted VM that was highly available.
 	Group      json.RawMessage `json:"group,omitempty"`
 	Disk       DiskInfo        `json:"disk,omitzero"`
 	Checkpoint CheckpointInfo  `json:"checkpoint,omitzero"`
 }
 
-// DiskInfo is how a machine had a disk.
+// DiskInfo records how a disk was attached to its VM.
 type DiskInfo struct {
 	Path   string `json:"path"`
 	Format string `json:"format"`
 	Bus    string `json:"bus,omitempty"`
 }
 
-// CheckpointInfo identifies the checkpoint on which a reverted state is based. Its number alone does
-// not: a machine that was restored from a backup counts again from 1.
+// CheckpointInfo identifies the checkpoint on which a reverted state is based. The ID alone is not unique: a
+// VM that was restored from a backup numbers its checkpoints from 1 again.
 type CheckpointInfo struct {
 	ID   uint64 `json:"id"`
 	AtMS int64  `json:"at_ms"`
 	Name string `json:"name"`
 }
 
-// String says what an entry is, for messages.
+// String describes the entry for messages.
 func (e Entry) String() string {
 	switch e.Kind {
 	case Deleted:
-		return "the deleted machine " + e.Machine
+		return "the deleted VM " + e.Machine
 	case Replaced:
-		return "the machine " + e.Machine + " as it was before a restore"
+		return "the VM " + e.Machine + " as it was before a restore"
 	case Disk:
 		return "the disk " + e.Disk.Path + " of " + e.Machine
 	case Reverted:
@@ -124,7 +124,8 @@ func (b Bin) Path() string { return filepath.Join(b.Volume, Dir) }
 // Content is the path of an entry's content.
 func (b Bin) Content(id string) string { return filepath.Join(b.Path(), id, contentName) }
 
-// check refuses a trash that another user has made: root restores machines from it, and deletes in it.
+// check rejects a trash directory that another user created, because root restores VMs from it and deletes
+// files in it.
 func (b Bin) check() error {
 	info, err := os.Lstat(b.Path())
 	if err != nil {
@@ -147,9 +148,9 @@ func (b Bin) Prepare() error {
 	return errors.Join(b.check(), durable.SyncDir(b.Volume))
 }
 
-// Put adds an entry, durably, and returns its ID: that of e, or a random one. fill must create the
-// content at the path that it gets by one rename. It may use other names beside that path before. If the
-// entry exists already, nothing is done. After an error without an ID there is no entry.
+// Put durably adds an entry and returns its ID, which is e.ID or a random one. fill must create the content
+// at the given path with a single rename; it may use temporary names in the same directory. If the entry
+// already exists, Put does nothing. If Put returns an error and no ID, no entry was created.
 func (b Bin) Put(e Entry, fill func(content string) error) (id string, err error) {
 	text, err := json.MarshalIndent(e, "", "  ")
 	if err = cmp.Or(err, b.Prepare()); err != nil {

@@ -53,7 +53,7 @@ func TestEntriesAreListedAsTheyWerePut(t *testing.T) {
 	}
 }
 
-// FuzzDescription: whatever a description has become, its entry is listed, so that it expires.
+// FuzzDescription checks that an entry with any corrupt description is still listed, so that it expires.
 func FuzzDescription(f *testing.F) {
 	for _, text := range []string{"", "null", `{"kind":1}`, `{"kind":"disk","time":"2026-01-02T03:04:05Z","disk":{"path":"a"}}`} {
 		f.Add(text)

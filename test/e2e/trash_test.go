@@ -235,7 +235,7 @@ func trashGivesWay(v smallVolume) {
 	}
 	since := v.sh("clusterctl events -o json | jq .id | tail -1")
 	v.sh("fallocate -l 80M more")
-	v.awaitOutput("events --level warning", "the deleted machine old is deleted permanently from its trash")
+	v.awaitOutput("events --level warning", "the deleted VM old is deleted permanently from its trash")
 	if got := v.trashed(); !slices.Contains(got, "new") {
 		v.t.Errorf("the trash has %v, want the newest machine to stay", got)
 	}
