@@ -64,6 +64,9 @@ func TestScenarios(t *testing.T) {
 		}
 		if sc.fresh {
 			t.Run(sc.name, func(t *testing.T) {
+				if !*all { // many of the others measure times, or load the CPUs on purpose
+					t.Parallel()
+				}
 				s := stage.Raise(t, sc.nodes)
 				s.Tell("%s: %s", sc.name, sc.story)
 				sc.play(s)
