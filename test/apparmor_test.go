@@ -25,7 +25,7 @@ func TestPackageExtendsTheAppArmorProfileOfSwtpm(t *testing.T) {
 		t.Helper()
 		os.Remove(loaded)
 		if out, err := exec.Command("../packaging/apparmor/configure", action, dir).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", action, err, out)
+			t.Fatalf("configure %s: %v: %s", action, err, out)
 		}
 		got, _ := os.ReadFile(local)
 		args, _ := os.ReadFile(loaded)

@@ -46,8 +46,7 @@ func packages(t *testing.T) []pkg {
 
 const module = "quorate/"
 
-// pure are the packages that decide, with what they may import beside the
-// standard library.
+// pure maps the packages with decision logic to their allowed imports outside the standard library.
 var pure = map[string][]string{
 	"quorum":     nil,
 	"resources":  {"quorate/internal/quantity"},
@@ -67,10 +66,10 @@ var pure = map[string][]string{
 	"internal/shell":    nil,
 }
 
-// impure are the packages of the standard library that bring in the world.
+// impure lists the standard packages that give access to I/O, randomness or concurrency.
 var impure = []string{"os", "os/exec", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand", "log", "log/slog", "syscall", "sync", "unsafe"}
 
-func TestWhatDecidesIsPure(t *testing.T) {
+func TestDecisionLogicIsPure(t *testing.T) {
 	for _, p := range packages(t) {
 		may, ok := pure[strings.TrimPrefix(p.ImportPath, module)]
 		if !ok {
@@ -86,7 +85,7 @@ func TestWhatDecidesIsPure(t *testing.T) {
 				}
 			}
 			if strings.Contains(imp, ".") || strings.HasPrefix(imp, module) {
-				allowed := imp == module+"internal/mutant" // nothing, but in the simulator
+				allowed := imp == module+"internal/mutant" // a no-op except in the simulator
 				for _, prefix := range may {
 					allowed = allowed || imp == prefix || strings.HasSuffix(prefix, "/") && strings.HasPrefix(imp, prefix)
 				}
@@ -98,8 +97,8 @@ func TestWhatDecidesIsPure(t *testing.T) {
 	}
 }
 
-// onlyNames tells whether a package takes nothing from syscall but the numbers
-// that POSIX gives to errors and kinds of file. It reports what else it takes.
+// onlyNames reports whether a package uses only errno and file type constants from syscall. It reports any
+// other use as a test error.
 func onlyNames(t *testing.T, p pkg) bool {
 	t.Helper()
 	only := true
@@ -155,19 +154,19 @@ func TestNoClockInPurePackages(t *testing.T) {
 	}
 }
 
-// rooms are clusterd's packages, from the lowest to the highest: each may import adapters, and
-// those rooms that stand before it. noded's is alone.
-var rooms = []string{
+// layers lists clusterd's packages from the lowest to the highest. Each may import adapters and the layers
+// before it. noded's package is independent of them.
+var layers = []string{
 	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink", "cluster/listen",
 	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/seed", "cluster/api", "cluster/node",
 }
 
-func TestRoomsOfClusterdAreInOrder(t *testing.T) {
+func TestClusterdLayersAreInOrder(t *testing.T) {
 	for _, p := range packages(t) {
 		rel := strings.TrimPrefix(p.ImportPath, module)
-		at := slices.Index(rooms, rel)
+		at := slices.Index(layers, rel)
 		for _, imp := range p.Imports {
-			below := slices.Index(rooms, strings.TrimPrefix(imp, module))
+			below := slices.Index(layers, strings.TrimPrefix(imp, module))
 			if at >= 0 && below >= at {
 				t.Errorf("%s imports %s, which stands above it", rel, imp)
 			}
@@ -181,8 +180,8 @@ func TestRoomsOfClusterdAreInOrder(t *testing.T) {
 // tools are packages of internal that any other may import.
 var tools = []string{"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs", "internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit", "internal/secret", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child", "internal/knowndir", "internal/sparse", "internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr"}
 
-// TestAdaptersKnowNoOtherAdapter: an adapter imports its parent, disk and what lies below it,
-// generated code and tools for all.
+// TestAdaptersKnowNoOtherAdapter checks that an adapter imports only its parent, disk and its subpackages,
+// generated code and the shared tools.
 func TestAdaptersKnowNoOtherAdapter(t *testing.T) {
 	everyones := func(rel, imp string) bool {
 		return imp == "disk" || strings.HasPrefix(imp, "disk/") || slices.Contains(tools, imp) || strings.HasSuffix(imp, "pb") ||
@@ -191,7 +190,7 @@ func TestAdaptersKnowNoOtherAdapter(t *testing.T) {
 	for _, p := range packages(t) {
 		rel := strings.TrimPrefix(p.ImportPath, module)
 		top, _, below := strings.Cut(rel, "/")
-		if !below || rel == "cluster/keeper" || slices.Contains(rooms, rel) || top == "cmd" || top == "test" || top == "internal" || pure[rel] != nil {
+		if !below || rel == "cluster/keeper" || slices.Contains(layers, rel) || top == "cmd" || top == "test" || top == "internal" || pure[rel] != nil {
 			continue
 		}
 		for _, imp := range p.Imports {
@@ -204,7 +203,7 @@ func TestAdaptersKnowNoOtherAdapter(t *testing.T) {
 				continue
 			}
 			if _, isPure := pure[imp]; isPure && strings.HasPrefix(rel, "cluster/") {
-				continue // cluster joins the pure packages, and so may what lies below it
+				continue // cluster combines the pure packages, and so may its subpackages
 			}
 			if parent == "resources/vm" && imp == "resources/vm/qemuimg" {
 				continue // the only way to run qemu-img on what a guest may have written
@@ -234,8 +233,8 @@ func TestProductKnowsNothingOfTheLab(t *testing.T) {
 	}
 }
 
-// TestEveryPackageHasOneDoc leaves out a package that is generated altogether,
-// for nobody can write one there.
+// TestEveryPackageHasOneDoc checks that each package has exactly one package comment. Fully generated
+// packages are exempt.
 func TestEveryPackageHasOneDoc(t *testing.T) {
 	for _, p := range packages(t) {
 		docs, written := 0, 0
@@ -278,7 +277,7 @@ func TestNoCatchAllPackages(t *testing.T) {
 	for _, p := range packages(t) {
 		switch filepath.Base(p.ImportPath) {
 		case "util", "utils", "common", "helpers", "misc":
-			t.Errorf("%s: name the room by what lives in it", p.ImportPath)
+			t.Errorf("%s: name the package after its subject", p.ImportPath)
 		}
 	}
 }

@@ -34,17 +34,17 @@ func promtool(t *testing.T, dir string, args ...string) {
 		get.Dir = tmp
 		out, err := get.CombinedOutput()
 		if err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("apt-get download prometheus: %v: %s", err, out)
 		}
 		debs, err := filepath.Glob(filepath.Join(tmp, "*.deb"))
 		if err != nil || len(debs) != 1 {
-			t.Fatalf("%v, %v", debs, err)
+			t.Fatalf("downloaded packages = %v, %v, want one", debs, err)
 		}
 		if out, err := exec.Command("dpkg", "-x", debs[0], tmp).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("dpkg -x: %v: %s", err, out)
 		}
 		b, err := os.ReadFile(filepath.Join(tmp, "usr/bin/promtool"))
-		// The name changes when the file is complete: tests may run at the same time.
+		// Rename the file when it is complete, because tests may run concurrently.
 		if err = errors.Join(err, os.MkdirAll(filepath.Dir(tool), 0o755), os.WriteFile(tool+".new", b, 0o755)); err == nil {
 			err = os.Rename(tool+".new", tool)
 		}
@@ -59,7 +59,7 @@ func promtool(t *testing.T, dir string, args ...string) {
 	}
 }
 
-// panel is one of the dashboard.
+// panel is a dashboard panel.
 type panel struct {
 	Title, Type string
 	Targets     []struct {
@@ -68,7 +68,7 @@ type panel struct {
 	}
 }
 
-// panels are those of the dashboard, with its variables replaced as Grafana does.
+// panels returns the dashboard's panels, with variables substituted as Grafana does.
 func panels(t *testing.T) []panel {
 	t.Helper()
 	text, err := os.ReadFile("../contrib/grafana/quorate.json")
@@ -119,9 +119,9 @@ func TestAlertsAndDashboardAreValid(t *testing.T) {
 	promtool(t, dir, "check", "rules", "--lint=none", "dashboard.yml")
 }
 
-// TestDashboardShowsHowThingsStand: the large figures are those of now, also where no node answers any more
-// and where only one of several clusters is well.
-func TestDashboardShowsHowThingsStand(t *testing.T) {
+// TestDashboardShowsCurrentStatus checks that the headline figures are current, even if no node responds or
+// only one of several clusters is healthy.
+func TestDashboardShowsCurrentStatus(t *testing.T) {
 	type (
 		series struct{ Series, Values string }
 		sample struct {
@@ -174,8 +174,8 @@ type nowhere struct{}
 // Joined implements metrics.Node.
 func (nowhere) Joined() (*member.Member, error) { return nil, nil }
 
-// TestMetricsThatAreNamedExist: those in the alerts, the dashboard and the manual are measured, and the
-// manual has all.
+// TestMetricsThatAreNamedExist checks that every metric in the alerts, the dashboard and the manual exists,
+// and that the manual lists all metrics.
 func TestMetricsThatAreNamedExist(t *testing.T) {
 	measured := map[string]bool{}
 	descs := make(chan *prometheus.Desc, 1000)
@@ -220,6 +220,6 @@ func TestExamplesInPythonAreTyped(t *testing.T) {
 		t.Skip("mypy is not installed: run .ci/packages")
 	}
 	if err != nil {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("mypy: %v: %s", err, out)
 	}
 }

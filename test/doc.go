@@ -1,4 +1,4 @@
-// Package test holds what is checked of the repository as a whole: the directions
-// of imports, the purity of what decides, package docs. The lab, its guest and
-// the end-to-end tests lie below. The product knows none of it.
+// Package test holds the repository-wide checks: import directions, the purity of decision logic, and package
+// docs. Its subdirectories hold the lab, its guest and the end-to-end tests. The product imports none of
+// them.
 package test

@@ -99,12 +99,12 @@ func TestDocumentsLinkToWhatExists(t *testing.T) {
 	}
 }
 
-// eventCode calls f with each file of the code that tells of events.
+// eventCode calls f with each source file that emits events.
 func eventCode(t *testing.T, f func(path, text string)) {
 	t.Helper()
 	err := filepath.WalkDir("../cluster", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, "notify/kinds.go") {
-			return err // the last has only the list, which TestNotificationsKnowEveryKindOfEvent looks at
+			return err // the last directory has only the list, which TestNotificationsKnowEveryKindOfEvent checks
 		}
 		b, err := os.ReadFile(path)
 		f(path, string(b))
@@ -115,7 +115,7 @@ func eventCode(t *testing.T, f func(path, text string)) {
 	}
 }
 
-// Who has events watched goes by their kinds.
+// Users who monitor events filter them by kind, so every kind must be documented.
 func TestDocumentsNameEveryKindOfEvent(t *testing.T) {
 	page, err := os.ReadFile("../docs/scripting.md")
 	if err != nil {
@@ -134,7 +134,8 @@ func TestDocumentsNameEveryKindOfEvent(t *testing.T) {
 	}
 }
 
-// TestNotificationsKnowEveryKindOfEvent: `clusterctl notify add --kind` refuses others.
+// TestNotificationsKnowEveryKindOfEvent checks that the list of event kinds is complete, because `clusterctl
+// notify add --kind` rejects others.
 func TestNotificationsKnowEveryKindOfEvent(t *testing.T) {
 	page, err := os.ReadFile("../docs/scripting.md")
 	if err != nil {
@@ -151,8 +152,8 @@ func TestNotificationsKnowEveryKindOfEvent(t *testing.T) {
 	}
 }
 
-// TestDocumentsNameEventsThatExist: those in the table of docs/scripting.md, and wherever a page
-// writes "event" before them.
+// TestDocumentsNameEventsThatExist checks the event kinds in the table of docs/scripting.md, and those that
+// follow the word "event" on any page.
 func TestDocumentsNameEventsThatExist(t *testing.T) {
 	inCode := map[string]bool{}
 	eventCode(t, func(_, text string) {

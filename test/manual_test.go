@@ -28,8 +28,8 @@ var (
 	helpName   = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) `)
 )
 
-// commandLine has the commands below each command of a program, by its words ("" for the program
-// itself, then "vm"), and the flags of all.
+// commandLine holds a program's subcommands by parent command ("" for the program itself, then "vm"), and all
+// its flags.
 type commandLine struct {
 	below map[string][]string
 	flags map[string]bool
@@ -63,7 +63,7 @@ func commandLineOf(t *testing.T, program string) commandLine {
 	return c
 }
 
-// has tells whether words begin with a command, and what is no command among them.
+// has reports whether words begin with a command, and returns the first unknown subcommand.
 func (c commandLine) has(words []string) (is bool, unknown string) {
 	at := ""
 	for _, w := range words {
@@ -79,9 +79,9 @@ func (c commandLine) has(words []string) (is bool, unknown string) {
 	return is, ""
 }
 
-// TestDocumentsNameProgramsAsTheyAre: commands of clusterctl and clusterlab, flags that stand alone,
-// and targets of make. Whether a command has the flags that it is shown with is looked at in
-// cmd/clusterctl.
+// TestDocumentsNameProgramsAsTheyAre checks that the documented clusterctl and clusterlab commands,
+// standalone flags and make targets exist. cmd/clusterctl checks that each command has the flags that it is
+// shown with.
 func TestDocumentsNameProgramsAsTheyAre(t *testing.T) {
 	makefile, err := os.ReadFile("../Makefile")
 	if err != nil {
@@ -129,7 +129,8 @@ func TestDocumentsNameProgramsAsTheyAre(t *testing.T) {
 	}
 }
 
-// TestSettingsOfMachinesAreAsDocumented: the example in docs/machines.md is a machine.
+// TestSettingsOfMachinesAreAsDocumented checks that the example in docs/machines.md is a valid VM settings
+// file.
 func TestSettingsOfMachinesAreAsDocumented(t *testing.T) {
 	page, err := os.ReadFile("../docs/machines.md")
 	if err != nil {

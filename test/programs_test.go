@@ -23,13 +23,13 @@ var assumed = map[string]bool{
 	"chronyc":    true, // its package starts a server; the test has a script in its place
 }
 
-// elsewhere are the packages whose programs run in a machine of QEMU's, made of packages of
-// its own, and the benches, which install what they compare with.
+// elsewhere lists the packages whose programs run in a QEMU VM with its own packages, and the benchmarks,
+// which install the software that they compare with.
 var elsewhere = []string{"test/bench", "test/nfs", "test/systemd"}
 
-// TestProgramsComeFromPackages: each program that the code or a test starts is of a package
-// in .ci/packages, or of one that such a package depends on. Else a test passes only where
-// somebody has installed the program by hand.
+// TestProgramsComeFromPackages checks that each program that the code or a test starts comes from a package
+// in .ci/packages, or from a dependency of one. Otherwise a test would pass only where the program was
+// installed by hand.
 func TestProgramsComeFromPackages(t *testing.T) {
 	if _, err := exec.LookPath("dpkg-query"); err != nil {
 		t.Skip("the packages are Debian's:", err)
@@ -60,7 +60,7 @@ func TestProgramsComeFromPackages(t *testing.T) {
 	}
 }
 
-// installed are packages with all that they depend on, and what every Debian has.
+// installed returns the packages with all their dependencies, plus Debian's essential packages.
 func installed(t *testing.T, names []string) map[string]bool {
 	t.Helper()
 	essential, err := exec.Command("dpkg-query", "-W", "-f", "${Essential} ${Package}\n").Output()
@@ -86,9 +86,8 @@ func installed(t *testing.T, names []string) map[string]bool {
 	return out
 }
 
-// packagesOf are the packages that programs are of, by name, from the paths that they have.
-// Debian 12's /bin is a link to /usr/bin, and dpkg knows some files by the one name and some
-// by the other.
+// packagesOf maps program names to the packages that own their paths. On Debian 12, /bin is a link to
+// /usr/bin, and dpkg may know a file under either name.
 func packagesOf(paths map[string]string) map[string][]string {
 	args := []string{"-S"}
 	for _, path := range paths {
@@ -99,7 +98,7 @@ func packagesOf(paths map[string]string) map[string][]string {
 		}
 	}
 	byPath, owners := map[string][]string{}, map[string][]string{}
-	out, _ := exec.Command("dpkg-query", args...).Output() // it fails where it does not know one of them
+	out, _ := exec.Command("dpkg-query", args...).Output() // it fails if any path is unknown
 	for line := range strings.Lines(string(out)) {
 		if of, path, ok := strings.Cut(strings.TrimSpace(line), ": "); ok && !strings.HasPrefix(of, "diversion ") {
 			for name := range strings.SplitSeq(of, ", ") {
@@ -117,7 +116,7 @@ func packagesOf(paths map[string]string) map[string][]string {
 	return owners
 }
 
-// programs are the names of the programs that the code starts or looks for, each with where.
+// programs maps the programs that the code starts or looks up to the source positions.
 func programs(t *testing.T) map[string][]string {
 	t.Helper()
 	out := map[string][]string{}
@@ -146,8 +145,8 @@ func programs(t *testing.T) map[string][]string {
 	return out
 }
 
-// starters are the functions of a package that start the program which one of their
-// arguments names, by name, with the number of that argument.
+// starters finds the functions of a package that start a program named by an argument, and the index of that
+// argument.
 type starters struct {
 	fset  *token.FileSet
 	files []*ast.File
@@ -176,8 +175,7 @@ func (s *starters) named(c *ast.CallExpr) ast.Expr {
 	return c.Args[n]
 }
 
-// learn finds functions that pass an argument of theirs on as a program's name, and tells
-// whether there was another.
+// learn finds functions that pass an argument on as a program name, and reports whether it found a new one.
 func (s *starters) learn() bool {
 	more := false
 	for _, f := range s.files {
@@ -220,7 +218,7 @@ func fnName(fn *ast.FuncDecl, ok bool) string {
 	return fn.Name.Name
 }
 
-// calls tells of each program that is named where it is started.
+// calls invokes tell for each call that starts a program by a literal name.
 func (s *starters) calls(tell func(token.Pos, string)) {
 	for _, f := range s.files {
 		ast.Inspect(f, func(n ast.Node) bool {

@@ -19,11 +19,12 @@ func TestAnsibleRoleIsLinted(t *testing.T) {
 		t.Skip("ansible-lint is not installed: run .ci/packages")
 	}
 	if err != nil {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("ansible-lint: %v: %s", err, out)
 	}
 }
 
-// TestVariablesOfTheRoleAreExplained: each has a default and is explained, and the examples use no other.
+// TestVariablesOfTheRoleAreExplained checks that each variable has a default and a description, and that the
+// examples use no others.
 func TestVariablesOfTheRoleAreExplained(t *testing.T) {
 	read := func(path string, into any) string {
 		text, err := os.ReadFile("../contrib/ansible/" + path)

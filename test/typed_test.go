@@ -16,8 +16,8 @@ var (
 	typed = regexp.MustCompile("`[^`]*`")
 )
 
-// TestNamesInCommandsAreQuoted: a message that tells people what to type has names in it, which
-// may have spaces. The command has to work as it is printed.
+// TestNamesInCommandsAreQuoted checks that names in suggested commands are quoted. Names may contain spaces,
+// and a command must work as printed.
 func TestNamesInCommandsAreQuoted(t *testing.T) {
 	for _, p := range packages(t) {
 		if strings.HasPrefix(strings.TrimPrefix(p.ImportPath, module), "test") {
@@ -59,7 +59,7 @@ func literal(e ast.Expr) string {
 	return ""
 }
 
-// inCommands are the numbers of a format's %s that stand in a command of clusterctl.
+// inCommands returns the indexes of the %s verbs in a format that are part of a clusterctl command.
 func inCommands(format string) (out []int) {
 	for _, span := range typed.FindAllStringIndex(format, -1) {
 		if !strings.HasPrefix(format[span[0]+1:], "clusterctl ") {

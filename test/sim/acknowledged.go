@@ -6,15 +6,15 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// acknowledgedCheck: whatever was acknowledged is in the database, of which whoever
-// decides afterwards has at least as much. That it stays there is logCheck's.
+// acknowledgedCheck verifies that a leader's database contains every command that was acknowledged before the
+// leader makes a decision. logCheck verifies that such commands are never lost.
 type acknowledgedCheck struct {
 	w    *world
 	at   map[[2]uint64]uint64 // by incarnation and the command's id: the index at which it was first applied
 	acks map[uint64][]ack     // by incarnation, with rising index
 }
 
-// ack says that at a time everything up to an index was acknowledged to somebody.
+// ack records that all entries up to index had been acknowledged to a client at the given time.
 type ack struct {
 	when  time.Duration
 	index uint64
@@ -27,7 +27,7 @@ func (c *acknowledgedCheck) applied(incarnation, index uint64, cmd *pb.Command) 
 	}
 }
 
-// acknowledged is called when whoever proposed a command is told its result.
+// acknowledged is called when the proposer of a command receives its result.
 func (c *acknowledgedCheck) acknowledged(by *clusterd, id uint64) {
 	index, ok := c.at[[2]uint64{by.incarnation, id}]
 	if !ok {
@@ -39,8 +39,8 @@ func (c *acknowledgedCheck) acknowledged(by *clusterd, id uint64) {
 	}
 }
 
-// decides is called when somebody leads and may decide, since a majority followed at a
-// time: all that was acknowledged before is in its database.
+// decides is called when a leader is about to make decisions. Every command that was acknowledged before a
+// majority last followed that leader must be in its database.
 func (c *acknowledgedCheck) decides(by *clusterd, applied uint64, followed time.Duration) {
 	acks := c.acks[by.incarnation]
 	for i := len(acks) - 1; i >= 0; i-- {

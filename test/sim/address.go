@@ -1,10 +1,10 @@
 package sim
 
-// addressCheck: of the nodes that hold a lease, one at most has the cluster's address.
-// One whose noded stands still may answer for it a little longer: it holds none by then.
+// addressCheck verifies that at most one node with a valid lease has the cluster's address. A node whose
+// noded is frozen may keep the address a little longer, but has no lease by then.
 type addressCheck struct{ w *world }
 
-// seen is called when a node has got an address, or a lease beside it.
+// seen is called when a node acquires an address or a lease.
 func (c *addressCheck) seen(n *node) {
 	for _, address := range sorted(n.held) {
 		for _, o := range c.w.nodes {
@@ -15,13 +15,13 @@ func (c *addressCheck) seen(n *node) {
 	}
 }
 
-// leased tells whether the node's noded is awake and has a lease by its own clock.
+// leased reports whether the node's noded is running and has a valid lease by its own clock.
 func (n *node) leased() bool {
 	d := n.noded
 	return n.powered && d != nil && d.p.awake() && d.state == "active" && d.until > n.mono()
 }
 
-// judge says what is wrong with the cluster's address when all is to be well.
+// judge describes what is wrong with the cluster's address after the cluster has settled, or returns "".
 func (c *addressCheck) judge(owner uint64, address string) string {
 	for _, n := range c.w.nodes {
 		switch {

@@ -11,11 +11,10 @@ import (
 	"quorate/cluster/fence"
 )
 
-// clusterAddresses are what the administrators give the cluster.
+// clusterAddresses are the addresses that the administrators assign to the cluster.
 var clusterAddresses = []string{"10.0.0.200", "10.0.0.201"}
 
-// What a probe for an address takes (RFC 5227, in haste), and how long a call for it
-// may.
+// The duration of an address probe (RFC 5227, shortened), and the timeout of an address call.
 const (
 	probeMin, probeMax = 300 * time.Millisecond, 700 * time.Millisecond
 	addressTimeout     = 10 * time.Second
@@ -23,11 +22,11 @@ const (
 
 var errConflict = errors.New("somebody else uses the address")
 
-// mac is that of a node's interface.
+// mac returns the MAC address of the node's interface.
 func (n *node) mac() string { return fmt.Sprintf("52:54:00:00:%02x:%02x", n.id>>8&0xff, n.id&0xff) }
 
-// probed tells whether somebody answers for an address: a node whose kernel runs, over a
-// network that is not cut, unless its MAC is tolerated.
+// probed reports whether another node responds to a probe for address. That node must be running and
+// reachable, and its MAC address must not be in tolerated.
 func (w *world) probed(n *node, address string, tolerated []string) bool {
 	for _, o := range w.nodes {
 		if o != n && o.powered && !o.frozen && o.held[address] && w.connected(n.id, o.id) && !slices.Contains(tolerated, o.mac()) {
@@ -46,13 +45,13 @@ func (d *noded) hold(act cluster.HoldAddress) error {
 		return fence.ErrNoLease
 	}
 	if d.conf.epoch != act.NodeEpoch {
-		return fence.ErrNoLease // what authorised it is over
+		return fence.ErrNoLease // the epoch that authorized the request has ended
 	}
 	d.w.e.sleep(d.w.e.between(probeMin, probeMax))
 	if d.w.probed(d.n, act.Address, act.Tolerated) {
 		return errConflict
 	}
-	d.losing.Lock() // losing waits for it, and then finds the address
+	d.losing.Lock() // lease-loss handling waits for this lock, and then removes the address
 	defer d.losing.Unlock()
 	if d.state != "active" || d.permit() != nil || d.conf.epoch != act.NodeEpoch {
 		return fence.ErrNoLease
@@ -64,7 +63,7 @@ func (d *noded) hold(act cluster.HoldAddress) error {
 	return nil
 }
 
-// drop takes an address away.
+// drop removes an address from the node.
 func (d *noded) drop(address string) error {
 	d.addressing.Lock()
 	defer d.addressing.Unlock()
@@ -87,11 +86,11 @@ func (d *noded) dropAddresses() {
 	}
 }
 
-// address gives the cluster an address, another, or none.
+// address sets, changes or removes the cluster's address.
 func (a *admin) address(c *clusterd) {
 	ip := append(clusterAddresses, "")[a.w.e.rand.IntN(1+len(clusterAddresses))]
 	if ip == "" && cluster.FormatOf(c.db.State()) < cluster.AddressFormat {
 		return // two nodes may hold an address that is then set again, as docs/maintenance.md says
 	}
-	a.tried(c, fmt.Sprintf("gives the cluster the address %q", ip), &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{Address: &ip}}})
+	a.proposeAndLog(c, fmt.Sprintf("gives the cluster the address %q", ip), &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{Address: &ip}}})
 }

@@ -15,15 +15,15 @@ import (
 	"quorate/quorum/witness"
 )
 
-// admin does what administrators do, at random.
+// admin simulates administrators who run random operations.
 type admin struct {
 	w      *world
-	pauses bool // nothing is begun
+	pauses bool // no new operations are started
 	theme  *theme
 }
 
-// admin0 lays down what the cluster has at the beginning.
-func (w *world) admin0(do func(*pb.Command)) {
+// initialConfig applies the cluster's initial configuration.
+func (w *world) initialConfig(do func(*pb.Command)) {
 	mode := quorum.Choose(len(w.nodes), []quorum.Candidate{{ID: "q", Size: quorum.MinWitnessSize, SeenBy: len(w.nodes)}}).Mode
 	switch {
 	case w.folder != "":
@@ -77,7 +77,7 @@ func (w *world) admin0(do func(*pb.Command)) {
 	}
 }
 
-// quorumSet is the command for a mode; folder is the witness's, where it is on a share.
+// quorumSet returns the command that sets a quorum mode. folder is the directory of a share witness.
 func (w *world) quorumSet(m pb.QuorumMode, folder string) *pb.Command {
 	q := &pb.QuorumSet{Mode: m, WitnessShare: folder, Why: "the administrator wants it"}
 	if quorum.Mode(cluster.ModeOf(m)).OnDisk() {
@@ -103,19 +103,18 @@ func (a *admin) begin() {
 	}
 }
 
-// next has one administrator do something at a node that answers, and then the next
-// thing.
+// next runs one administrator's operation on a responsive node, and schedules the following one.
 func (a *admin) next(client int) {
 	again := func() {
 		a.w.e.after(a.w.e.between(500*time.Millisecond, 15*time.Second), nil, func() { a.next(client) })
 	}
 	n := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
 	c := n.clusterd
-	if a.pauses || c == nil || c.v == nil || c.p.still || c.incarnation != a.w.incarnation || c.db.State().Cluster == nil {
+	if a.pauses || c == nil || c.v == nil || c.p.frozen || c.incarnation != a.w.incarnation || c.db.State().Cluster == nil {
 		again()
 		return
 	}
-	// What becomes of it is not known where the node dies meanwhile.
+	// If the node dies during the operation, the outcome is unknown.
 	answered := false
 	c.p.spawn(func() {
 		a.do(c, client)
@@ -136,7 +135,7 @@ func (a *admin) next(client int) {
 func (a *admin) moveVolume(c *clusterd) {
 	v := a.w.volumes[a.w.e.rand.IntN(len(a.w.volumes))]
 	to := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
-	a.tried(c, fmt.Sprintf("moves %s to %s", v.name, to.name), &pb.Command{Kind: &pb.Command_VolumeMove{VolumeMove: &pb.VolumeMove{
+	a.proposeAndLog(c, fmt.Sprintf("moves %s to %s", v.name, to.name), &pb.Command{Kind: &pb.Command_VolumeMove{VolumeMove: &pb.VolumeMove{
 		Name: v.name, To: to.id, Reason: "the administrator wants it",
 	}}})
 }
@@ -145,7 +144,7 @@ func (a *admin) do(c *clusterd, client int) {
 	g := a.w.groups[a.w.e.rand.IntN(len(a.w.groups))]
 	deeds := mixture
 	if a.theme != nil {
-		deeds = a.theme.deeds
+		deeds = a.theme.operations
 	}
 	switch deed := draw(a.w.e.rand, deeds).what; deed {
 	case "back up", "cancel backups", "backup target fails", "site failover", "line is cut", "namesake":
@@ -169,17 +168,17 @@ func (a *admin) do(c *clusterd, client int) {
 	case "address":
 		a.address(c)
 	case "save":
-		a.tried(c, "saves "+g, &pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: g}}})
+		a.proposeAndLog(c, "saves "+g, &pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: g}}})
 	case "quick move":
 		to := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
-		a.tried(c, fmt.Sprintf("saves %s to go on at %s", g, to.name), &pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: g, To: to.id}}})
+		a.proposeAndLog(c, fmt.Sprintf("saves %s to go on at %s", g, to.name), &pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: g, To: to.id}}})
 	case "discard":
-		a.tried(c, "gives the state of "+g+" up", &pb.Command{Kind: &pb.Command_GroupDiscard{GroupDiscard: &pb.GroupDiscard{Name: g}}})
+		a.proposeAndLog(c, "gives the state of "+g+" up", &pb.Command{Kind: &pb.Command_GroupDiscard{GroupDiscard: &pb.GroupDiscard{Name: g}}})
 		v := c.db.State().Groups[g].GetVolume()
 		_ = c.agent.SweepStates(filepath.Join(storageDir, v, g), g)
 	case "move off":
 		to := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
-		a.tried(c, fmt.Sprintf("gives %s to %s", g, to.name), &pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: g, To: to.id}}})
+		a.proposeAndLog(c, fmt.Sprintf("gives %s to %s", g, to.name), &pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: g, To: to.id}}})
 	case "checkpoint":
 		a.checkpoint(c, g)
 	case "plug":
@@ -203,7 +202,7 @@ func (a *admin) do(c *clusterd, client int) {
 	}
 }
 
-// doToCluster does the deeds that concern no single machine.
+// doToCluster runs the operations that do not concern a single VM.
 func (a *admin) doToCluster(c *clusterd, deed string) {
 	switch deed {
 	case "drain":
@@ -224,10 +223,10 @@ func (a *admin) doToCluster(c *clusterd, deed string) {
 }
 
 func (a *admin) cancel(c *clusterd, g string) {
-	a.tried(c, "cancels the move of "+g, &pb.Command{Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: g, Reason: "the administrator wants it"}}})
+	a.proposeAndLog(c, "cancels the move of "+g, &pb.Command{Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: g, Reason: "the administrator wants it"}}})
 }
 
-// cancelMoves has an administrator cancel the moves to a node, at that node.
+// cancelMoves cancels all incoming migrations of a node, by commands proposed on that node.
 func (a *admin) cancelMoves(n *node) string {
 	c := n.clusterd
 	if c == nil || c.v == nil {
@@ -239,12 +238,12 @@ func (a *admin) cancelMoves(n *node) string {
 	return "the moves to " + n.name + " are cancelled"
 }
 
-func (a *admin) tried(c *clusterd, what string, cmd *pb.Command) {
+func (a *admin) proposeAndLog(c *clusterd, what string, cmd *pb.Command) {
 	_, err := c.propose(cmd)
 	a.w.tell("admin", "%s, at %s: %v", what, c.n.name, err)
 }
 
-// read asks what a group should be.
+// read reads a group's desired state.
 func (a *admin) read(c *clusterd, client int, g string) {
 	i := a.w.checks.history.begin(client, wish{group: g, in: c.incarnation})
 	if c.barrier() != nil {
@@ -256,7 +255,7 @@ func (a *admin) read(c *clusterd, client int, g string) {
 	}
 }
 
-// wish says what it should be.
+// wish sets a group's desired state.
 func (a *admin) wish(c *clusterd, client int, g string) {
 	want := pb.Desire_DESIRE_STARTED
 	if a.w.e.chance(4) {
@@ -273,15 +272,14 @@ func (a *admin) wish(c *clusterd, client int, g string) {
 func (a *admin) move(c *clusterd, g string) {
 	nodes := sorted(c.db.State().Nodes)
 	to := nodes[a.w.e.rand.IntN(len(nodes))]
-	a.tried(c, fmt.Sprintf("moves %s to s%d", g, to), &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: g, To: to}}})
+	a.proposeAndLog(c, fmt.Sprintf("moves %s to s%d", g, to), &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: g, To: to}}})
 }
 
-// maxNodes bounds how many there become.
+// maxNodes limits the size of the cluster.
 const maxNodes = 6
 
-// add adds a node, as enrolment does: when the cluster knows it, it begins with an
-// empty log. What becomes of an addition that was not answered nobody knows; it is
-// never begun.
+// add adds a node as enrollment does: once the cluster has committed it, the node starts with an empty log.
+// If the proposal gets no response, the outcome is unknown and the node is never started.
 func (a *admin) add(c *clusterd) {
 	if len(a.w.nodes) >= maxNodes || a.w.faults.calmed {
 		return
@@ -289,7 +287,7 @@ func (a *admin) add(c *clusterd) {
 	a.w.added++
 	n := newNode(a.w, 0)
 	n.name = fmt.Sprintf("t%d", a.w.added)
-	n.starts = cluster.Format // it comes with the newer programs
+	n.starts = cluster.Format // a new node runs the newest binaries
 	n.site = a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))].site
 	res, err := c.propose(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: n.described()}}})
 	a.w.tell("admin", "adds %s, at %s: %v", n.name, c.n.name, err)
@@ -302,11 +300,11 @@ func (a *admin) add(c *clusterd) {
 	n.powerOn()
 }
 
-// evict has a node leave; it must have no machines.
+// evict removes a node from the cluster. The node must have no VMs.
 func (a *admin) evict(c *clusterd) {
 	least := 2
 	if a.theme != nil && a.theme.name == "leaving" {
-		least = 1 // the last two have one vote, which must pass on first
+		least = 1 // the last two nodes share one vote, which must be handed over first
 	}
 	if len(a.w.nodes) <= least || a.w.faults.calmed {
 		return
@@ -316,11 +314,11 @@ func (a *admin) evict(c *clusterd) {
 	if !slices.ContainsFunc(cluster.SortedNodes(c.db.State()), func(o *pb.Node) bool { return o.Id != n.id && o.Drain == nil }) {
 		return
 	}
-	a.tried(c, "evicts "+n.name, &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: n.id}}})
+	a.proposeAndLog(c, "evicts "+n.name, &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: n.id}}})
 }
 
-// removed takes in that the cluster has removed a node: somebody tells it, some time,
-// and puts it away.
+// removed handles the removal of a node from the cluster: after a delay the node is powered off and
+// decommissioned.
 func (w *world) removed(id uint64) {
 	n := w.node(id)
 	if n == nil {
@@ -345,15 +343,15 @@ func (a *admin) mode(c *clusterd) {
 		a.modeOnShare(c, m)
 		return
 	}
-	a.tried(c, "sets quorum to "+cluster.ModeOf(m), a.w.quorumSet(m, ""))
+	a.proposeAndLog(c, "sets quorum to "+cluster.ModeOf(m), a.w.quorumSet(m, ""))
 }
 
-// modeOnShare is mode where the witness is on the share: in the folder that it has, or
-// a new one, which is removed where it is refused.
+// modeOnShare sets a quorum mode with a share witness. It uses the existing witness directory, or creates one
+// and removes it again if the command is rejected.
 func (a *admin) modeOnShare(c *clusterd, m pb.QuorumMode) {
 	cmd := a.w.quorumSet(m, c.db.State().Quorum.GetWitnessShare())
 	if cmd.GetQuorumSet().WitnessShare != "" {
-		a.tried(c, "sets quorum to "+cluster.ModeOf(m), cmd)
+		a.proposeAndLog(c, "sets quorum to "+cluster.ModeOf(m), cmd)
 		return
 	}
 	cmd.GetQuorumSet().WitnessShare = "/share/new"
@@ -377,5 +375,5 @@ func (a *admin) modeOnShare(c *clusterd, m pb.QuorumMode) {
 	}
 }
 
-// shareTimeout is for how long a share is waited for.
+// shareTimeout is the timeout for operations on a share.
 const shareTimeout = 20 * time.Second

@@ -25,7 +25,7 @@ const storageDir = "/ClusterStorage"
 // startAgent runs the product's own agent, over this node's noded, machines and clock.
 func (c *clusterd) startAgent(db *replica) error {
 	a, err := agent.New(newContext(context.Background()), agent.Config{
-		Cluster: part{c}, Server: &agent.Server{Opt: options.Node{Name: c.n.name, StorageDir: storageDir}},
+		Cluster: clusterAdapter{c}, Server: &agent.Server{Opt: options.Node{Name: c.n.name, StorageDir: storageDir}},
 		ID: &trust.Identity{ClusterID: c.w.id, NodeID: c.n.id, NodeName: c.n.name}, DB: db.Database, Profile: c.w.profile, Log: zap.NewNop(),
 		World: agent.World{
 			Clock: clock{c}, Machines: machines{c}, Transfers: transfers{c}, Services: services{c}, Commands: updateCommands{c}, Guest: guestOf, Checkpoints: folders{c}, Backups: backupData{c},
@@ -41,17 +41,17 @@ func (c *clusterd) startAgent(db *replica) error {
 	return nil
 }
 
-// part is the node's part in its cluster, as its agent has it.
-type part struct{ c *clusterd }
+// clusterAdapter gives the agent access to the simulated cluster. It implements agent.Cluster.
+type clusterAdapter struct{ c *clusterd }
 
 // Propose implements agent.Cluster.
-func (p part) Propose(ctx context.Context, cmd *pb.Command) (*pb.Result, error) {
+func (p clusterAdapter) Propose(ctx context.Context, cmd *pb.Command) (*pb.Result, error) {
 	cmd.Id = p.c.w.e.rand.Uint64() | 1
 	return p.ProposeAgain(ctx, cmd)
 }
 
 // ProposeAgain implements agent.Cluster.
-func (p part) ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, error) {
+func (p clusterAdapter) ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -59,20 +59,22 @@ func (p part) ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, er
 }
 
 // Barrier implements agent.Cluster.
-func (p part) Barrier(context.Context) error { return p.c.barrier() }
+func (p clusterAdapter) Barrier(context.Context) error { return p.c.barrier() }
 
 // Ticked implements agent.Cluster: the length of a tick never changes here.
-func (p part) Ticked() time.Duration { return p.c.w.e.now }
+func (p clusterAdapter) Ticked() time.Duration { return p.c.w.e.now }
 
 var errNoWay = errors.New("nothing is asked of other nodes here")
 
 // RemoteTo implements agent.Cluster.
-func (part) RemoteTo(uint64) (*peer.Node, func(), error) { return nil, nil, errNoWay }
+func (clusterAdapter) RemoteTo(uint64) (*peer.Node, func(), error) { return nil, nil, errNoWay }
 
 // Dial implements agent.Cluster.
-func (part) Dial(context.Context, uint64, string, string) (net.Conn, error) { return nil, errNoWay }
+func (clusterAdapter) Dial(context.Context, uint64, string, string) (net.Conn, error) {
+	return nil, errNoWay
+}
 
-// clock is that of a node, for its clusterd.
+// clock is the node's simulated clock, as its clusterd sees it.
 type clock struct{ c *clusterd }
 
 // Now implements agent.Clock.
@@ -86,13 +88,13 @@ func (k clock) WithTimeout(ctx context.Context, d time.Duration) (context.Contex
 	return k.c.p.withTimeout(ctx, k.c.n.real(d))
 }
 
-// manyLook is how long an agent of many waits at least until it looks again.
-const manyLook = 300 * time.Millisecond
+// largeClusterPoll is the minimum interval between an agent's reconcile passes in a large cluster.
+const largeClusterPoll = 300 * time.Millisecond
 
 // Wait implements agent.Clock.
 func (k clock) Wait(ctx context.Context, d time.Duration, changed, or <-chan struct{}) error {
 	if or != nil && k.c.many() { // the agent's loop
-		k.c.w.e.sleep(manyLook)
+		k.c.w.e.sleep(largeClusterPoll)
 		d *= 5
 	}
 	k.c.p.await(k.c.n.real(d), changed, or, ctx.Done())
@@ -102,7 +104,7 @@ func (k clock) Wait(ctx context.Context, d time.Duration, changed, or <-chan str
 // Go implements agent.Clock.
 func (k clock) Go(f func()) { k.c.p.spawn(f) }
 
-// guestOf is what is seen of a machine's inside.
+// guestOf returns the observed state of a VM's guest.
 func guestOf(mc agent.Machine, lm cluster.LocalMachine, _ bool) *cluster.LocalGuest {
 	m := mc.(*handle).m
 	if lm.Hung {
@@ -120,8 +122,8 @@ var (
 	errMachine = errors.New("the machine could not be started")
 )
 
-// services runs the resources of groups: a service is a process without a volume of the cluster's,
-// and of a LUN there is only who reaches it.
+// services runs the resources of groups. A service is a process without a cluster volume. For a LUN, only
+// reachability is simulated.
 type services struct{ c *clusterd }
 
 // Populated implements agent.Services.

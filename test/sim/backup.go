@@ -13,7 +13,7 @@ import (
 	"quorate/protection"
 )
 
-// backupsTheme is of machines that are backed up while they move, stop and start.
+// backupsTheme backs up VMs while they migrate, stop and start.
 var backupsTheme = theme{"backups", []chance{
 	{"clusterd restarts", 12, ""},
 	{"clusterd hangs", 10, ""},
@@ -38,10 +38,10 @@ var backupsTheme = theme{"backups", []chance{
 	{"backup target fails", 5, ""},
 }}
 
-// backupTarget is the name of the one that there is.
+// backupTarget is the name of the only backup target.
 const backupTarget = "nas"
 
-// keptPoints is how many points of a VM the schedule keeps.
+// keptPoints is the number of restore points that the schedule keeps per VM.
 const keptPoints = 2
 
 func (w *world) hasBackups() bool { return w.opt.Theme == backupsTheme.name || w.hasReplicas() }
@@ -56,16 +56,18 @@ func (w *world) addBackups(do func(*pb.Command)) {
 	}}}})
 }
 
-// backupCheck is the target with its points, and checks: a job stores one point at most, no job is lost, a
-// point of a machine that is off is of one moment, and nothing moves or is saved with an open capture.
+// backupCheck simulates the backup target and verifies that a job stores at most one restore point, that no
+// job is lost, that the backup of a stopped VM is consistent, and that no VM is migrated or saved with an
+// open capture.
 type backupCheck struct {
 	w      *world
-	points map[string][]protection.Point // by machine
-	// stored has the point that each job has stored, and queued since when each job that has not ended waits.
+	points map[string][]protection.Point // by VM
+	// stored maps each job to the restore point that it stored, and queued maps each unfinished job to the
+	// time since which it has been waiting.
 	stored map[uint64]string
 	queued map[uint64]time.Duration
 	jobs   map[string]uint64 // by point
-	// The target hangs, or else is full, until away.
+	// Until the time away, the target hangs (if hangs is set) or is full.
 	away  time.Duration
 	hangs bool
 	// namesakes counts how often each VM was replaced by another one of its name.
@@ -78,7 +80,7 @@ func targetJobs(g *pb.Group) []*pb.BackupJob {
 	return slices.DeleteFunc(slices.Clone(g.Backups.GetJobs()), func(j *pb.BackupJob) bool { return cluster.IsReplicaTarget(j.Target) })
 }
 
-// noCapture is called when something begins that QEMU cannot do beside a capture.
+// noCapture is called at the start of an operation that QEMU cannot run during a capture.
 func (c *backupCheck) noCapture(m *machine, what string) {
 	if m.captured {
 		c.w.fail("backup", "%s %s on %s with an open capture", m.group, what, m.n.name)
@@ -124,7 +126,8 @@ func (c *backupCheck) applied(s *pb.State) {
 	}
 }
 
-// left says what is wrong after a calm. The schedule goes on, so only jobs that are not new count.
+// left describes unfinished backup work after the cluster has settled. The schedule keeps running, so recent
+// jobs are ignored.
 func (c *backupCheck) left(s *pb.State, nowMS int64) string {
 	for _, name := range sorted(s.Groups) {
 		g := s.Groups[name]
@@ -146,7 +149,7 @@ func (c *backupCheck) left(s *pb.State, nowMS int64) string {
 	return ""
 }
 
-// backupData is a twin of backupjob.Server.
+// backupData is a fake of backupjob.Server.
 type backupData struct{ c *clusterd }
 
 var (
@@ -154,7 +157,7 @@ var (
 	errTargetStalled = errors.New("the backup target does not answer")
 )
 
-// transfer lets time pass in which data goes to the target, as long as reads succeeds.
+// transfer simulates sending data to the target for the given time. It stops early if reads fails.
 func (d backupData) transfer(ctx context.Context, span time.Duration, reads func() error) error {
 	const step, stall = 100 * time.Millisecond, 15 * time.Second
 	check := &d.c.w.checks.backup
@@ -202,7 +205,7 @@ func (d backupData) Write(ctx context.Context, job backupjob.Job) (*pb.BackupPoi
 	if job.Off && wasStale && isStale() {
 		d.c.w.fail("replica", "%s backs up %s, which belongs to the peer", d.c.n.name, job.Machine)
 	}
-	e.sleep(e.between(time.Millisecond, 300*time.Millisecond)) // the rename, which nothing calls off
+	e.sleep(e.between(time.Millisecond, 300*time.Millisecond)) // the final rename, which cannot be canceled
 	if !exists() {
 		id := check.jobs[job.Point]
 		if before := check.stored[id]; before != "" && before != job.Point {
@@ -226,7 +229,7 @@ func (d backupData) read(ctx context.Context, job backupjob.Job) error {
 	return d.readRunning(ctx, job, span)
 }
 
-// readRunning leaves its capture to Clean, as the real one does when it cannot close it.
+// readRunning leaves its capture open for Clean, as the real implementation does when it cannot close it.
 func (d backupData) readRunning(ctx context.Context, job backupjob.Job, span time.Duration) error {
 	m := d.c.n.machine(job.Machine)
 	if m == nil {
@@ -324,13 +327,13 @@ func (backupData) Archive(context.Context, *pb.BackupTarget, string) error {
 	return errors.New("the simulated target has no archive")
 }
 
-// backups does a deed about the backups of a machine.
+// backups runs a backup-related operation on a VM.
 func (a *admin) backups(c *clusterd, deed, g string) {
 	switch deed {
 	case "back up":
-		a.tried(c, "backs up "+g, &pb.Command{Kind: &pb.Command_BackupRun{BackupRun: &pb.BackupRun{Machines: []string{g}, Target: backupTarget}}})
+		a.proposeAndLog(c, "backs up "+g, &pb.Command{Kind: &pb.Command_BackupRun{BackupRun: &pb.BackupRun{Machines: []string{g}, Target: backupTarget}}})
 	case "cancel backups":
-		a.tried(c, "cancels the backups of "+g, &pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{Machine: g}}})
+		a.proposeAndLog(c, "cancels the backups of "+g, &pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{Machine: g}}})
 	case "site failover":
 		a.failOver(c, g)
 	case "line is cut":

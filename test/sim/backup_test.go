@@ -2,9 +2,9 @@ package sim
 
 import "testing"
 
-// TestBackupsGoOnWhateverFails: jobs are repeated after moves, failovers and crashes, and each stores one
-// point at most.
-func TestBackupsGoOnWhateverFails(t *testing.T) {
+// TestBackupsSurviveFaults checks that jobs are retried after migrations, failovers and crashes, and that
+// each stores at most one restore point.
+func TestBackupsSurviveFaults(t *testing.T) {
 	var all Done
 	for seed := range uint64(4) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: backupsTheme.name}).Done)
@@ -15,9 +15,9 @@ func TestBackupsGoOnWhateverFails(t *testing.T) {
 	t.Logf("%+v", all)
 }
 
-// TestSitesAndRetentionWhateverFails: after a site failover the copy that stays behind neither runs nor is backed up, and
-// retention leaves each VM its own points, whoever has its name.
-func TestSitesAndRetentionWhateverFails(t *testing.T) {
+// TestSiteFailoverAndRetentionUnderFaults checks that the old copy neither runs nor is backed up after a site
+// failover, and that retention keeps each VM's restore points even if another VM takes its name.
+func TestSiteFailoverAndRetentionUnderFaults(t *testing.T) {
 	var all Done
 	for seed := range uint64(3) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: replicasTheme.name}).Done)

@@ -13,9 +13,8 @@ import (
 	"quorate/resources"
 )
 
-// balanceCheck: no machine moves twice within an hour for the load of nodes, by the
-// commands' own times; and an update's command runs once for each time that it was begun,
-// on a node on which nothing runs.
+// balanceCheck verifies that load balancing migrates no VM twice within an hour (by command timestamps), and
+// that an update command runs exactly once per attempt, on a node without running VMs.
 type balanceCheck struct {
 	w     *world
 	moved map[inGroup]int64
@@ -39,8 +38,7 @@ func (c *balanceCheck) applied(incarnation uint64, cmd *pb.Command) {
 	c.moved[key] = cmd.AtMs
 }
 
-// balances tells whether a machine is on its way for the load of nodes, as one may be at
-// any time.
+// balances reports whether load balancing is migrating the VM, which may happen at any time.
 func balances(g *pb.Group) bool {
 	return g.Migration != nil && g.BalancedMs != 0 && g.Migration.StartedMs == g.BalancedMs
 }
@@ -66,7 +64,7 @@ func (c *balanceCheck) begins(by *clusterd, update uint64, run uint32) {
 	}
 }
 
-// loads are what nodes measure: each machine does something else every few minutes.
+// loads returns the simulated load of each node. The CPU load of each VM changes every few minutes.
 func (c *clusterd) loads() map[uint64]cluster.NodeLoad {
 	out := map[uint64]cluster.NodeLoad{}
 	for _, n := range c.w.nodes {
@@ -88,30 +86,30 @@ func (c *clusterd) loads() map[uint64]cluster.NodeLoad {
 	return out
 }
 
-// balance has machines move by the load, or ends that.
+// balance changes the load-balancing level, or turns load balancing off.
 func (a *admin) balance(c *clusterd) {
 	levels := []pb.BalanceLevel{pb.BalanceLevel_BALANCE_LEVEL_HIGH, pb.BalanceLevel_BALANCE_LEVEL_HIGH, pb.BalanceLevel_BALANCE_LEVEL_MEDIUM, pb.BalanceLevel_BALANCE_LEVEL_OFF}
 	set := &pb.BalanceSettings{Level: levels[a.w.e.rand.IntN(len(levels))], AfterMs: 10_000}
-	a.tried(c, fmt.Sprintf("sets the level of the balance to %s", cluster.BalanceLevelOf(set.Level)), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: set, Fields: []string{"level", "after"}}}})
+	a.proposeAndLog(c, fmt.Sprintf("sets the level of the balance to %s", cluster.BalanceLevelOf(set.Level)), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: set, Fields: []string{"level", "after"}}}})
 }
 
-// update begins an update, goes on with one that has stopped, or ends it.
+// update starts, resumes or cancels a rolling update.
 func (a *admin) update(c *clusterd) {
 	switch r := a.w.e.rand.IntN(8); {
 	case r == 0:
-		a.tried(c, "cancels the update", &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateEnd{UpdateEnd: &pb.UpdateEnd{}}})
+		a.proposeAndLog(c, "cancels the update", &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateEnd{UpdateEnd: &pb.UpdateEnd{}}})
 	case r < 4:
-		a.tried(c, "goes on with the update", &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateResume{UpdateResume: &pb.UpdateResume{Skip: r == 1}}})
+		a.proposeAndLog(c, "goes on with the update", &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateResume{UpdateResume: &pb.UpdateResume{Skip: r == 1}}})
 	default:
 		u := &pb.Update{Command: "upgrade", LimitMs: 30_000, PatienceMs: 60_000, Force: pb.DrainForce(a.w.e.rand.IntN(3))}
 		for _, i := range a.w.e.rand.Perm(len(a.w.nodes))[:1+a.w.e.rand.IntN(len(a.w.nodes))] {
 			u.Nodes = append(u.Nodes, &pb.UpdateNode{Node: a.w.nodes[i].id})
 		}
-		a.tried(c, fmt.Sprintf("updates %d nodes", len(u.Nodes)), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateStart{UpdateStart: &pb.UpdateStart{Update: u}}})
+		a.proposeAndLog(c, fmt.Sprintf("updates %d nodes", len(u.Nodes)), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateStart{UpdateStart: &pb.UpdateStart{Update: u}}})
 	}
 }
 
-// command is what a node knows of an update's, on its disk.
+// command is a node's on-disk record of an update command.
 type command struct {
 	id    uint64
 	run   uint32
@@ -120,7 +118,7 @@ type command struct {
 	exit  int32
 }
 
-// updateCommands are those of updates, as clusterd reaches them.
+// updateCommands simulates update commands. It implements agent.Commands.
 type updateCommands struct{ c *clusterd }
 
 // BootID implements agent.Commands.

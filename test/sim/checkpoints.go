@@ -20,7 +20,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// checkpointsTheme is of machines whose checkpoints are made, returned to and deleted while they move.
+// checkpointsTheme creates, reverts to and deletes checkpoints while VMs migrate.
 var checkpointsTheme = theme{"checkpoints", []chance{
 	{"clusterd restarts", 8, whenTopIsMerged},
 	{"clusterd restarts", 6, whenLayersChange},
@@ -37,23 +37,23 @@ var checkpointsTheme = theme{"checkpoints", []chance{
 	{"network is slow", 2, ""},
 }, []chance{{"wish", 12, ""}, {"move", 12, ""}, {"save", 2, ""}, {"move off", 3, ""}, {"storage", 3, ""}, {"upgrade", 12, ""}, {"checkpoint", 56, ""}}}
 
-// blocks are the contents of a disk or of a layer: for each block the number of the write that it has.
+// blocks holds the contents of a disk or layer: it maps each block to the sequence number of its last write.
 type blocks map[uint64]uint64
 
-// diskBlocks is how many blocks a machine writes to in turn.
+// diskBlocks is the number of blocks that a VM writes to in turn.
 const diskBlocks = 16
 
-// layered is the folder of a machine, with its disk as a tree of layers.
+// layered is a VM's directory, with its disk as a tree of layers.
 type layered struct {
 	index  *pb.Checkpoints
 	layers map[uint64]blocks
-	// want is what the guest must find on its disk, and at what each checkpoint must have.
+	// want is the expected content of the disk, and at the expected content of each checkpoint.
 	want   blocks
 	at     map[uint64]blocks
 	writes uint64
 }
 
-// view is the disk that some layers make up, or nil if one of them is missing.
+// view returns the disk content that the layers add up to, or nil if a layer is missing.
 func (d *layered) view(layers []uint64) blocks {
 	out := blocks{}
 	for _, layer := range layers {
@@ -65,8 +65,8 @@ func (d *layered) view(layers []uint64) blocks {
 	return out
 }
 
-// layerCheck: a machine finds on its disk what it wrote, or after a revert what it had written at the
-// checkpoint, whichever layers that is in.
+// layerCheck verifies that a VM reads back what it wrote, or after a revert what it had written at the
+// checkpoint, however the data is spread over layers.
 type layerCheck struct {
 	w     *world
 	disks map[string]*layered
@@ -79,10 +79,10 @@ func (c *layerCheck) of(group string) *layered {
 	return c.disks[group]
 }
 
-// present are the layers with which a machine starts.
+// present returns the layers with which a VM starts.
 func (c *layerCheck) present(group string) []uint64 { return cluster.PresentLayers(c.of(group).index) }
 
-// reads is called when a machine looks at its disk.
+// reads is called when a VM reads its disk.
 func (c *layerCheck) reads(m *machine) {
 	d := c.of(m.group)
 	if has := d.view(m.layers); m.n.mayWrite(m.volume) && (has == nil || !maps.Equal(has, d.want)) {
@@ -90,7 +90,7 @@ func (c *layerCheck) reads(m *machine) {
 	}
 }
 
-// wrote is called when a write of a machine has been answered.
+// wrote is called when a VM's write has completed.
 func (c *layerCheck) wrote(m *machine) {
 	if !m.running || !m.n.mayWrite(m.volume) {
 		return
@@ -103,7 +103,7 @@ func (c *layerCheck) wrote(m *machine) {
 	}
 }
 
-// unsettled names what is left to do for the checkpoints of a machine in a cluster that is well.
+// unsettled describes checkpoint work that is still pending for a VM in a healthy cluster, or returns "".
 func (c *layerCheck) unsettled(g *pb.Group) string {
 	cp, d := g.Checkpoints, c.of(g.Name)
 	if _, merge := cluster.NextMerge(cp); merge || cp.GetWork() != 0 || cp.GetRequest() != nil || cluster.CheckpointsUnsettled(g) {
@@ -120,15 +120,15 @@ func (c *layerCheck) unsettled(g *pb.Group) string {
 	return ""
 }
 
-// mayWrite tells whether a write of a node to a volume passes its gate now.
+// mayWrite reports whether the node's write gate currently allows writes to a volume.
 func (n *node) mayWrite(volume string) bool { return n.writes(volume) && n.noded.permit() == nil }
 
-// folders are those of machines, as a clusterd reaches them: a twin of checkpoint.Server.
+// folders gives clusterd access to VM directories. It is a fake of checkpoint.Server.
 type folders struct{ c *clusterd }
 
 var _ checkpoint.Folders = folders{}
 
-// open returns a folder after some time, if the node can write there then.
+// open returns a VM's directory after a random delay, if the node can write to it then.
 func (f folders) open(ctx context.Context, folder string, most time.Duration) (*layered, error) {
 	volume, group := placeOf(folder)
 	f.c.w.e.sleep(f.c.w.e.between(time.Millisecond, most))
@@ -168,7 +168,7 @@ func (f folders) NewLayer(ctx context.Context, g *pb.Group, folder string) ([]*p
 	}
 	r := g.Checkpoints.Request
 	d.layers[r.Id], d.at[r.Id] = blocks{}, maps.Clone(d.want)
-	if cluster.CheckpointOf(g.Checkpoints, r.Revert).GetMemory() != nil { // going back is what was asked for
+	if cluster.CheckpointOf(g.Checkpoints, r.Revert).GetMemory() != nil { // a revert goes back to older memory on purpose
 		stint := f.c.w.checks.machine.stints[(&machine{group: g.Name, in: f.c.incarnation}).key()]
 		f.c.w.states[stateKey{g.Name, revertState + r.Id}] = &stateFile{stint: stint}
 	}
@@ -176,7 +176,8 @@ func (f folders) NewLayer(ctx context.Context, g *pb.Group, folder string) ([]*p
 	return []*pb.CheckpointDisk{{Path: "disk0.raw", Format: "raw", Size: 1 << 20}}, nil
 }
 
-// copyDown copies the last layer of a merge into the one before it, block by block, while it may.
+// copyDown copies the top layer of a merge into the layer below it, block by block, until may returns an
+// error.
 func (f folders) copyDown(ctx context.Context, folder string, m cluster.Merge, may func() error) error {
 	upper, lower := m.Layers[len(m.Layers)-1], m.Layers[len(m.Layers)-2]
 	for block := range uint64(diskBlocks) {
@@ -237,7 +238,7 @@ func (f folders) Process(group string) checkpoint.Process {
 // layeredProcess implements checkpoint.Process.
 type layeredProcess struct{ *handle }
 
-// changed is called when a process has other layers. Its guest writes at once.
+// changed is called when a process's layers have changed. The guest writes immediately.
 func (p layeredProcess) changed() {
 	p.c.w.checks.backup.noCapture(p.m, "gets other layers")
 	p.c.w.checks.layers.wrote(p.m)
@@ -269,7 +270,7 @@ func (p layeredProcess) Follow(ctx context.Context, cp *pb.Checkpoints) error {
 	return nil
 }
 
-// hold pauses a machine that runs.
+// hold pauses a running VM.
 func (p layeredProcess) hold(ctx context.Context) error {
 	if err := p.answers(ctx); err != nil {
 		return err
@@ -308,12 +309,12 @@ func (p layeredProcess) Merge(ctx context.Context, _ *pb.Checkpoints, merge clus
 		return errors.Join(errFolder, err)
 	}
 	d := p.c.w.checks.layers.of(m.group)
-	maps.Copy(d.layers[lower], d.layers[upper]) // what was written meanwhile
+	maps.Copy(d.layers[lower], d.layers[upper]) // the writes made during the copy
 	m.layers = slices.DeleteFunc(slices.Clone(m.layers), func(layer uint64) bool { return layer == upper })
 	p.c.w.done.Merges++
 	if merge.Top {
 		p.c.w.moment(whenTopIsMerged, p.c.n, 5*time.Millisecond)
-		p.c.w.e.sleep(10 * time.Millisecond) // until QEMU says so
+		p.c.w.e.sleep(10 * time.Millisecond) // until QEMU reports completion
 	}
 	p.changed()
 	return nil
@@ -327,22 +328,22 @@ func (p layeredProcess) Resume(ctx context.Context) error {
 	return p.Cont(ctx)
 }
 
-// checkpoint makes a checkpoint of a machine, returns to one, or deletes one.
+// checkpoint creates, reverts to or deletes a checkpoint of a VM.
 func (a *admin) checkpoint(c *clusterd, g string) {
 	have := cluster.UsableCheckpoints(c.db.State().Groups[g].GetCheckpoints())
 	if len(have) == 0 || a.w.e.chance(2) {
-		a.tried(c, "makes a checkpoint of "+g, &pb.Command{Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: g, Memory: a.w.e.chance(3)}}})
+		a.proposeAndLog(c, "makes a checkpoint of "+g, &pb.Command{Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: g, Memory: a.w.e.chance(3)}}})
 		return
 	}
 	one := have[a.w.e.rand.IntN(len(have))]
 	if a.w.e.chance(3) {
-		a.tried(c, fmt.Sprintf("reverts %s to %s", g, one.Name), &pb.Command{Kind: &pb.Command_CheckpointRevert{CheckpointRevert: &pb.CheckpointRevert{Group: g, Id: one.Id}}})
+		a.proposeAndLog(c, fmt.Sprintf("reverts %s to %s", g, one.Name), &pb.Command{Kind: &pb.Command_CheckpointRevert{CheckpointRevert: &pb.CheckpointRevert{Group: g, Id: one.Id}}})
 		return
 	}
-	a.tried(c, fmt.Sprintf("deletes %s of %s", one.Name, g), &pb.Command{Kind: &pb.Command_CheckpointDelete{CheckpointDelete: &pb.CheckpointDelete{Group: g, Ids: []uint64{one.Id}}}})
+	a.proposeAndLog(c, fmt.Sprintf("deletes %s of %s", one.Name, g), &pb.Command{Kind: &pb.Command_CheckpointDelete{CheckpointDelete: &pb.CheckpointDelete{Group: g, Ids: []uint64{one.Id}}}})
 }
 
-// layersIn are the layers that the settings of a running machine name.
+// layersIn returns the layers in the settings of a running VM.
 func layersIn(s vm.Settings) []uint64 {
 	layers := []uint64{0}
 	for _, path := range s.Overlays[s.Disks[0].Path] {

@@ -2,9 +2,9 @@ package sim
 
 import "testing"
 
-// TestMachinesKeepWhatTheyWroteThroughCheckpoints: each finds its disk as it left it, or as it was at the
-// checkpoint that it returned to, whatever fails while layers are added and merged.
-func TestMachinesKeepWhatTheyWroteThroughCheckpoints(t *testing.T) {
+// TestCheckpointsPreserveDataUnderFaults checks that each VM reads back its own writes, or the checkpoint
+// that it reverted to, whatever fails while layers are added and merged.
+func TestCheckpointsPreserveDataUnderFaults(t *testing.T) {
 	var all Done
 	for seed := range uint64(6) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: checkpointsTheme.name}).Done)

@@ -14,8 +14,8 @@ import (
 	"quorate/protection"
 )
 
-// checks are the checkers. Each is called where what it looks at changes, and
-// fails the run at once.
+// checks holds all invariant checkers. Each is called when the state that it watches changes, and fails the
+// run immediately on a violation.
 type checks struct {
 	w         *world
 	leader    leaderCheck

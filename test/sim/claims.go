@@ -25,7 +25,8 @@ var claimsTheme = theme{"claims", []chance{
 	{"QEMU crashes", 3, ""},
 }, []chance{{"wish", 15, ""}, {"move", 5, ""}, {"storage", 20, ""}, {"restore", 40, ""}, {"change", 10, ""}, {"cancel a task", 8, ""}}}
 
-// claimCheck: the holder of a claim changes a VM's files only while the log has its claim, and nothing that conflicts.
+// claimCheck verifies that a claim's holder changes a VM's files only while the log has that claim and no
+// conflicting operation.
 type claimCheck struct {
 	w *world
 	// These are as of the newest entry of the log: the volume of each VM, the tokens of the claims, and the VMs being copied.
@@ -51,7 +52,7 @@ func (c *claimCheck) applied(s *pb.State) {
 	}
 }
 
-// replaces is called when a node puts restored disks in the place of a VM's on a volume.
+// replaces is called when a node replaces a VM's disks on a volume with restored ones.
 func (c *claimCheck) replaces(n *node, claim *pb.TaskBegin, volume string) {
 	g := claim.Machine
 	switch {
@@ -125,7 +126,8 @@ func (a *admin) change(c *clusterd, g string) {
 	a.w.tell("admin", "changes %s, at %s: %v", g, c.n.name, err)
 }
 
-// cancelTask cancels a task, but no start or stop: the history of wishes would not know of that.
+// cancelTask cancels a random task. It skips starts and stops, because the history of desired states would
+// not record the cancellation.
 func (a *admin) cancelTask(c *clusterd) {
 	tasks := slices.DeleteFunc(cluster.OpenTasks(c.db.State()), func(t *pb.Task) bool {
 		return t.Operation == pb.Operation_OPERATION_START || t.Operation == pb.Operation_OPERATION_STOP
@@ -133,6 +135,6 @@ func (a *admin) cancelTask(c *clusterd) {
 	if len(tasks) > 0 {
 		t := tasks[a.w.e.rand.IntN(len(tasks))]
 		cancel := &pb.TaskCancel{Id: t.Id, Force: a.w.e.chance(2)}
-		a.tried(c, "cancels "+cluster.TaskTitle(t), &pb.Command{Kind: &pb.Command_TaskCancel{TaskCancel: cancel}})
+		a.proposeAndLog(c, "cancels "+cluster.TaskTitle(t), &pb.Command{Kind: &pb.Command_TaskCancel{TaskCancel: cancel}})
 	}
 }

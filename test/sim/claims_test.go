@@ -2,7 +2,7 @@ package sim
 
 import "testing"
 
-func TestClaimsHoldWhateverFails(t *testing.T) {
+func TestClaimsHoldUnderFaults(t *testing.T) {
 	var all Done
 	for seed := range uint64(3) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: claimsTheme.name}).Done)

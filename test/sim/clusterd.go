@@ -21,8 +21,8 @@ import (
 	"quorate/quorum"
 )
 
-// clusterd is what decides on a node: the glue of cluster/node around the
-// product's own voter, controller, agent, leases and witness host.
+// clusterd simulates a node's clusterd: it replaces the wiring of cluster/node around the product's real
+// voter, controller, agent, leases and witness host.
 type clusterd struct {
 	n       *node
 	w       *world
@@ -36,16 +36,16 @@ type clusterd struct {
 	busy    map[string]bool
 	agent   *agent.Agent
 	others  []uint64
-	// incarnation is the cluster's, as this node has it.
+	// incarnation is the cluster incarnation that this node follows.
 	incarnation uint64
 
 	hostings map[uint64]*hosting // by voter
-	here     bool                // the voter was told that a witness lives here
+	here     bool                // the voter was told that this node hosts a witness
 	leads    bool
 	onChange []func() // called once, when the voter's status may have changed
 }
 
-// describeInterval and leaderInterval are those of cluster/node.
+// These intervals and timeouts mirror those of cluster/node.
 const (
 	describeInterval = 5 * time.Second
 	leaderInterval   = 50 * time.Millisecond
@@ -73,7 +73,7 @@ func (n *node) startClusterd() {
 func (c *clusterd) start() {
 	log, state, err := consensus.OpenLog(context.Background(), c.n.disk, c.n.logOptions())
 	if errors.Is(err, errDisk) {
-		c.anew() // when the disk is well again it will be
+		c.restart() // retried until the disk works again
 		return
 	}
 	if err != nil {
@@ -81,7 +81,7 @@ func (c *clusterd) start() {
 	}
 	c.incarnation, err = cluster.IncarnationOf(state.Snapshot.GetData(), c.n.promised)
 	if errors.Is(err, cluster.ErrSuperseded) {
-		c.n.run("put its log aside", func(*process) error { return c.n.relog(&raftpb.Snapshot{}) })
+		c.n.run("put its log aside", func(*process) error { return c.n.replaceLog(&raftpb.Snapshot{}) })
 		return
 	}
 	db := newReplica(c.w, c.incarnation, c.n.name)
@@ -98,8 +98,8 @@ func (c *clusterd) start() {
 	c.n.every(c.p, keepAliveTicks*c.w.profile.Tick, c.keepAlive)
 }
 
-// anew begins the node's part anew where its replica ended by itself.
-func (c *clusterd) anew() {
+// restart restarts clusterd after its replica has stopped by itself.
+func (c *clusterd) restart() {
 	n := c.n
 	c.w.e.after(0, nil, func() {
 		if n.clusterd != c {
@@ -110,18 +110,18 @@ func (c *clusterd) anew() {
 	})
 }
 
-// keepAliveTicks is how many ticks lie between signs of life. The product sends one
-// in each; fewer cost less.
+// keepAliveTicks is the number of ticks between keep-alives. The product sends one per tick; fewer make the
+// simulation faster.
 const keepAliveTicks = 2
 
-// keepAlive is what the transport sends on each path besides raft's messages.
+// keepAlive sends the keep-alives that the transport adds to raft's messages on each path.
 func (c *clusterd) keepAlive() bool {
 	peers := c.peers()
 	switch st := c.v.v.Status(); {
 	case st.IsLeader:
 		return true // it sends heartbeats anyway
 	case len(peers) >= manyNodes && c.leaderNode() != 0 && c.leaderNode() != c.n.id:
-		peers = []uint64{c.leaderNode()} // nobody else listens
+		peers = []uint64{c.leaderNode()} // only the leader tracks keep-alives
 	}
 	for _, id := range peers {
 		c.frame(id, nil, 0)
@@ -129,12 +129,12 @@ func (c *clusterd) keepAlive() bool {
 	return true
 }
 
-// manyNodes is from how many on things are done less often, for they cost too much.
+// manyNodes is the cluster size from which periodic work runs less often, to keep the simulation fast.
 const manyNodes = 8
 
 func (c *clusterd) many() bool { return len(c.w.nodes) >= manyNodes }
 
-// peers are the other nodes. They are found again when the database has changed.
+// peers returns the IDs of the other nodes. The result is cached until the database changes.
 func (c *clusterd) peers() []uint64 {
 	if c.others == nil {
 		ids := slices.Sorted(maps.Keys(c.db.State().Nodes))
@@ -173,7 +173,7 @@ func (c *clusterd) frame(to uint64, m *raftpb.Message, generation uint64) {
 			return
 		}
 		d := n.clusterd
-		if d == nil || d.v == nil || d.p.still && len(d.p.backlog) > maxBacklog {
+		if d == nil || d.v == nil || d.p.frozen && len(d.p.backlog) > maxBacklog {
 			return
 		}
 		c.w.e.happen(d.p, func() {
@@ -188,7 +188,7 @@ func (c *clusterd) frame(to uint64, m *raftpb.Message, generation uint64) {
 			if m == nil || m.GetTo() != d.n.id && m.GetTo() < consensus.FirstWitness {
 				return
 			}
-			if len(m.GetEntries()) > 0 { // raft changes these, and a message may come twice
+			if len(m.GetEntries()) > 0 { // raft mutates entries, and a message may be delivered twice
 				d.deliver(proto.Clone(m).(*raftpb.Message), generation)
 				return
 			}
@@ -207,7 +207,7 @@ func (c *clusterd) deliver(m *raftpb.Message, generation uint64) {
 	c.v.step(m, generation)
 }
 
-// observe follows a change of the voter's status or of the database.
+// observe reacts to a change of the voter's status or of the database.
 func (c *clusterd) observe() {
 	st := c.leading()
 	if st.IsLeader && !c.leads {
@@ -235,7 +235,7 @@ func (c *clusterd) observe() {
 	}
 }
 
-// timings are those of the node's replica.
+// timings returns the timings according to the node's replica.
 func (c *clusterd) timings() cluster.Timings { return cluster.TimingsOf(c.db.State(), c.w.profile) }
 
 func leadership(st consensus.Status) cluster.Leadership {
@@ -253,7 +253,7 @@ func caughtUp(st consensus.Status) map[uint64]bool {
 	return caught
 }
 
-// leading is the status of the voter on this node that leads, else of the node's own.
+// leading returns the status of the voter on this node that is the leader, or else of the node's own voter.
 func (c *clusterd) leading() consensus.Status {
 	own := c.v.v.Status()
 	if own.IsLeader {
@@ -270,7 +270,7 @@ func (c *clusterd) leading() consensus.Status {
 	return own
 }
 
-// leaderNode is the node that leads, by its own voter or by the witness, or 0.
+// leaderNode returns the node that runs the leader (its own voter or the witness), or 0.
 func (c *clusterd) leaderNode() uint64 {
 	st := c.leading()
 	switch {
@@ -328,7 +328,7 @@ func configuration(st consensus.Status) quorum.Configuration {
 	return quorum.Configuration{Voters: st.Voters, Learners: st.Learners, Outgoing: st.Outgoing}
 }
 
-// lane does f in a coroutine, unless that lane is busy.
+// lane runs f in a coroutine, unless that lane is busy.
 func (c *clusterd) lane(name string, f func()) {
 	if c.busy[name] {
 		return
@@ -340,7 +340,7 @@ func (c *clusterd) lane(name string, f func()) {
 	})
 }
 
-// leader is the voter on this node that leads, or the node's own.
+// leader returns the voter on this node that is the leader, or else the node's own voter.
 func (c *clusterd) leader() *voter {
 	for _, id := range sorted(c.hostings) {
 		if v := c.hostings[id].inst; v != nil && v.v.Status().IsLeader {
@@ -350,7 +350,7 @@ func (c *clusterd) leader() *voter {
 	return c.v
 }
 
-// change takes raft's configuration one step on, as was decided in a term.
+// change applies one step of a raft configuration change that was decided in the given term.
 func (c *clusterd) change(term uint64, step []quorum.Change) {
 	if step[0].Kind == quorum.Transfer {
 		c.v.do(func() { c.v.v.Transfer(step[0].ID) })
@@ -395,11 +395,10 @@ func voterName(id uint64) string {
 	return fmt.Sprintf("s%d", id)
 }
 
-// errUnknown says that it is not known whether a command was committed.
+// errUnknown means that it is unknown whether a command was committed.
 var errUnknown = errors.New("no answer")
 
-// propose replicates a command: nil, an error that the database gave, or
-// errUnknown.
+// propose replicates a command. The error is nil, a rejection by the database, or errUnknown.
 func (c *clusterd) propose(cmd *pb.Command) (*pb.Result, error) {
 	cmd.Id = c.w.e.rand.Uint64() | 1
 	return c.proposeWithin(context.Background(), cmd)
@@ -407,7 +406,7 @@ func (c *clusterd) propose(cmd *pb.Command) (*pb.Result, error) {
 
 type refusedError = database.RefusedError
 
-// proposeWithin is propose for a command that has its id already. It ends with the context.
+// proposeWithin is like propose for a command that already has an ID. It returns when ctx ends.
 func (c *clusterd) proposeWithin(ctx context.Context, cmd *pb.Command) (*pb.Result, error) {
 	if cmd.AtMs == 0 {
 		cmd.AtMs = c.n.wall()

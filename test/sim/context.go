@@ -24,10 +24,10 @@ type hook struct {
 
 type simContextKey struct{}
 
-// newContext makes one that ends with its parent, if that is simulated.
+// newContext returns a context that is canceled with its parent, if the parent is simulated.
 func newContext(parent context.Context) *simContext {
 	c := &simContext{parent: parent, done: make(chan struct{}), undo: func() {}}
-	if p := contextOf(parent); p != nil && parent.Done() != nil { // else it is without cancel
+	if p := contextOf(parent); p != nil && parent.Done() != nil { // otherwise the parent came from WithoutCancel
 		if p.err != nil {
 			c.cancel(p.err)
 			return c
@@ -44,7 +44,7 @@ func contextOf(ctx context.Context) *simContext {
 	return c
 }
 
-// Deadline implements context.Context: it is nobody's business.
+// Deadline implements context.Context. It never reports a deadline.
 func (c *simContext) Deadline() (time.Time, bool) { return time.Time{}, false }
 
 // Done implements context.Context.
@@ -52,7 +52,7 @@ func (c *simContext) Done() <-chan struct{} { return c.done }
 
 // Err implements context.Context.
 func (c *simContext) Err() error {
-	if c.err == nil { // one of package context that stands between may have ended
+	if c.err == nil { // a standard context in between may have been canceled
 		return c.parent.Err()
 	}
 	return c.err
@@ -66,7 +66,7 @@ func (c *simContext) Value(key any) any {
 	return c.parent.Value(key)
 }
 
-// AfterFunc is what package context looks for before it starts a goroutine.
+// AfterFunc lets package context propagate cancellation without starting a goroutine.
 func (c *simContext) AfterFunc(f func()) func() bool {
 	if c.err != nil {
 		f()

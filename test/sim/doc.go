@@ -1,50 +1,44 @@
-// Package sim simulates whole clusters in one thread, from one seed: many nodes
-// with their processes, disks and clocks, the networks between them, a SAN, and an
-// administrator, while everything fails that can. The same seed gives the same run,
-// byte for byte. Checkers look after each step whether what must always hold does
-// (docs/invariants.md); a run in which it does not is told as a story, cut to what
-// is needed for it (Shrink).
+// Package sim is a deterministic, single-threaded simulation of whole clusters: nodes with their processes,
+// disks and clocks, the networks between them, a SAN, and administrators, all under injected faults. The same
+// seed gives the same run, byte for byte. After each step, checkers verify the invariants
+// (docs/invariants.md). A failing run is reduced to the faults that it needs (Shrink) and printed as an event
+// log, the story.
 //
-// What runs is the product's own code: raft with consensus.Voter, Log and Routes;
-// quorum with quorum/witness.Host; cluster's Database, Controller, Leases and
-// Leadership; cluster/agent, which carries out what Act decides; cluster/fence.Lease,
-// disk.Fence, disk.Guard and disk/journal; migration's Source, Target and Recover.
-// Code that waits runs in a coroutine (engine.go) over disks, LUNs, daemons and
-// machines whose operations take simulated time.
+// The simulation runs the product's own code: raft with consensus.Voter, Log and Routes; quorum with
+// quorum/witness.Host; cluster's Database, Controller, Leases and Leadership; cluster/agent, which executes
+// the decisions of Act; cluster/fence.Lease, disk.Fence, disk.Guard and disk/journal; and migration's Source,
+// Target and Recover. Blocking code runs in coroutines (engine.go) on top of disks, LUNs, daemons and VMs
+// whose operations take simulated time.
 //
-// Twins stand for what is outside of that code:
+// Fakes replace everything else:
 //
-//   - voter.go, clusterd.go: what cluster/node and consensus.Replica connect, without
-//     TLS, sockets and the API;
-//   - noded.go: cluster/keeper, where the order matters of what happens at the loss of
-//     a lease and at a release. Its coordinator of a volume reads what was written
-//     before, and writes. keeper.go is its API;
-//   - qemus.go, qemu.go, hypervisor.go: resources/vm and QEMU, with machines that
-//     write, and migrations as QEMU was found to do them. moves.go: the connection of
-//     migration/agent between the two ends. storage.go, save.go: copies of disks, and
-//     files of saved states;
-//   - backup.go: captures in QEMU, and a backup target that hangs or is full. replica.go: a second
-//     site, which has the product's database, and the line to it;
-//   - role.go: the services of groups. balance.go, power.go: the commands of updates,
-//     and fence agents;
-//   - addresses.go: the cluster's address on a node's interface, and ARP;
-//   - lun.go: a target around disk.Memory's table of reservations, with writes that
-//     land late. localdisk.go: a disk that loses what was not flushed, fails or is
-//     full. net.go: the networks;
-//   - share.go, sharefile.go: an NFSv4 server and its clients, below witness.Share:
-//     locks that are leased, broken and reclaimed, and writes that are not committed.
+//   - voter.go, clusterd.go: the wiring of cluster/node and consensus.Replica, without TLS, sockets and the
+//     API.
+//   - noded.go: cluster/keeper, with the order of steps at a lease loss and at a release. Its volume
+//     coordinator reads its predecessor's metadata and writes its own. keeper.go is its API.
+//   - qemus.go, qemu.go, hypervisor.go: resources/vm and QEMU, with VMs that write, and migrations that
+//     follow QEMU's observed behavior. moves.go: the control connection of migration/agent. storage.go,
+//     save.go: disk copies and saved-state files.
+//   - backup.go: captures in QEMU, and a backup target that can hang or fill up. replica.go: a second site
+//     with the product's database, and the link to it.
+//   - role.go: the services of groups. balance.go, power.go: update commands and fence agents.
+//   - addresses.go: the cluster's address on a node's interface, and ARP.
+//   - lun.go: a SCSI target around disk.Memory's reservation table, with delayed writes. localdisk.go: a disk
+//     that loses unflushed data, fails or fills up. net.go: the networks.
+//   - share.go, sharefile.go: an NFSv4 server and its clients below witness.Share, with locks that are
+//     leased, broken and reclaimed, and uncommitted writes.
 //
-// The rest is the world's: world.go, node.go, faults.go, admin.go, and the checkers.
-// Where quorum is forced, each incarnation of the cluster is judged by itself, and
-// forcecheck.go says what one may have lost of another, and when two may go on.
+// The remaining files are the simulated world (world.go, node.go, faults.go, admin.go) and the checkers. When
+// quorum is forced, each incarnation of the cluster is checked separately; forcecheck.go defines what a new
+// incarnation may lose, and when two may coexist.
 //
-// Redirected I/O and gossip are left out. The lab and the packages' own tests have the
-// first; the second only informs. A machine on a node of which only noded hangs is not
-// counted as running: its disk hangs too, and no software could end it.
+// Redirected I/O is not simulated, because the lab and unit tests cover it. Gossip is not simulated, because
+// it is only informational. A VM on a node whose noded hangs is not considered running: its disk hangs too,
+// and no software could stop it.
 //
-// It is used by its tests and by test/sim/run (`make sim`, `make sim-soak`).
+// The package is used by its tests and by test/sim/run (`make sim`, `make sim-soak`).
 //
-// Traps: raft draws its election timeouts from crypto/rand.Reader, which a run
-// replaces: one run at a time in a process. Nothing here may range over a map where
-// order matters, and nothing may wait but in a coroutine.
+// Caveats: raft draws its election timeouts from crypto/rand.Reader, which a run replaces, so a process can
+// do only one run at a time. Code here must not range over a map where order matters, and must block only in
+// a coroutine.
 package sim

@@ -9,12 +9,12 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// drainCheck: when it is stated that a node is drained nothing runs there, and from then
-// on until it is resumed nothing is started there, nor given to it. While the cluster is
-// disarmed nothing is moved or started unasked.
+// drainCheck verifies that nothing runs on a node that is reported as drained, and that nothing is started on
+// it or assigned to it until it is resumed. It also verifies that a disarmed cluster moves and starts nothing
+// by itself.
 type drainCheck struct {
 	w *world
-	// drained are the nodes, by incarnation.
+	// drained is the set of drained nodes, by incarnation and node ID.
 	drained map[[2]uint64]bool
 	volumes map[inGroup]uint64 // their coordinators
 	owners  map[inGroup]uint64 // of groups
@@ -29,19 +29,19 @@ func (c *drainCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) {
 		if is := n.Drain.GetDoneMs() != 0; is != c.drained[key] {
 			c.drained[key] = is
 			if is {
-				c.stated(incarnation, id)
+				c.checkDrained(incarnation, id)
 			}
 		}
 	}
-	c.wishes(incarnation, s, cmd)
-	c.unasked(s, cmd)
+	c.recordDesires(incarnation, s, cmd)
+	c.checkDisarmed(s, cmd)
 	if len(s.Groups) > fewGroups {
 		return
 	}
 	for _, name := range sorted(s.Groups) {
 		g := s.Groups[name]
 		if g.Type == cluster.TypeCluster {
-			continue // it may be nobody's
+			continue // it may have no owner
 		}
 		key := inGroup{incarnation, name}
 		was, known := c.owners[key]
@@ -64,11 +64,10 @@ func (c *drainCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) {
 	}
 }
 
-// unasked looks whether something is moved or started that nobody has asked for, while the
-// cluster is disarmed.
-func (c *drainCheck) unasked(s *pb.State, cmd *pb.Command) {
+// checkDisarmed fails if a disarmed cluster moves or starts a group without a request.
+func (c *drainCheck) checkDisarmed(s *pb.State, cmd *pb.Command) {
 	x := s.Cluster.Disarmed
-	again := c.seen[cmd.Id] // committed twice it counts once
+	again := c.seen[cmd.Id] // a command that is committed twice is checked once
 	c.seen[cmd.Id] = true
 	if x == nil || again {
 		return
@@ -82,8 +81,8 @@ func (c *drainCheck) unasked(s *pb.State, cmd *pb.Command) {
 	}
 }
 
-// stated looks at a node of which it was just stated that nothing is left there.
-func (c *drainCheck) stated(incarnation, id uint64) {
+// checkDrained verifies that no VM runs on a node that was just reported as drained.
+func (c *drainCheck) checkDrained(incarnation, id uint64) {
 	c.w.done.Drained++
 	n := c.w.node(id)
 	if n == nil || incarnation != c.w.incarnation {
@@ -96,16 +95,15 @@ func (c *drainCheck) stated(incarnation, id uint64) {
 	}
 }
 
-// runs is called when a process begins to run, or goes on.
+// runs is called when a process starts or resumes.
 func (c *drainCheck) runs(m *machine) {
 	if c.drained[[2]uint64{m.in, m.n.id}] && m.executes() {
 		c.w.fail("drain", "%s runs on %s, process %d, which is drained", m.group, m.n.name, m.pid)
 	}
 }
 
-// wishes takes in that a drain, or its end, has made another thing of what machines
-// should be.
-func (c *drainCheck) wishes(incarnation uint64, s *pb.State, cmd *pb.Command) {
+// recordDesires adds the desired-state changes that a drain or resume caused to the history.
+func (c *drainCheck) recordDesires(incarnation uint64, s *pb.State, cmd *pb.Command) {
 	var names []string
 	switch {
 	case cmd.GetDrainHold() != nil:
@@ -120,13 +118,13 @@ func (c *drainCheck) wishes(incarnation uint64, s *pb.State, cmd *pb.Command) {
 			continue
 		}
 		if i := h.begin(clients, wish{group: name, in: incarnation, write: true, value: g.Desire}); i >= 0 {
-			h.ops[i].Call = int64(max(0, c.w.e.now-commitWithin)) // it counted when it was committed
+			h.ops[i].Call = int64(max(0, c.w.e.now-commitWithin)) // the change took effect when it was committed
 			h.end(i, g.Desire, false)
 		}
 	}
 }
 
-// left says of a drain that has not ended, and does not say why, that it should have.
+// left describes a drain that is stuck without a reported reason, or a cluster that is still disarmed.
 func (c *drainCheck) left(s *pb.State) string {
 	for _, id := range sorted(s.Nodes) {
 		if d := s.Nodes[id].Drain; d != nil && d.DoneMs == 0 && d.Waits == "" && !strings.HasPrefix(cluster.UpdateWaits(s), s.Nodes[id].Name+" ") {
@@ -139,8 +137,8 @@ func (c *drainCheck) left(s *pb.State) string {
 	return ""
 }
 
-// excused tells whether a group need not be as it should: it is on its way for a drain
-// that goes on, or no node takes anything.
+// excused reports whether a group may differ from its desired state, because a drain is still moving it or no
+// node accepts groups.
 func (c *drainCheck) excused(s *pb.State, g *pb.Group) bool {
 	owner := s.Nodes[g.Owner]
 	if g.Migration.GetDrain() || owner.GetDrain() != nil && owner.Drain.DoneMs == 0 {
@@ -154,26 +152,26 @@ func (c *drainCheck) excused(s *pb.State, g *pb.Group) bool {
 	return true
 }
 
-// drain has a node drained.
+// drain drains a random node.
 func (a *admin) drain(c *clusterd) {
 	n := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
 	force := pb.DrainForce(a.w.e.rand.IntN(3))
-	a.tried(c, fmt.Sprintf("drains %s, %v", n.name, force), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_NodeDrain{NodeDrain: &pb.NodeDrain{Node: n.id, Force: force}}})
+	a.proposeAndLog(c, fmt.Sprintf("drains %s, %v", n.name, force), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_NodeDrain{NodeDrain: &pb.NodeDrain{Node: n.id, Force: force}}})
 }
 
 // resume ends a drain.
 func (a *admin) resume(c *clusterd) {
 	n := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
 	back := !a.w.e.chance(3)
-	a.tried(c, fmt.Sprintf("resumes %s, with failback: %v", n.name, back), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_NodeResume{NodeResume: &pb.NodeResume{Node: n.id, Failback: back}}})
+	a.proposeAndLog(c, fmt.Sprintf("resumes %s, with failback: %v", n.name, back), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_NodeResume{NodeResume: &pb.NodeResume{Node: n.id, Failback: back}}})
 }
 
-// disarm holds what the cluster does by itself for a while, or ends that.
+// disarm suspends the cluster's automatic actions for a while, or arms the cluster again.
 func (a *admin) disarm(c *clusterd) {
 	if a.w.e.chance(4) {
-		a.tried(c, "arms the cluster", &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_Arm{Arm: &pb.Arm{}}})
+		a.proposeAndLog(c, "arms the cluster", &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_Arm{Arm: &pb.Arm{}}})
 		return
 	}
 	length := a.w.e.between(time.Second, 40*time.Second)
-	a.tried(c, fmt.Sprintf("disarms the cluster for %v", length), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_Disarm{Disarm: &pb.Disarm{ForMs: length.Milliseconds()}}})
+	a.proposeAndLog(c, fmt.Sprintf("disarms the cluster for %v", length), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_Disarm{Disarm: &pb.Disarm{ForMs: length.Milliseconds()}}})
 }

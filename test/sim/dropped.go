@@ -8,21 +8,21 @@ import (
 	"quorate/disk"
 )
 
-// commands are what a nexus has under way to a target that drops the commands of others at a
-// reset, without an answer (TAS=0 in its control mode page). An initiator finds that out by
-// the product's rules, disk.Unanswered, as disk/iscsi does it.
+// commands tracks a nexus's outstanding commands to a target that silently drops other initiators' commands
+// at a reset (TAS=0 in its control mode page). The initiator detects that with the product's disk.Unanswered,
+// as disk/iscsi does.
 type commands struct {
 	x       *nexus
 	last    uint64
 	sent    map[uint64]*scsiCommand
 	silent  disk.Unanswered
 	polls   bool
-	resets  int          // of its own that are under way
-	arrives *scsiCommand // what the target is taking in at the moment
+	resets  int          // this nexus's resets in progress
+	arrives *scsiCommand // the command that the target is currently receiving
 }
 
-// scsiCommand is one of them. It is dropped where a reset took it away, and over where the target
-// has aborted it, so that it is not performed when it arrives.
+// scsiCommand is an outstanding command. dropped means that a reset discarded it; over means that the target
+// aborted it, so it is not executed when it arrives.
 type scsiCommand struct {
 	id      uint64
 	told    time.Duration // when a reset was first reported after it was sent, or 0
@@ -32,23 +32,23 @@ type scsiCommand struct {
 	over    bool
 }
 
-// patience is how long a command may have no answer before its unit is asked.
-const patience = commandTimeout / 5
+// probeAfter is how long a command may be outstanding before its LUN is probed.
+const probeAfter = commandTimeout / 5
 
-// dropsCommands tells whether the targets of a run do that: it draws nothing, so that the other
-// runs are as they would be without.
+// dropsCommands reports whether the targets in this run drop commands at a reset. It uses no random numbers,
+// so other runs are unaffected.
 func (w *world) dropsCommands() bool { return w.opt.Seed%8 == 0 && !w.hasPaths() }
 
 func newCommands(x *nexus) *commands {
 	if !x.l.w.dropsCommands() {
 		return nil
 	}
-	return &commands{x: x, sent: map[uint64]*scsiCommand{}, silent: disk.Unanswered{Patience: patience}}
+	return &commands{x: x, sent: map[uint64]*scsiCommand{}, silent: disk.Unanswered{Patience: probeAfter}}
 }
 
 func (k *commands) now() time.Time { return time.Unix(0, 0).Add(k.x.l.w.e.now) }
 
-// begin notes a command that is sent; nil is none.
+// begin records a command that is sent. It returns nil if k is nil.
 func (k *commands) begin(answer func(error)) *scsiCommand {
 	if k == nil {
 		return nil
@@ -64,7 +64,7 @@ func (k *commands) begin(answer func(error)) *scsiCommand {
 	return c
 }
 
-// arrive tells whether the target performs a command that has reached it.
+// arrive reports whether the target executes a command that has reached it.
 func (k *commands) arrive(c *scsiCommand) bool {
 	if c == nil {
 		return true
@@ -74,7 +74,7 @@ func (k *commands) arrive(c *scsiCommand) bool {
 	return !c.over
 }
 
-// answered notes an answer.
+// answered records a response.
 func (k *commands) answered(c *scsiCommand, err error) {
 	if c == nil {
 		return
@@ -95,26 +95,26 @@ func (k *commands) learn(id uint64, err error) {
 	}
 }
 
-// expired is called when a command was not answered in time. A node that was told of the reset
-// that took it away, and gives up its session all the same, resets the unit before it writes
-// again, and so drops the commands of all others.
+// expired is called when a command times out. This is a violation if the node had been notified of the reset
+// that dropped the command: it would abandon its session and reset the LUN before writing again, and so drop
+// the commands of all other nodes.
 func (k *commands) expired(c *scsiCommand) {
 	if c == nil {
 		return
 	}
 	e := k.x.l.w.e
-	open := !k.x.closed // who has closed its session sends nothing more by it
-	if since := e.now - c.told; open && c.dropped && c.told != 0 && since > 2*patience && k.x.l.reached(k.x.n) && k.x.p.awake() {
+	open := !k.x.closed // a closed session sends no more commands
+	if since := e.now - c.told; open && c.dropped && c.told != 0 && since > 2*probeAfter && k.x.l.reached(k.x.n) && k.x.p.awake() {
 		k.x.l.w.fail("reset", "%s takes a command to %s for uncertain that a reset has ended, of which it was told %v before", k.x.n.name, k.x.l.name, since)
 	}
 	delete(k.sent, c.id)
 	k.silent.Answered(c.id)
 }
 
-// poll does what is due, as long as there are commands without an answer.
+// poll sends the probes and aborts that are due, as long as commands are outstanding.
 func (k *commands) poll() {
 	e := k.x.l.w.e
-	e.after(patience/4, k.x.p, func() {
+	e.after(probeAfter/4, k.x.p, func() {
 		if len(k.sent) == 0 || k.x.closed {
 			k.polls = false
 			return
@@ -132,7 +132,7 @@ func (k *commands) poll() {
 	})
 }
 
-// ask is a TEST UNIT READY: a unit attention that it takes is there for the next command again.
+// ask simulates TEST UNIT READY. If it consumes a unit attention, that is queued again for the next command.
 func (k *commands) ask() {
 	k.last++
 	id, x := k.last, k.x
@@ -148,7 +148,7 @@ func (k *commands) ask() {
 	})
 }
 
-// abort is an ABORT TASK: a write that is under way ends as if there were none.
+// abort simulates ABORT TASK. A write that is already in progress completes normally.
 func (k *commands) abort(c *scsiCommand) {
 	if c == nil {
 		return
@@ -167,7 +167,7 @@ func (k *commands) abort(c *scsiCommand) {
 	})
 }
 
-// drop is what a reset by one nexus does to the writes of all others.
+// drop discards the in-flight writes of all other nexuses, as a reset does.
 func (l *lun) drop(by *nexus) {
 	var left []*flight
 	for _, f := range l.flights {
@@ -182,8 +182,8 @@ func (l *lun) drop(by *nexus) {
 	l.settle()
 }
 
-// flight is a write past the check of the reservation that has not landed yet. Its command is
-// nil where the target drops none.
+// flight is a write that has passed the reservation check but has not landed yet. Its command is nil if the
+// target never drops commands.
 type flight struct {
 	x *nexus
 	c *scsiCommand

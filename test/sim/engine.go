@@ -9,17 +9,17 @@ import (
 	"time"
 )
 
-// engine is a virtual clock with a queue of events. One thing happens at a time:
-// an event, or the stretch of a coroutine up to where it waits.
+// engine is a virtual clock with an event queue. Only one thing runs at a time: an event, or a coroutine
+// until it blocks.
 type engine struct {
 	now  time.Duration // since the beginning of the run
 	seq  uint64
 	q    queue
 	rand *rand.Rand
-	cur  *coroutine // that runs now, or nil
+	cur  *coroutine // the running coroutine, or nil
 	all  map[*coroutine]struct{}
-	busy int // how many events there were at this time
-	// hash is over what happened when and where: it tells two runs apart.
+	busy int // number of events at the current instant
+	// hash covers the time and process of every event, so it distinguishes runs.
 	hash uint64
 }
 
@@ -27,11 +27,10 @@ func newEngine(seed uint64) *engine {
 	return &engine{rand: rand.New(rand.NewPCG(seed, 0x51e)), all: map[*coroutine]struct{}{}, hash: 14695981039346656037}
 }
 
-// maxBusy is how many events there may be at one time: who waits for nothing, and again and again,
-// would never end.
+// maxBusy limits the number of events at one instant, to detect busy loops that never advance the clock.
 const maxBusy = 1_000_000
 
-// event is something that happens at a time, in a process or outside of all.
+// event is a callback that is scheduled for a time, in a process or (if proc is nil) globally.
 type event struct {
 	at   time.Duration
 	seq  uint64
@@ -55,15 +54,14 @@ func (q *queue) Pop() any {
 	return e
 }
 
-// after has do happen in a process, d from now; nil is outside of all. What is to
-// happen in a process that has ended does not; in one that stands still it
-// happens when that goes on.
+// after schedules do to run in process p after d; a nil p means globally. The event is dropped if the process
+// has died, and deferred while the process is frozen.
 func (e *engine) after(d time.Duration, p *process, do func()) {
 	e.seq++
 	heap.Push(&e.q, &event{at: e.now + max(d, 0), seq: e.seq, proc: p, do: do})
 }
 
-// run lets time pass until then.
+// run advances the clock to until.
 func (e *engine) run(until time.Duration) {
 	for len(e.q) > 0 && e.q[0].at <= until {
 		ev := heap.Pop(&e.q).(*event)
@@ -78,7 +76,7 @@ func (e *engine) run(until time.Duration) {
 			panic(&Violation{Checker: "progress", At: e.now, What: name + " is busy, and no time passes"})
 		}
 		e.now = ev.at
-		if p := ev.proc; p != nil && p.still && !p.dead {
+		if p := ev.proc; p != nil && p.frozen && !p.dead {
 			p.due = append(p.due, ev.do)
 			continue
 		}
@@ -92,7 +90,7 @@ func (e *engine) happen(p *process, do func()) {
 		if p.dead {
 			return
 		}
-		if p.still {
+		if p.frozen {
 			p.backlog = append(p.backlog, do)
 			return
 		}
@@ -101,37 +99,37 @@ func (e *engine) happen(p *process, do func()) {
 	e.mix(uint64(e.now))
 	do()
 	if p != nil {
-		p.look()
+		p.wakeWaiters()
 	}
 }
 
-// mix takes a number into the run's hash (FNV-1a by words).
+// mix adds a number to the run's hash (FNV-1a on 64-bit words).
 func (e *engine) mix(v uint64) { e.hash = (e.hash ^ v) * 1099511628211 }
 
 // chance is true once in n times.
 func (e *engine) chance(n int) bool { return e.rand.IntN(n) == 0 }
 
-// between draws a duration.
+// between returns a random duration from lo to hi.
 func (e *engine) between(lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(e.rand.Int64N(int64(hi-lo)+1))
 }
 
-// process is what crashes, stands still and goes on as one.
+// process is a unit that crashes, freezes and resumes as a whole.
 type process struct {
 	e       *engine
 	id      int
 	name    string
 	dead    bool
-	still   bool
-	backlog []func() // what came over a connection, in its order
-	due     []func() // what its clock would have had it do
+	frozen  bool
+	backlog []func() // messages received while frozen, in order
+	due     []func() // timers that expired while frozen
 	woke    time.Duration
 	mine    []*coroutine
 	waits   []*channelWait
 	ends    []*ending
 }
 
-// ending is what the end of a process does to others.
+// ending is a callback that runs when a process dies.
 type ending struct{ f func() }
 
 // atEnd has f called when the process is killed, until forget is called.
@@ -159,8 +157,8 @@ func (w *channelWait) over() bool {
 	return false
 }
 
-// look wakes the coroutines whose channels were closed.
-func (p *process) look() {
+// wakeWaiters wakes the coroutines whose channels were closed.
+func (p *process) wakeWaiters() {
 	for _, w := range p.waits {
 		if !w.s.done && w.over() {
 			w.s.fire()
@@ -179,14 +177,13 @@ func (p *process) await(d time.Duration, open ...<-chan struct{}) {
 	p.waits = slices.DeleteFunc(p.waits, func(o *channelWait) bool { return o == w })
 }
 
-// awake tells whether all threads of the process run.
-func (p *process) awake() bool { return !p.dead && !p.still && p.e.now >= p.woke }
+// awake reports whether all threads of the process are running.
+func (p *process) awake() bool { return !p.dead && !p.frozen && p.e.now >= p.woke }
 
-// maxBacklog is how many messages wait for a process that stands still.
+// maxBacklog limits the messages that are queued for a frozen process.
 const maxBacklog = 200
 
-// kill ends the process where it is: its coroutines are unwound, and nothing that
-// they do on the way has an effect.
+// kill stops the process immediately. Its coroutines are unwound, and their deferred calls have no effect.
 func (p *process) kill() {
 	if p.dead {
 		return
@@ -197,7 +194,7 @@ func (p *process) kill() {
 	for _, e := range ends {
 		e.f()
 	}
-	// One that kills its own process goes on to where it waits next.
+	// A coroutine that kills its own process continues until it next blocks.
 	for _, c := range p.mine {
 		if c != p.e.cur {
 			c.end()
@@ -206,15 +203,15 @@ func (p *process) kill() {
 	p.mine = nil
 }
 
-// hold has the process stand still; cont lets it go on, with all that came
-// meanwhile. What was due by then is done in any order, as its threads have it.
-func (p *process) hold() { p.still = true }
+// hold freezes the process, and cont resumes it with all messages that arrived meanwhile. Expired timers fire
+// in random order, as with real threads.
+func (p *process) hold() { p.frozen = true }
 
 func (p *process) cont() {
-	if !p.still {
+	if !p.frozen {
 		return
 	}
-	p.still, p.woke = false, p.e.now+wakeWithin
+	p.frozen, p.woke = false, p.e.now+wakeWithin
 	for _, do := range p.backlog {
 		p.e.after(0, p, do)
 	}
@@ -227,8 +224,7 @@ func (p *process) cont() {
 // wakeWithin is how long it takes until all threads of a process run again.
 const wakeWithin = 2 * time.Millisecond
 
-// coroutine is code that waits: it runs in a goroutine of its own, but never at
-// the same time as anything else.
+// coroutine runs blocking code in its own goroutine, but never concurrently with anything else.
 type coroutine struct {
 	p     *process
 	next  func() (struct{}, bool)
@@ -237,7 +233,7 @@ type coroutine struct {
 	over  bool
 }
 
-// unwound is what ends a coroutine whose process was killed.
+// unwound is the panic value that terminates a coroutine of a killed process.
 type unwound struct{}
 
 // spawn begins f as a coroutine of the process.
@@ -256,7 +252,7 @@ func (p *process) spawn(f func()) {
 				case unwound:
 				case *Violation:
 					panic(r)
-				default: // whoever catches it has another stack
+				default: // capture the stack here, because the panic is recovered on another stack
 					panic(&Violation{Checker: "panic", At: p.e.now, What: fmt.Sprintf("%v\n%s", r, stack())})
 				}
 			}
@@ -269,7 +265,7 @@ func (p *process) spawn(f func()) {
 	p.e.after(0, p, c.resume)
 }
 
-// tidy forgets the coroutines that are over, now and then.
+// tidy occasionally removes finished coroutines from the list.
 func (p *process) tidy() {
 	if len(p.mine) < 32 || len(p.mine)&(len(p.mine)-1) != 0 {
 		return
@@ -313,7 +309,7 @@ func (c *coroutine) park() {
 	}
 }
 
-// close ends everything that still waits.
+// close terminates all coroutines that are still blocked.
 func (e *engine) close() {
 	for c := range e.all {
 		c.p.dead = true
@@ -330,7 +326,7 @@ type signal struct {
 	on   bool // the coroutine waits
 }
 
-// signal makes one for the coroutine that runs.
+// signal returns a new signal for the running coroutine.
 func (e *engine) signal() *signal {
 	if e.cur == nil {
 		panic("sim: only a coroutine can wait")
@@ -338,7 +334,7 @@ func (e *engine) signal() *signal {
 	return &signal{c: e.cur}
 }
 
-// fire says that it has happened; again does nothing.
+// fire wakes the waiter. Further calls do nothing.
 func (s *signal) fire() {
 	if s.done {
 		return
@@ -349,11 +345,11 @@ func (s *signal) fire() {
 	}
 }
 
-// fireNow is fire, and has the coroutine go on at once where nothing else runs: for
-// what happens often.
+// fireNow is like fire, but resumes the coroutine immediately if nothing else is running. It is an
+// optimization for frequent signals.
 func (s *signal) fireNow() {
 	p := s.c.p
-	if s.done || !s.on || p.e.cur != nil || p.still || p.dead {
+	if s.done || !s.on || p.e.cur != nil || p.frozen || p.dead {
 		s.fire()
 		return
 	}
@@ -361,7 +357,7 @@ func (s *signal) fireNow() {
 	s.c.resume()
 }
 
-// wait returns once it has happened.
+// wait blocks until the signal has fired.
 func (s *signal) wait() {
 	if s.done {
 		if s.c.p.dead {
@@ -373,7 +369,7 @@ func (s *signal) wait() {
 	s.c.park()
 }
 
-// waitFor is wait, but not for longer than d; it tells whether it happened.
+// waitFor is like wait with a timeout of d. It reports whether the signal fired in time.
 func (s *signal) waitFor(d time.Duration) bool {
 	happened := true
 	if !s.done {
@@ -395,8 +391,7 @@ func (e *engine) sleep(d time.Duration) {
 	s.wait()
 }
 
-// lock keeps coroutines from each other over what they wait for. It implements
-// sync.Locker.
+// lock is a mutex for coroutines, which may be held while blocking. It implements sync.Locker.
 type lock struct {
 	e      *engine
 	held   bool

@@ -7,9 +7,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// epochsCheck: the epoch of a node, a volume or a group never goes down, and by one epoch
-// a volume or group has one owner. It looks at what a command names, and where there are
-// few groups at all.
+// epochsCheck verifies that the epoch of a node, volume or group never decreases, and that a volume or group
+// has one owner per epoch. With many groups, it checks only those that a command names.
 type epochsCheck struct {
 	w    *world
 	have map[string]owned
@@ -17,13 +16,13 @@ type epochsCheck struct {
 
 type owned struct{ epoch, owner uint64 }
 
-// fewGroups is up to how many groups all are looked at.
+// fewGroups is the largest number of groups for which all are checked after every command.
 const fewGroups = 50
 
 // applied is called with the database after each entry that is applied for the first
 // time.
 func (c *epochsCheck) applied(s *pb.State, cmd *pb.Command) {
-	in := fmt.Sprintf("%d/", s.Cluster.Incarnation) // each has its own owners
+	in := fmt.Sprintf("%d/", s.Cluster.Incarnation) // each incarnation has its own owners
 	for id, n := range s.Nodes {
 		c.see(in+"node", n.Name, owned{n.Epoch, id})
 	}
@@ -42,7 +41,7 @@ func (c *epochsCheck) applied(s *pb.State, cmd *pb.Command) {
 	for name, g := range s.Groups {
 		c.see(in+"group", name, owned{g.Epoch, g.Owner})
 	}
-	for name := range c.have { // what was removed may be made again
+	for name := range c.have { // a removed group may be created again
 		if group, ok := strings.CutPrefix(name, in+"group/"); ok && s.Groups[group] == nil {
 			delete(c.have, name)
 		}

@@ -12,18 +12,18 @@ import (
 
 var blowSeeds = flag.Int("blow-seeds", 1, "how many clusters suffer each kind of failure whose times are measured")
 
-// blow is a failure that a well cluster suffers again and again.
+// blow is a failure that is injected repeatedly into a healthy cluster.
 type blow struct {
 	name  string
 	nodes int
-	// strike makes it happen, and returns the nodes that it has switched off.
+	// strike injects the failure, and returns the nodes that it has powered off.
 	strike func(w *world, leader *node) []*node
 }
 
-// cost is what the blows of a run have cost, each list sorted.
+// cost holds the measured impact of a run's failures. Each list is sorted.
 type cost struct {
-	// fenced has the time until a lost node was fenced, left how little of their lease the other
-	// nodes had left at the worst moment.
+	// fenced holds the times until a lost node was fenced, and left the smallest remaining lease of the other
+	// nodes.
 	fenced, left []time.Duration
 	done         Done
 }
@@ -33,7 +33,7 @@ const (
 	blowEvery = 24 * time.Second
 )
 
-// suffer runs some clusters under a blow.
+// suffer simulates several clusters under a repeated failure.
 func suffer(t *testing.T, b blow) (c cost) {
 	t.Helper()
 	for seed := range uint64(*blowSeeds) {
@@ -53,7 +53,7 @@ func suffer(t *testing.T, b blow) (c cost) {
 	return c
 }
 
-// follow strikes once, watches for six seconds, and gives the power back.
+// follow injects the failure once, observes for six seconds, and restores power.
 func (c *cost) follow(t *testing.T, w *world, b blow) {
 	i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.clusterd.v.v.Status().IsLeader })
 	if i < 0 {
@@ -99,8 +99,8 @@ func spread(d []time.Duration) string {
 	return fmt.Sprintf("%d, %d, %d, %d, %d ms (least, 10 %%, median, 90 %%, most)", at(0), at(10), at(50), at(90), at(100))
 }
 
-// cutting switches off the leader if it is to, and so many other nodes, the lowest numbers first:
-// these would campaign first.
+// cutting powers off the leader, if requested, and the given number of other nodes. It picks the lowest IDs,
+// which would campaign first.
 func cutting(leader bool, others int) func(*world, *node) []*node {
 	return func(w *world, leads *node) (lost []*node) {
 		if leader {
@@ -114,8 +114,8 @@ func cutting(leader bool, others int) func(*world, *node) []*node {
 	}
 }
 
-// TestPowerCutsAreQuick: whichever node is lost, it is fenced about when its lease ends, and the
-// other nodes are far from losing theirs.
+// TestPowerCutsAreQuick checks that any lost node is fenced at about the end of its lease, and that the other
+// nodes are far from losing theirs.
 func TestPowerCutsAreQuick(t *testing.T) {
 	for _, b := range []blow{
 		{"one of two", 2, cutting(false, 1)},
@@ -138,9 +138,9 @@ func TestPowerCutsAreQuick(t *testing.T) {
 	}
 }
 
-// TestShortTroubleCostsNoLease: the leader's node stands still for a second, or its clusterd is away
-// for as long.
-func TestShortTroubleCostsNoLease(t *testing.T) {
+// TestShortOutageCostsNoLease checks that no lease is lost if the leader's node freezes, or its clusterd is
+// down, for a second.
+func TestShortOutageCostsNoLease(t *testing.T) {
 	stall := func(w *world, leader *node) []*node {
 		leader.freeze()
 		w.e.after(time.Second, nil, leader.thaw)

@@ -7,15 +7,13 @@ import (
 	"time"
 )
 
-// faults are what goes wrong in a run. The plan is made at its beginning, from a
-// random source of its own: leaving one out changes no other.
+// faults injects the faults of a run. The plan is made at the start from a separate random source, so
+// skipping one fault changes no other.
 type faults struct {
 	w    *world
 	plan []fault
-	// cuts counts what cuts each link of each network; the same for other
-	// things that several faults may do at once.
-	undo map[int]func() // by number: what ends a fault that lasts
-	// calmed is set from the end of a storm until it is judged.
+	undo map[int]func() // by fault number: the function that ends an active fault
+	// calmed is set from the end of a storm until the liveness check.
 	calmed bool
 	// struck is set while there is a disaster.
 	struck bool
@@ -23,7 +21,7 @@ type faults struct {
 	armed map[moment][]int
 }
 
-// fault is one of them.
+// fault is one planned fault.
 type fault struct {
 	at   time.Duration
 	long time.Duration
@@ -31,8 +29,8 @@ type fault struct {
 	a, b int // which node, network or LUN
 }
 
-// kind is a sort of fault: how long it lasts at most, and the moment at which it
-// strikes, where it does not strike at once.
+// kind is a type of fault, with its maximum duration and the moment that triggers it, if it does not strike
+// immediately.
 type kind struct {
 	name   string
 	long   time.Duration
@@ -159,7 +157,7 @@ func (f *faults) begin() {
 	}
 }
 
-// losses is the plan of Options.Losses and LostSite.
+// losses schedules the faults for Options.Losses and Options.LostSite.
 func (f *faults) losses() {
 	third := f.w.opt.Length / 3
 	lost := slices.Clone(f.w.nodes[:f.w.opt.Losses])
@@ -182,7 +180,7 @@ func (f *faults) losses() {
 	f.w.e.after(3*third-time.Second, nil, f.w.checks.liveness.judge)
 }
 
-// calm ends all faults, and has the administrators rest after a while.
+// calm ends all faults, and pauses the administrators after a while.
 func (f *faults) calm() {
 	f.calmed = true
 	f.w.tell("world", "all faults are mended")
@@ -206,7 +204,7 @@ func (f *faults) mend(i int) {
 	}
 }
 
-// due lets a fault happen, or arms it for its moment.
+// due injects a fault, or arms it for its trigger moment.
 func (f *faults) due(i int, x fault) {
 	if m := x.kind.moment; m != "" {
 		f.armed[m] = append(f.armed[m], i)
@@ -215,7 +213,7 @@ func (f *faults) due(i int, x fault) {
 	f.strike(i, x, f.w.nodes[x.a%len(f.w.nodes)])
 }
 
-// strike lets a fault happen to a node.
+// strike injects a fault on a node.
 func (f *faults) strike(i int, x fault, n *node) {
 	what, undo := f.do(n, x)
 	if what == "" {
@@ -231,7 +229,7 @@ func (f *faults) strike(i int, x fault, n *node) {
 	}
 }
 
-// do makes the fault and returns what it is, and what ends it.
+// do injects the fault, and returns its description and a function that ends it.
 func (f *faults) do(n *node, x fault) (string, func()) {
 	w := f.w
 	switch x.kind.name {
@@ -298,7 +296,7 @@ func (f *faults) do(n *node, x fault) (string, func()) {
 	return f.network(n, x)
 }
 
-// daemon is what goes wrong with one of a node's two processes.
+// daemon injects a fault into a node's clusterd or noded.
 func (f *faults) daemon(n *node, x fault) (string, func()) {
 	if n.frozen {
 		return "", nil
@@ -322,7 +320,7 @@ func (f *faults) daemon(n *node, x fault) (string, func()) {
 	return "clusterd of " + n.name + " crashes", n.startClusterd
 }
 
-// localDiskFault is what goes wrong with the disk that a node has its log on.
+// localDiskFault injects a fault into the disk that holds a node's log.
 func localDiskFault(n *node, x fault) (string, func()) {
 	switch x.kind.name {
 	case "disk is full":
@@ -336,7 +334,7 @@ func localDiskFault(n *node, x fault) (string, func()) {
 	return fmt.Sprintf("the disk of %s is slow by %v", n.name, n.disk.slow), func() { n.disk.slow = 0 }
 }
 
-// share is what goes wrong with the file server, and the ways to it.
+// share injects a fault into the file server or the paths to it.
 func (f *faults) share(n *node, x fault) (string, func()) {
 	s := f.w.server
 	switch x.kind.name {
@@ -363,7 +361,7 @@ func (f *faults) share(n *node, x fault) (string, func()) {
 	}
 }
 
-// site has the power of all nodes of a site fail, or cuts them off from the others.
+// site powers off all nodes of a site, or partitions them from the other nodes.
 func (f *faults) site(n *node, x fault) (string, func()) {
 	if n.site == "" {
 		return "", nil
@@ -399,8 +397,8 @@ func (f *faults) site(n *node, x fault) (string, func()) {
 	}
 }
 
-// hangCutOff has a node hang, and reach nobody but the SAN for a while after it has
-// woken: what it does then it does by what it knew.
+// hangCutOff freezes a node. After waking, the node reaches only the SAN for a while, so it acts on stale
+// state.
 func (f *faults) hangCutOff(n *node, x fault) (string, func()) {
 	if n.frozen || !n.powered {
 		return "", nil
@@ -414,8 +412,8 @@ func (f *faults) hangCutOff(n *node, x fault) (string, func()) {
 	}
 }
 
-// unheard cuts the way from the leader to one other node, which so comes to want to
-// lead itself, and restarts others, which follow the leader, one by one.
+// unheard cuts the link from the leader to one other node, which then campaigns, and restarts the other
+// followers one by one.
 func (f *faults) unheard(x fault) (string, func()) {
 	w := f.w
 	i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.clusterd != nil && n.clusterd.leads })
@@ -449,7 +447,7 @@ func (f *faults) unheard(x fault) (string, func()) {
 	}
 }
 
-// stop has one process stand still.
+// stop freezes one process.
 func stop(p *process, n *node) func() {
 	p.hold()
 	return func() {

@@ -15,7 +15,7 @@ import (
 	"quorate/cluster/consensus"
 )
 
-// forcedReplica is a database that is brought to what a log says, for `quorum force`.
+// forcedReplica is a database into which a log is replayed for `quorum force`.
 type forcedReplica struct {
 	db *cluster.Database
 	// applied is the term of each entry that it was given, by its index.
@@ -47,11 +47,11 @@ var (
 	errRunning = errors.New("clusterd does not run")
 )
 
-// force is `quorum force` at a node, as cluster/node has it: refused where there is
-// quorum, or where one that answers knows more.
+// force simulates `quorum force` on a node, as in cluster/node. It is rejected if the cluster has quorum, or
+// if a reachable node has newer state.
 func (n *node) force() error {
 	c := n.clusterd
-	if c == nil || c.v == nil || c.p.still || n.tool != nil {
+	if c == nil || c.v == nil || c.p.frozen || n.tool != nil {
 		return errRunning
 	}
 	c.p.spawn(func() {
@@ -74,7 +74,7 @@ func (c *clusterd) mayForce() error {
 	own := c.v.v.Status().Applied
 	for _, o := range c.w.nodes {
 		d := o.clusterd
-		if o == c.n || d == nil || d.v == nil || d.p.still || !c.w.reaches(c.n.id, o.id) || !c.w.reaches(o.id, c.n.id) {
+		if o == c.n || d == nil || d.v == nil || d.p.frozen || !c.w.reaches(c.n.id, o.id) || !c.w.reaches(o.id, c.n.id) {
 			continue
 		}
 		if d.incarnation > c.incarnation || d.v.v.Status().Applied > own {
@@ -84,7 +84,7 @@ func (c *clusterd) mayForce() error {
 	return nil
 }
 
-// reaches tells whether some network carries messages from one node to another.
+// reaches reports whether any network carries messages from one node to another.
 func (w *world) reaches(from, to uint64) bool {
 	for _, t := range w.nets {
 		if !t.cut[[2]uint64{from, to}] {
@@ -94,8 +94,8 @@ func (w *world) reaches(from, to uint64) bool {
 	return false
 }
 
-// run does f in a process of its own, which a loss of power ends; clusterd does not
-// run meanwhile, and is started afterwards.
+// run stops clusterd, runs f in a separate process that a power loss can kill, and then starts clusterd
+// again.
 func (n *node) run(what string, f func(p *process) error) {
 	n.killClusterd()
 	p := n.process(what)
@@ -114,7 +114,7 @@ func (n *node) run(what string, f func(p *process) error) {
 	})
 }
 
-// rewrite begins the log of a new incarnation with what a node knows.
+// rewrite starts the log of a new incarnation from the node's state.
 func (n *node) rewrite(c *clusterd) {
 	if n.clusterd != c {
 		return
@@ -130,7 +130,7 @@ func (n *node) rewrite(c *clusterd) {
 		if err != nil {
 			return err
 		}
-		if err := n.relog(snap); err != nil {
+		if err := n.replaceLog(snap); err != nil {
 			return err
 		}
 		n.w.checks.force.forced(n, c.incarnation, applied, state, r)
@@ -138,8 +138,8 @@ func (n *node) rewrite(c *clusterd) {
 	})
 }
 
-// relog puts another log into the place of the node's: it is whole before.
-func (n *node) relog(snap *raftpb.Snapshot) error {
+// replaceLog atomically replaces the node's log with a new one.
+func (n *node) replaceLog(snap *raftpb.Snapshot) error {
 	next := *n.disk
 	next.s = newStore(n.w.e)
 	if _, _, err := consensus.CreateLog(context.Background(), &next, n.logOptions(), snap); err != nil {
@@ -150,8 +150,8 @@ func (n *node) relog(snap *raftpb.Snapshot) error {
 	return nil
 }
 
-// supersede gives a node's state up for that of a later incarnation, as cluster/node
-// does: what it has stops, its promise is durable, and it begins with an empty log.
+// supersede discards a node's state in favor of a later incarnation, as cluster/node does: the node stops its
+// workloads, durably promises to follow, and starts with an empty log.
 func (c *clusterd) supersede(incarnation uint64) {
 	n := c.n
 	if n.clusterd != c || n.tool != nil {
@@ -177,9 +177,8 @@ func (c *clusterd) supersede(incarnation uint64) {
 	})
 }
 
-// disaster takes a majority away: the power of most nodes fails, and nobody reaches the
-// witness. Where the administrators force quorum on what is left, some of those that
-// were lost are gone for good.
+// disaster destroys the majority: most nodes lose power, and the witness becomes unreachable. If the
+// administrators force quorum on the survivors, some of the lost nodes never return.
 func (f *faults) disaster(x fault) (string, func()) {
 	w := f.w
 	if len(w.nodes) < 2 || f.struck {
@@ -212,7 +211,7 @@ func (f *faults) disaster(x fault) (string, func()) {
 		}
 		if one := left[w.e.rand.IntN(len(left))]; x.b%2 == 0 {
 			_ = one.force()
-		} else { // administrators who do not know of each other
+		} else { // several administrators force quorum independently
 			for _, n := range left {
 				_ = n.force()
 			}
@@ -234,8 +233,7 @@ func (f *faults) disaster(x fault) (string, func()) {
 	}
 }
 
-// gone takes a node away for good; an administrator evicts it when there is a cluster
-// again.
+// gone removes a node permanently. An administrator evicts it once the cluster has quorum again.
 func (w *world) gone(n *node) {
 	w.tell("world", "%s is lost for good", n.name)
 	w.removed(n.id)
@@ -243,14 +241,14 @@ func (w *world) gone(n *node) {
 	evict = func() {
 		for _, o := range w.nodes {
 			c := o.clusterd
-			if c == nil || c.v == nil || c.p.still || c.incarnation != w.incarnation {
+			if c == nil || c.v == nil || c.p.frozen || c.incarnation != w.incarnation {
 				continue
 			}
 			if c.db.State().Nodes[n.id] == nil {
 				return
 			}
 			c.p.spawn(func() {
-				w.admin.tried(c, "evicts "+n.name, &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: n.id}}})
+				w.admin.proposeAndLog(c, "evicts "+n.name, &pb.Command{Kind: &pb.Command_NodeLeave{NodeLeave: &pb.NodeLeave{Node: n.id}}})
 			})
 			break
 		}
@@ -259,7 +257,7 @@ func (w *world) gone(n *node) {
 	w.e.after(8*time.Second, nil, evict)
 }
 
-// removeLeftOut puts away the nodes that were added after the copy s with which quorum was forced,
+// removeLeftOut decommissions the nodes that were added after the state s with which quorum was forced,
 // unless it was forced again.
 func (w *world) removeLeftOut(s *pb.State) {
 	for _, n := range w.nodes {

@@ -8,15 +8,13 @@ import (
 	"quorate/cluster/consensus"
 )
 
-// forceCheck is what holds where quorum is forced. A new incarnation of the cluster
-// begins with what one node had in its log, and everything else is judged for each
-// incarnation by itself. What the node itself had applied, or had acknowledged to a
-// leader before that was committed, is there; what the others acknowledged without it
-// may be lost, and that alone. A node that has promised to follow an incarnation says
-// nothing any more in an earlier one.
+// forceCheck verifies the invariants of forced quorum. A new incarnation of the cluster starts from one
+// node's log, and all other checks apply per incarnation. The new incarnation must contain every committed
+// entry that this node had applied or acknowledged; only entries that were committed without it may be lost.
+// A node that has promised to follow an incarnation must send no more messages in an earlier one.
 type forceCheck struct {
 	w    *world
-	said map[uint64]said // by node: how far it had said, last, that it has the leader's log
+	said map[uint64]said // by node: the latest log position that it acknowledged
 }
 
 type said struct{ incarnation, term, index uint64 }
@@ -36,8 +34,8 @@ func (c *forceCheck) sent(by *clusterd, m *raftpb.Message) {
 	}
 }
 
-// forced is called when the log of a new incarnation has taken the place of a node's,
-// which held state and of which so much had been applied; it begins with r.
+// forced is called when a new incarnation's log has replaced a node's log. state and applied describe the old
+// log, and r is the new database.
 func (c *forceCheck) forced(n *node, before, applied uint64, state consensus.State, r forcedReplica) {
 	w, s := c.w, r.db.State()
 	has := map[uint64]uint64{}
@@ -70,10 +68,10 @@ func (c *forceCheck) forced(n *node, before, applied uint64, state consensus.Sta
 	w.e.after(20*time.Second, nil, func() { w.removeLeftOut(s) })
 }
 
-// twoClusters tells whether two nodes, which have their leases in different incarnations of
-// the cluster, may both go on: the one thing that forcing quorum cannot prevent. A
-// majority of before that is alive, and of which no node has heard of the new incarnation,
-// is a cluster still, on the same volumes. Whoever has promised to follow has nothing left.
+// twoClusters reports whether two nodes with leases from different incarnations may legitimately both be
+// active. Forcing quorum cannot prevent this: a surviving old majority that has not heard of the new
+// incarnation is still a cluster on the same volumes. A node that has promised to follow the new incarnation
+// is not excused.
 func (w *world) twoClusters(a *node, inA uint64, b *node, inB uint64) bool {
 	if inA > inB {
 		a, inA, inB = b, inB, inA
@@ -85,7 +83,7 @@ func (w *world) twoClusters(a *node, inA uint64, b *node, inB uint64) bool {
 	return true
 }
 
-// in is the incarnation in which the node has its lease, or had its last.
+// in returns the incarnation of the node's current or last lease.
 func (n *node) in() uint64 {
 	if n.noded == nil {
 		return 0
@@ -93,7 +91,7 @@ func (n *node) in() uint64 {
 	return n.noded.in
 }
 
-// at tells what is of one incarnation from what is of another: terms, indices.
+// at combines an incarnation with a term or index into a key that is unique across incarnations.
 func (w *world) at(incarnation, x uint64) uint64 {
 	n, known := w.incarnations[incarnation]
 	if !known {

@@ -9,8 +9,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// formatOf is the newest format of the database that a node's clusterd supports: its binary
-// is the older one until clusterd has ended once, and the newer one afterwards.
+// formatOf returns the newest database format that the node's clusterd supports. Each restart of clusterd
+// simulates an upgrade by one format.
 func (n *node) formatOf() uint32 {
 	if n.w.opt.untimed {
 		return cluster.LeaseFormat - 1
@@ -18,8 +18,8 @@ func (n *node) formatOf() uint32 {
 	return min(cluster.OldestFormat+uint32(max(n.starts, 1))-1, cluster.Format)
 }
 
-// untime takes the time out of a vote, and the wish for it out of a request, if the program at one
-// of the two ends is too old to know them.
+// untime strips the timing data from vote requests and responses if the sender or receiver is too old to
+// support it.
 func (w *world) untime(m *raftpb.Message, from, to uint64) {
 	old := func(id uint64) bool { n := w.node(id); return n != nil && n.formatOf() < cluster.LeaseFormat }
 	switch m.GetType() {
@@ -30,7 +30,7 @@ func (w *world) untime(m *raftpb.Message, from, to uint64) {
 	}
 }
 
-// describe has a node report what it can, as cluster/node does.
+// describe reports the node's capabilities to the cluster, as cluster/node does.
 func (c *clusterd) describe() bool {
 	me := c.db.State().Nodes[c.n.id]
 	if me == nil || me.Facts.GetFormat() == c.n.formatOf() && slices.Equal(me.Facts.GetUnreachedDisks(), c.n.unreached()) {
@@ -46,11 +46,11 @@ func (c *clusterd) describe() bool {
 // upgrade asks for the newest format, whether all nodes support it or not.
 func (a *admin) upgrade(c *clusterd) {
 	if cluster.FormatOf(c.db.State()) < cluster.Format {
-		a.tried(c, "upgrades the cluster", &pb.Command{Kind: &pb.Command_ClusterUpgrade{ClusterUpgrade: &pb.ClusterUpgrade{Format: cluster.Format}}})
+		a.proposeAndLog(c, "upgrades the cluster", &pb.Command{Kind: &pb.Command_ClusterUpgrade{ClusterUpgrade: &pb.ClusterUpgrade{Format: cluster.Format}}})
 	}
 }
 
-// formatCheck: the database is never of a format that one of the nodes does not support.
+// formatCheck verifies that every node supports the database's format.
 type formatCheck struct{ w *world }
 
 func (c *formatCheck) applied(s *pb.State) {

@@ -8,13 +8,12 @@ import (
 	"quorate/resources/vm"
 )
 
-// hardwareCheck: a machine never runs without a disk that was added to it, and whose addition was
-// acknowledged. The settings file gets the disk first, then the process; from there it goes with the
-// settings that a migration carries.
+// hardwareCheck verifies that a VM never runs without a disk whose hot-plug was acknowledged. The disk is
+// added to the settings file first and then to the process, and a migration carries it in the settings.
 type hardwareCheck struct {
 	w *world
-	// written is how many disks the settings file of a machine has beside the first, acknowledged how many
-	// an administrator was told of.
+	// written is the number of extra disks in each VM's settings file, and acknowledged the number that was
+	// confirmed to an administrator.
 	written, acknowledged map[string]int
 }
 
@@ -24,7 +23,7 @@ func (c *hardwareCheck) runs(m *machine) {
 	}
 }
 
-// disksOf are the disks of a machine with so many that were added.
+// disksOf returns the disks of a VM with the given number of extra disks.
 func disksOf(added int) []vm.Disk {
 	out := []vm.Disk{{Path: "disk0.raw", Format: "raw", Size: 1 << 20}}
 	for i := range added {
@@ -33,16 +32,15 @@ func disksOf(added int) []vm.Disk {
 	return out
 }
 
-// mostAdded is how many disks a machine gets at most.
+// mostAdded is the maximum number of extra disks per VM.
 const mostAdded = 12
 
-// plug adds a disk to a machine that runs, as cluster/member does it: nothing else is done with the
-// machine meanwhile.
+// plug hot-plugs a disk into a running VM as cluster/member does, excluding other operations on the VM.
 func (a *admin) plug(group string) {
 	check := &a.w.checks.hardware
 	for _, n := range a.w.nodes {
 		m, c := n.machine(group), n.clusterd
-		if m == nil || !m.running || c == nil || c.agent == nil || c.p.still || check.written[group] >= mostAdded {
+		if m == nil || !m.running || c == nil || c.agent == nil || c.p.frozen || check.written[group] >= mostAdded {
 			continue
 		}
 		lane := cluster.StartMachine{Group: group}.Lane()
@@ -55,7 +53,7 @@ func (a *admin) plug(group string) {
 			check.written[group]++
 			a.w.e.sleep(a.w.e.between(time.Millisecond, 300*time.Millisecond))
 			if m.p.dead || c.p.dead {
-				return // the file has it
+				return // the disk is already in the settings file
 			}
 			m.disks = check.written[group]
 			check.acknowledged[group] = m.disks

@@ -2,9 +2,8 @@ package sim
 
 import "testing"
 
-// TestMachinesKeepWhatIsPluggedIn: disks that were added while machines ran go with them, whatever
-// fails meanwhile.
-func TestMachinesKeepWhatIsPluggedIn(t *testing.T) {
+// TestHotPluggedDisksSurviveFaults checks that hot-plugged disks stay with their VMs under faults.
+func TestHotPluggedDisksSurviveFaults(t *testing.T) {
 	var all Done
 	for seed := range uint64(4) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: hardwareTheme.name}).Done)

@@ -9,25 +9,25 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// historyCheck: all histories of what machines should be, as clients see them, are
-// linearizable, so that what was acknowledged is read afterwards.
+// historyCheck verifies that the clients' reads and writes of desired states are linearizable, so that an
+// acknowledged write is visible to later reads.
 type historyCheck struct {
 	w   *world
 	ops []porcupine.Operation
 }
 
-// wish is an operation on what a group should be.
+// wish is a read or write of a group's desired state.
 type wish struct {
 	group string
-	in    uint64 // the incarnation of the cluster that it was asked in
+	in    uint64 // the cluster incarnation in which the operation ran
 	write bool
 	value pb.Desire
 }
 
-// maxOps bounds a history for one judgement.
+// maxOps limits the length of the history that is checked.
 const maxOps = 4000
 
-// never is when an operation returned of which nobody knows what became of it.
+// never is the return time of an operation whose outcome is unknown.
 const never = int64(1) << 62
 
 func (c *historyCheck) begin(client int, in wish) int {
@@ -38,7 +38,7 @@ func (c *historyCheck) begin(client int, in wish) int {
 	return len(c.ops) - 1
 }
 
-// end takes in how an operation ended. One that failed for certain was never made.
+// end records the result of an operation. An operation that definitely failed is dropped from the history.
 func (c *historyCheck) end(i int, value pb.Desire, failed bool) {
 	if i < 0 {
 		return
@@ -49,7 +49,7 @@ func (c *historyCheck) end(i int, value pb.Desire, failed bool) {
 	}
 }
 
-// begins takes in what a new incarnation of the cluster begins with.
+// begins records the initial desired states of a new incarnation.
 func (c *historyCheck) begins(s *pb.State) {
 	for _, name := range c.w.groups {
 		if g := s.Groups[name]; g != nil {

@@ -18,8 +18,8 @@ import (
 	"quorate/quorum/witness"
 )
 
-// hosting is a node's part in one witness: it watches its LUN, and runs the voter
-// while it is this node's turn.
+// hosting is a node's host for one witness: it watches the witness's storage, and runs the witness's voter
+// while this node owns it.
 type hosting struct {
 	c     *clusterd
 	voter uint64
@@ -30,13 +30,13 @@ type hosting struct {
 	keep  bool
 }
 
-// place is where a witness lies: on a LUN, or in a folder of the share.
+// place is the location of a witness: a LUN, or a directory on the share.
 type place struct {
 	l      *lun
 	folder string
 }
 
-// host keeps the hosts of witnesses as the database wants them.
+// host starts and stops witness hosts to match the database.
 func (c *clusterd) host() {
 	q := c.db.State().GetQuorum()
 	want := map[uint64]place{}
@@ -67,7 +67,7 @@ func (c *clusterd) host() {
 	}
 }
 
-// host is the node that has a witness, or nil.
+// host returns the node that hosts a witness, or nil.
 func (w *world) host() *node {
 	for _, n := range w.nodes {
 		if c := n.clusterd; c != nil {
@@ -81,7 +81,7 @@ func (w *world) host() *node {
 	return nil
 }
 
-// rehost tells the node's voter whether a witness that votes lives here.
+// rehost tells the node's voter whether this node hosts a voting witness.
 func (c *clusterd) rehost() {
 	voters, here := c.v.v.Status().Voters, false
 	for id, h := range c.hostings {
@@ -97,7 +97,7 @@ func (h *hosting) run() {
 	c := h.c
 	witness.NewHost(witness.Options{
 		ClusterID: c.w.id, Incarnation: c.incarnation, Voter: h.voter, Node: c.n.id, Every: c.timings().Short.WitnessBeat,
-		Timing: quorum.Timing{Window: c.w.profile.Challenge, MaxGap: c.w.profile.Challenge}, Log: c.n.words(), Clock: h,
+		Timing: quorum.Timing{Window: c.w.profile.Challenge, MaxGap: c.w.profile.Challenge}, Log: c.n.storyLogger(), Clock: h,
 		Open: func(ctx context.Context) (witness.Place, error) {
 			if h.at.folder != "" {
 				return c.n.share(c.p, h.at.folder).Open(ctx)

@@ -10,33 +10,34 @@ type machine struct {
 	n     *node
 	p     *process
 	group string
-	// volume is where it lives, mirror where it is on its way to.
+	// volume holds the VM's files, and mirror is the storage move in progress, if any.
 	volume string
 	mirror *mirror
-	// captured: a backup has its filters on the disks.
+	// captured means that a backup has installed its filters on the disks.
 	captured bool
 	pid      uint64
 	in       uint64 // the incarnation of the cluster in which it was started
-	// running: its processors run. incoming: it was started to be migrated to.
+	// running means that the vCPUs are running. incoming means that the process was started as a migration
+	// target.
 	running, incoming bool
-	ran               bool // its processors have run
+	ran               bool // the vCPUs have run at some time
 	paused            string
 	silent            time.Duration // since when its guest hangs; 0: it does not
 	stopped           time.Duration // when its process last began to hang
 	count             uint64
-	stint             uint64   // in which its memory was last changed (machineCheck)
-	busy              bool     // a write is under way,
-	carrier           *process // in this noded
+	stint             uint64   // the run period in which its memory last changed (see machineCheck)
+	busy              bool     // a write is in progress
+	carrier           *process // the noded that handles the write
 	mig               transfer
-	disks             int        // that were added to it
+	disks             int        // number of hot-plugged disks
 	layers            []uint64   // of its disk, the lowest first
-	from              *stateFile // that it was made from, until it runs
+	from              *stateFile // the saved state that it was restored from, until it runs
 }
 
-// launch makes a process of a machine on a node, if its disk can be opened there.
+// launch creates a VM process on a node, if the VM's disk can be opened there.
 func (n *node) launch(group, volume string, incoming bool) *machine {
 	d := n.noded
-	if d == nil || d.p.still || n.broken || n.machine(group) != nil {
+	if d == nil || d.p.frozen || n.broken || n.machine(group) != nil {
 		return nil
 	}
 	a := d.volumes[volume]
@@ -58,7 +59,7 @@ func (n *node) launch(group, volume string, incoming bool) *machine {
 	return m
 }
 
-// run lets its processors run.
+// run starts the VM's vCPUs.
 func (m *machine) run(why string) {
 	if m.running || m.p.dead {
 		return
@@ -77,8 +78,8 @@ func (m *machine) run(why string) {
 
 func (m *machine) pause(why string) { m.running, m.paused = false, why }
 
-// dying tells whether a killed process of a machine is still there: it is until the
-// kernel has the answer to its last write.
+// dying reports whether a killed process of the VM still exists. It lingers until its last write has
+// completed.
 func (n *node) dying(group string) bool {
 	n.ended = slices.DeleteFunc(n.ended, func(m *machine) bool { return !m.busy || m.carrier.dead })
 	return slices.ContainsFunc(n.ended, func(m *machine) bool { return m.group == group })
@@ -101,7 +102,7 @@ func (m *machine) end() {
 	m.broken()
 }
 
-// quit is end, and takes it off the node's list.
+// quit kills the process and removes it from the node's list.
 func (m *machine) quit() {
 	m.end()
 	for i, have := range m.n.machines {
@@ -112,7 +113,7 @@ func (m *machine) quit() {
 	}
 }
 
-// work is what a machine does: it writes a block of its disk, through noded.
+// work simulates the guest's workload: it writes one disk block through noded.
 func (m *machine) work() {
 	d := m.n.noded
 	if !m.running || m.busy || d == nil || m.mig.settling || m.mirror != nil && m.mirror.held {
@@ -128,7 +129,7 @@ func (m *machine) work() {
 	b := stamp{kind: stampMachine, node: m.n.id, epoch: m.pid, group: groupNumber(m.group), count: m.count}.encode()
 	d.p.spawn(func() {
 		defer func() {
-			m.busy = d.p.dead // a noded that dies answers nothing
+			m.busy = d.p.dead // if noded dies, the write never completes
 		}()
 		off := diskOffset + int64(groupNumber(m.group))*16*blockSize + int64(m.count%16)*blockSize
 		for a.write(off, b, 5*time.Second) != nil && !a.shut { // its QEMU waits for its disk

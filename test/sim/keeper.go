@@ -14,14 +14,14 @@ import (
 	"quorate/disk"
 )
 
-// keeperClient is noded's API, as clusterd has it over the socket. What the agent does not ask is
-// not there.
+// keeperClient is clusterd's client of the simulated noded API. It implements only the calls that the agent
+// uses.
 type keeperClient struct {
 	keeperpbconnect.KeeperServiceClient
 	c *clusterd
 }
 
-// call runs do in noded, and answers what that returns, unless the context ends first.
+// call runs do in noded and returns its result, unless the context ends first.
 func (k keeperClient) call(ctx context.Context, do func(*noded) error) error {
 	d := k.c.n.noded
 	if d == nil {
@@ -35,7 +35,7 @@ func (k keeperClient) call(ctx context.Context, do func(*noded) error) error {
 		if !over {
 			over, err = true, got
 			close(answered)
-			k.c.w.e.after(0, k.c.p, func() {}) // its process looks at its channels
+			k.c.w.e.after(0, k.c.p, func() {}) // makes clusterd's process poll its channels
 		}
 	}
 	defer d.p.atEnd(func() { end(err) })() // the connection breaks
@@ -51,7 +51,7 @@ func (k keeperClient) call(ctx context.Context, do func(*noded) error) error {
 	return err
 }
 
-// wireError is an error as noded's API gives it.
+// wireError converts an error to the form that noded's API returns.
 func wireError(err error) *connect.Error {
 	if err == nil {
 		return nil
@@ -124,7 +124,7 @@ func (k keeperClient) Detach(ctx context.Context, r *connect.Request[keeperpb.De
 	}))
 }
 
-// volume runs do with a volume that is in use.
+// volume runs do with an attached volume.
 func (k keeperClient) volume(ctx context.Context, name string, do func(*attached) error) error {
 	return k.call(ctx, func(d *noded) error {
 		a := d.volumes[name]
@@ -135,7 +135,7 @@ func (k keeperClient) volume(ctx context.Context, name string, do func(*attached
 	})
 }
 
-// errRefused is what noded answers where it has not got a volume.
+// errRefused is noded's error for a volume that is not attached.
 var errRefused = errors.New("that volume is not attached")
 
 // Coordinate implements keeperpbconnect.KeeperServiceClient.

@@ -2,9 +2,8 @@ package sim
 
 import "quorate/disk"
 
-// keyCheck: who was fenced from a volume stays out. Where another has removed the key
-// of an attachment, and the target remembers that, this attachment does not register it
-// again, in whichever incarnation of the cluster either of them is.
+// keyCheck verifies that a fenced node stays fenced: once another node has removed an attachment's key, that
+// attachment never registers it again, in any incarnation, unless the target has lost its registrations.
 type keyCheck struct {
 	w       *world
 	held    map[*nexus]bool // registered its key at some time
@@ -22,7 +21,7 @@ func (c *keyCheck) reserved(x *nexus, r disk.ReserveOut) {
 		}
 	case disk.Register, disk.RegisterIgnore:
 		if x.key == 0 || r.ServiceKey != x.key {
-			return // the witness's, or it goes
+			return // this is the witness's key, or an unregistration
 		}
 		c.held[x] = true
 		if by := c.removed[x]; by != "" {

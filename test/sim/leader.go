@@ -2,9 +2,8 @@ package sim
 
 import "slices"
 
-// leaderCheck: one leader in each term; and it neither loses its vote nor leaves the
-// group while it leads: whoever follows it may not know yet that it is gone, and
-// wait for it in vain.
+// leaderCheck verifies that each term has one leader, and that a leader neither loses its vote nor leaves the
+// group while it leads. Otherwise its followers might wait for it in vain.
 type leaderCheck struct {
 	w    *world
 	of   map[uint64]string
@@ -23,7 +22,7 @@ func (c *leaderCheck) seen(v *voter) {
 		c.w.fail("leader", "%s leads in term %d, and so did %s", v.db.by, st.Term, have)
 	}
 	c.of[c.w.at(v.c.incarnation, st.Term)] = v.db.by
-	// Before that it may apply, and bring to its end, what an earlier leader began.
+	// Before this point, the leader may still complete a change that an earlier leader began.
 	if !st.LastQuorum.IsZero() && st.Applied >= st.Commit && v.db.term == st.Term && len(st.Outgoing) == 0 {
 		c.last[v] = st.Term
 	}

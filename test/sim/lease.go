@@ -2,8 +2,8 @@ package sim
 
 import pb "quorate/cluster/clusterpb"
 
-// leaseCheck: when it counts as proved that a node's lease is over, its noded has
-// none by its own clock.
+// leaseCheck verifies that when the cluster considers a node's lease expired, it has also expired by that
+// node's own clock.
 type leaseCheck struct{ w *world }
 
 // proved is called when a proof about a dead node was committed.

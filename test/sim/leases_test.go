@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// scripts are failures that come at the worst moment for the end of a lease, which storms rarely
-// meet. The checkers judge them.
+// scripts inject failures at the worst moment for lease expiry, which random storms rarely hit. The usual
+// checkers apply.
 var scripts = map[string]func(seed uint64) Options{
 	"silences":   func(seed uint64) Options { return scripted(seed, Options{script: unevenSilence}) },
 	"old voters": func(seed uint64) Options { return scripted(seed, Options{script: unevenSilence, untimed: true}) },
@@ -32,7 +32,7 @@ func roles(w *world) (leader, a, b *node) {
 	return w.nodes[i], w.nodes[(i+1)%3], w.nodes[(i+2)%3]
 }
 
-// link cuts or mends all ways between two nodes.
+// link cuts or restores all links between two nodes.
 func link(w *world, a, b *node, cut bool) {
 	for _, t := range w.nets {
 		t.cut[[2]uint64{a.id, b.id}], t.cut[[2]uint64{b.id, a.id}] = cut, cut
@@ -68,8 +68,8 @@ func cutAndUpgrade(w *world) {
 	})
 }
 
-// cutWhileStarting cuts a node off while it starts a machine. The start ends when the machine runs
-// elsewhere, and the node can be heard again.
+// cutWhileStarting partitions a node while it starts a VM. The start completes when the VM already runs
+// elsewhere and the node is reachable again.
 func cutWhileStarting(takes time.Duration) func(*world) {
 	return func(w *world) {
 		for _, n := range w.nodes {
@@ -87,8 +87,8 @@ func cutWhileStarting(takes time.Duration) func(*world) {
 	}
 }
 
-// TestLeaseOfANodeThatIsCutOffIsWaitedFor runs the scripts. In each a node that lives is fenced.
-func TestLeaseOfANodeThatIsCutOffIsWaitedFor(t *testing.T) {
+// TestPartitionedNodeLeaseIsAwaited runs the scripts, each of which fences a node that is still alive.
+func TestPartitionedNodeLeaseIsAwaited(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(scripts)) {
 		for seed := range uint64(10) {
 			if r := check(t, scripts[name](seed+1)); r.Done.Fences == 0 {

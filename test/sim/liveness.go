@@ -10,19 +10,18 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// livenessCheck: when faults have stopped, then within settleTime there is a
-// leader, every node is up, every machine that should run runs, and votes are where
-// they are wanted.
+// livenessCheck verifies that within settleTime after the last fault there is a leader, every node is up,
+// every VM that should run is running, and the votes are assigned as intended.
 type livenessCheck struct {
 	w    *world
 	told uint64 // the newest event in the story
 }
 
-// settleTime is for how long the world is calm before it is judged. Of all that
-// happens then, a failed start's delay and a move's timeouts take longest.
+// settleTime is the fault-free time before the liveness check. It must cover the backoff after a failed start
+// and the migration timeouts.
 const settleTime = 150 * time.Second
 
-// judge looks whether all is as it should be, and says what is not.
+// judge fails the run if the cluster has not settled.
 func (c *livenessCheck) judge() {
 	if wrong := c.wrong(); wrong != "" {
 		c.w.fail("liveness", "%v after the last fault: %s", settleTime, wrong)
@@ -30,7 +29,7 @@ func (c *livenessCheck) judge() {
 	c.w.done.Settled++
 }
 
-// leader is the clusterd that leads the newest incarnation, or nil.
+// leader returns the clusterd that leads the newest incarnation, or nil.
 func (c *livenessCheck) leader() (lead *clusterd) {
 	for _, n := range c.w.nodes {
 		if n.clusterd != nil && n.clusterd.v != nil && leadership(n.clusterd.leading()).MayDecide(n.now(), c.w.profile) {
@@ -114,12 +113,12 @@ func (c *livenessCheck) group(g *pb.Group) string {
 	return cmp.Or(c.w.checks.save.left(g), c.w.checks.layers.unsettled(g))
 }
 
-// votes is who should have one when everybody is there.
+// votes returns the expected voters when all nodes are up.
 func (c *livenessCheck) votes(lead *clusterd) []uint64 {
 	st := lead.leading()
 	in := cluster.Input{Self: lead.n.id, Leader: st.ID, State: lead.db.State(), Conf: configuration(st), CaughtUp: map[uint64]bool{}}
 	for id := range in.State.Nodes {
-		in.CaughtUp[id] = c.w.node(id) != nil // one whose addition was not answered was never begun
+		in.CaughtUp[id] = c.w.node(id) != nil // a node whose addition got no response was never started
 	}
 	if v := in.State.Quorum.GetWitnessVoter(); v != 0 {
 		in.CaughtUp[v] = true
@@ -127,9 +126,9 @@ func (c *livenessCheck) votes(lead *clusterd) []uint64 {
 	return cluster.NewVoteWatch(c.w.profile).View(in).Voters
 }
 
-// neededForItsPolicy tells whether a node that was evicted stays, stopped, because it has a group
-// that no other node may have: the others are drained, or its policy bars them, and an
-// administrator must change that first.
+// neededForItsPolicy reports whether an evicted node must remain a stopped member, because it owns a group
+// that no other node may take: the others are drained or barred by policy, which an administrator must change
+// first.
 func neededForItsPolicy(s *pb.State, n *pb.Node) bool {
 	if !n.Leaving || n.Fence.GetDoneMs() == 0 {
 		return false

@@ -12,7 +12,7 @@ import (
 
 const blockSize = 4096
 
-// store is what lies on a medium behind a volatile cache.
+// store is persistent storage behind a volatile write cache.
 type store struct {
 	e      *engine
 	blocks map[int64][]byte
@@ -51,8 +51,8 @@ func (s *store) flush() {
 	clear(s.dirty)
 }
 
-// lose is a loss of power: each block that was not flushed holds what it held or
-// any version since. One loss in four loses all, one in four nothing.
+// lose simulates a power loss: each unflushed block keeps its old content or any version written since. One
+// time in four all unflushed writes are lost, and one time in four none.
 func (s *store) lose() {
 	order := make([]int64, 0, len(s.dirty))
 	for b := range s.dirty {
@@ -83,8 +83,7 @@ type localDisk struct {
 	n    *node
 	info disk.Info
 	s    *store
-	// broken has writes fail, full too, but not flushes; slow is how much longer a
-	// flush takes.
+	// broken makes writes and flushes fail, and full only writes. slow is added to each flush.
 	broken bool
 	full   bool
 	slow   time.Duration
@@ -132,7 +131,7 @@ func (d *localDisk) WriteAt(_ context.Context, p []byte, off int64) error {
 
 // Flush implements disk.Device.
 func (d *localDisk) Flush(context.Context) error {
-	if d.w.e.cur != nil { // at the founding nobody waits
+	if d.w.e.cur != nil { // cluster creation runs outside a coroutine and cannot wait
 		d.w.moment(whileFlushing, d.n, 100*time.Microsecond)
 		if len(d.s.dirty[0])+len(d.s.dirty[1]) > 0 { // the journal's headers
 			d.w.moment(whileCompacting, d.n, 100*time.Microsecond)

@@ -6,10 +6,10 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// logCheck: what was committed is never lost or changed, and replicas agree.
+// logCheck verifies that committed entries are never lost or changed, and that replicas agree.
 type logCheck struct {
 	w       *world
-	entries map[uint64]logEntry // by index: as the first that applied it had it
+	entries map[uint64]logEntry // by index, as first applied by any replica
 	states  map[uint64]logState
 }
 
@@ -23,7 +23,7 @@ type logState struct {
 	by   string
 }
 
-// compareEvery is at which indices whole databases are compared.
+// compareEvery is the interval, in log entries, at which whole databases are compared.
 const compareEvery = 64
 
 // applied is called when a replica has applied an entry.
@@ -92,7 +92,7 @@ func (c *logCheck) compare(r *replica, index uint64) {
 	c.states[c.w.at(r.incarnation, index)] = s
 }
 
-// story tells what the database says of itself: its newest event.
+// story adds the database's new events to the story.
 func (c *logCheck) story(r *replica) {
 	if !c.w.opt.Story {
 		return

@@ -11,29 +11,28 @@ import (
 	"quorate/disk"
 )
 
-// lun is a LUN of the SAN. Its reservations, sessions and unit attentions are
-// disk.Memory's, which is asked with empty reads and writes; its data, and the
-// time between a command's check and its effect, are its own.
+// lun is a simulated SAN LUN. Reservations, sessions and unit attentions are delegated to disk.Memory by
+// zero-length reads and writes. lun itself stores the data, and simulates the delay between a command's check
+// and its effect.
 type lun struct {
 	w     *world
 	name  string
 	table *disk.Memory
 	s     *store
 	down  bool          // the target does not answer
-	gone  bool          // it was deleted at the SAN, or is mapped to nobody
+	gone  bool          // the LUN was deleted or unmapped
 	slow  time.Duration // added to each command
-	// aborts: one command in so many is said to be aborted, carried out or not.
+	// aborts makes one in this many commands report an abort, whether or not it was executed.
 	aborts int
-	// lingers: every second write lands late, some only after seconds.
+	// lingers delays half of the writes, some by seconds.
 	lingers bool
-	// inside are the writes past the check of the reservation that have not
-	// landed yet.
+	// inside counts the writes that have passed the reservation check but have not landed yet.
 	inside  int
 	flights []*flight // those of them that a reset can drop
 	waiting []func()  // resets that wait for them
 	// incarnation is raised when the target restarts.
 	incarnation int
-	// forgets tells whether a restart of the target loses the keys.
+	// forgets means that a restart of the target loses the keys.
 	forgets bool
 	// landed is called at each write's landing.
 	landed []func(from *nexus, off int64, p []byte)
@@ -49,8 +48,7 @@ func newLUN(w *world, name string, size int64) *lun {
 	return l
 }
 
-// restart is a restart of the target: all that is under way is lost, and with
-// power the cache too.
+// restart restarts the target. All commands in progress are lost, and the cache too if power is true.
 func (l *lun) restart(power bool) {
 	if power {
 		l.s.lose()
@@ -67,22 +65,22 @@ func (l *lun) restart(power bool) {
 	}
 }
 
-// nexus is one opening of a LUN by a process. All openings of an initiator for one
-// purpose share session, key and unit attentions.
+// nexus is one open handle of a LUN in a process. All handles of an initiator for the same purpose share the
+// session, key and unit attentions.
 type nexus struct {
 	l    *lun
 	n    *node
 	p    *process
 	name string
 	h    disk.LUN
-	// purpose is its name without the path, and on its present session.
+	// purpose is the nexus's name without the path, and on is its current session.
 	purpose string
 	on      *login
 	key     disk.Key // for the checkers: what a volume's attachment writes with
 	closed  bool
 	// broken: the session was lost; the next command that arrives makes another.
 	broken bool
-	// commands are kept where the target drops some.
+	// commands tracks outstanding commands, if the target drops commands at a reset.
 	commands *commands
 }
 
@@ -111,12 +109,13 @@ func (l *lun) open(n *node, p *process, purpose string) (*nexus, error) {
 
 func (l *lun) reached(n *node) bool { return !l.down && !n.pathLost[l] }
 
-// noSuchUnit is what a target says for a LUN that it does not have.
+// noSuchUnit returns the target's error for a LUN that does not exist.
 func noSuchUnit(l *lun) error {
 	return fmt.Errorf("%s: %w", l.name, disk.ErrNoUnit)
 }
 
-// lostPath tells whether a command found no LUN: nothing answered, or the target has no such unit.
+// lostPath reports whether a command failed to reach the LUN, because the target did not respond or has no
+// such unit.
 func lostPath(err error) (lost, certain bool) {
 	var sense *disk.SenseError
 	switch {
@@ -137,12 +136,11 @@ func (x *nexus) Info() disk.Info { return x.l.table.Info() }
 // abortedCommand is SCSI's sense key.
 const abortedCommand = 0x0b
 
-// commandTimeout is after how long a command that is not answered fails.
+// commandTimeout is the time after which a command without a response fails.
 const commandTimeout = 3 * time.Second
 
-// await is what a command's sender waits for: its answer, the end of its context,
-// or the loss of the path. start is called when the command has arrived; it must
-// call done at some time, or never.
+// await sends a command and waits for its response, the end of ctx, or the loss of the path. start is called
+// when the command arrives at the target; it may call done later, or never.
 func (x *nexus) await(ctx context.Context, start func(on *login, done func(error))) error {
 	return x.exchange(ctx, x.commands, start)
 }
@@ -181,7 +179,7 @@ func (x *nexus) exchange(ctx context.Context, k *commands, start func(on *login,
 			x.l.table.Relogin(x.name, !x.l.forgets)
 		}
 		aborted := x.l.aborts > 0 && e.chance(x.l.aborts)
-		if aborted && e.chance(2) { // or when it has been carried out
+		if aborted && e.chance(2) { // otherwise the abort is reported after the command was executed
 			e.after(x.l.w.travel(), nil, func() {
 				k.answered(c, nil)
 				answer(&disk.SenseError{Key: abortedCommand})
@@ -220,7 +218,7 @@ func (x *nexus) ReadAt(ctx context.Context, p []byte, off int64) error {
 	if err := disk.CheckRange(x.Info(), off, len(p)); err != nil {
 		return err
 	}
-	over := false // and what arrives late must not be written over what the caller has moved on to
+	over := false // a late response must not overwrite a buffer that the caller has reused
 	err := x.await(ctx, func(on *login, done func(error)) {
 		err := on.h.ReadAt(on.bound(ctx), nil, off)
 		if err == nil && !over {
@@ -232,17 +230,17 @@ func (x *nexus) ReadAt(ctx context.Context, p []byte, off int64) error {
 	return err
 }
 
-// bound takes along what a command is bound to, and not when its sender gives up.
+// bound returns a context that keeps the command's session binding but not the sender's cancellation.
 func (on *login) bound(ctx context.Context) context.Context {
 	session := disk.SessionOf(ctx)
 	if session != 0 && session%2 != uint64(on.path) {
-		session = math.MaxUint64 // none that the target knows
+		session = math.MaxUint64 // a session that the target does not know
 	}
 	return disk.OnSession(context.Background(), session/2)
 }
 
-// WriteAt implements disk.Device. Between the check of the reservation and the
-// landing lies time, in which a PREEMPT may be answered.
+// WriteAt implements disk.Device. Time passes between the reservation check and the landing, during which a
+// PREEMPT may complete.
 func (x *nexus) WriteAt(ctx context.Context, p []byte, off int64) error {
 	if err := disk.CheckRange(x.Info(), off, len(p)); err != nil {
 		return err
@@ -277,7 +275,7 @@ func (l *lun) land(f *flight) {
 	l.settle()
 }
 
-// settle answers the resets that wait for writes, when there are none.
+// settle completes the pending resets once no write is in flight.
 func (l *lun) settle() {
 	if l.inside == 0 {
 		for _, done := range l.waiting {
@@ -323,7 +321,7 @@ func (x *nexus) Reserve(ctx context.Context, r disk.ReserveOut) error {
 	})
 }
 
-// ResetUnit implements disk.Reserver: it is answered when no write is under way.
+// ResetUnit implements disk.Reserver. It completes when no write is in flight.
 func (x *nexus) ResetUnit(ctx context.Context) error {
 	if k := x.commands; k != nil {
 		k.resets++

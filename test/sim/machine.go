@@ -2,23 +2,23 @@ package sim
 
 import "slices"
 
-// machineCheck: at most one process of a machine runs, and none but that writes to
-// the machine's disk, whatever the database says.
+// machineCheck verifies that at most one process of a VM runs, and that only that process writes to the VM's
+// disk, whatever the database says.
 //
-// Nor does one go on from memory that is older than the disk: once another process
-// of the machine has run, only what took its memory over may.
+// It also verifies that no process resumes from memory that is older than the disk: once another process of
+// the VM has run, only a process that inherited its memory may run.
 type machineCheck struct {
 	w       *world
 	current map[inGroup]*machine // the process that ran last
 	stints  map[inGroup]uint64   // how often some process began to run
 	// waking are processes that run as soon as their noded does.
 	waking []*machine
-	// unborn are processes that were ended as they woke, with the stints there were by
-	// then. What such a one wrote may land yet.
+	// unborn maps the processes that were killed while waking to the run count at that time. Their writes may
+	// still land.
 	unborn map[uint64]uint64
 }
 
-// inGroup is a machine in one incarnation of the cluster.
+// inGroup identifies a VM in one incarnation of the cluster.
 type inGroup struct {
 	in    uint64
 	group string
@@ -26,7 +26,7 @@ type inGroup struct {
 
 func (m *machine) key() inGroup { return inGroup{m.in, m.group} }
 
-// elsewhere finds a process of the machine that runs in another incarnation, and may not.
+// elsewhere returns a process of the same VM that illegally runs in another incarnation, or nil.
 func (c *machineCheck) elsewhere(m *machine) *machine {
 	for k, o := range c.current {
 		if k.group == m.group && k.in != m.in && o.executes() && m.executes() && !c.w.twoClusters(o.n, o.in, m.n, m.in) {
@@ -36,7 +36,7 @@ func (c *machineCheck) elsewhere(m *machine) *machine {
 	return nil
 }
 
-// runs is called when a process begins to run, or goes on.
+// runs is called when a process starts or resumes.
 func (c *machineCheck) runs(m *machine) {
 	if d := m.n.noded; d != nil && !d.p.awake() {
 		if !slices.Contains(c.waking, m) {
@@ -60,7 +60,8 @@ func (c *machineCheck) begins(m *machine) {
 	if old != nil {
 		c.w.fail("machine", "%s runs on %s, process %d, and on %s, process %d", m.group, m.n.name, m.pid, old.n.name, old.pid)
 	}
-	// Where none has run since quorum was forced, a saved machine goes on from the incarnation before.
+	// If the VM has not run since quorum was forced, it may resume a state that was saved in the previous
+	// incarnation.
 	latest := c.current[m.key()]
 	if fresh := !m.incoming && m.stint == 0; !fresh && latest != nil && m.stint != c.stints[m.key()] {
 		c.w.fail("machine", "%s goes on as process %d on %s with what it knew before another ran, process %d on %s", m.group, m.pid, m.n.name, latest.pid, latest.n.name)
@@ -70,14 +71,13 @@ func (c *machineCheck) begins(m *machine) {
 	c.current[m.key()] = m
 }
 
-// executes tells whether a process's processors run. On a node that stands still
-// they do not; nor can one do harm whose noded stands still or is away, for its disk
-// is too.
+// executes reports whether a process's vCPUs are running. They are not on a frozen node. A VM whose noded is
+// frozen or down is harmless too, because its disk is unavailable.
 func (m *machine) executes() bool {
-	return m.running && !m.p.still && m.n.powered && (m.isRole() || m.n.noded != nil && m.n.noded.p.awake())
+	return m.running && !m.p.frozen && m.n.powered && (m.isRole() || m.n.noded != nil && m.n.noded.p.awake())
 }
 
-// awaited takes a process off those that are waking. It tells whether it still runs.
+// awaited removes a process from the waking list, and reports whether it is still running.
 func (c *machineCheck) awaited(m *machine) bool {
 	i := slices.Index(c.waking, m)
 	if i < 0 {
@@ -87,7 +87,7 @@ func (c *machineCheck) awaited(m *machine) bool {
 	return m.running && !m.p.dead
 }
 
-// ends is called when a process that runs is ended.
+// ends is called when a running process is killed.
 func (c *machineCheck) ends(m *machine) {
 	if c.awaited(m) {
 		c.unborn[m.pid] = c.stints[m.key()]
@@ -95,14 +95,14 @@ func (c *machineCheck) ends(m *machine) {
 }
 
 func (c *machineCheck) landed(x *nexus, s stamp) {
-	// What passed the gate shows that the noded has begun to wake.
+	// A write that passed the gate proves that noded has begun to wake.
 	if i := slices.IndexFunc(c.waking, func(m *machine) bool { return m.pid == s.epoch }); i >= 0 {
 		if m := c.waking[i]; c.awaited(m) {
 			c.begins(m)
 		}
 	}
 	var now *machine
-	for k, m := range c.current { // it may be the one of an incarnation of before
+	for k, m := range c.current { // the process may belong to an earlier incarnation
 		if k.group == groupName(int(s.group)) && (now == nil || m.pid == s.epoch || now.pid != s.epoch && k.in > now.in) {
 			now = m
 		}
@@ -120,12 +120,12 @@ func (c *machineCheck) landed(x *nexus, s stamp) {
 	}
 }
 
-// woken is called when a node or its noded goes on after it stood still: by then
-// what it must not run any more has been ended.
+// woken is called when a node or its noded resumes after a freeze. By then it must have killed the VMs that
+// it may no longer run.
 func (c *machineCheck) woken(n *node) {
 	for _, m := range n.machines {
 		if slices.Contains(c.waking, m) {
-			continue // judged when it begins
+			continue // checked when it starts running
 		}
 		if now := c.current[m.key()]; now != nil && now != m && now.executes() && m.executes() {
 			c.w.fail("machine", "%s woke and runs %s, process %d, which runs on %s, process %d", n.name, m.group, m.pid, now.n.name, now.pid)

@@ -2,13 +2,13 @@ package sim
 
 import "quorate/migration"
 
-// migrationCheck: a migration ends with the machine on one node, running if it was
-// said to run. That it never runs on both is machineCheck's.
+// migrationCheck verifies that a migration leaves the VM on one node, in the reported state. machineCheck
+// verifies that it never runs on both.
 type migrationCheck struct{ w *world }
 
-// ended is called when the source's end is over.
+// ended is called when the source side of a migration has finished.
 func (c *migrationCheck) ended(x *sourceEnd) {
-	here := !x.m.p.dead && (x.m.running || x.m.p.still)
+	here := !x.m.p.dead && (x.m.running || x.m.p.frozen)
 	t := x.k.target.m
 	switch {
 	case x.outcome == migration.Stayed && !here && !x.m.p.dead && x.started:

@@ -2,11 +2,11 @@ package sim
 
 import "time"
 
-// moment is when a fault does most harm: one that waits for it strikes the node
-// where it comes next.
+// moment is a point at which a fault does the most harm. An armed fault strikes the next node that reaches
+// that point.
 type moment string
 
-// The moments, worded as a story tells them.
+// The moments, worded for the story.
 const (
 	whileFlushing      moment = "while its log is flushed"
 	whileCompacting    moment = "while its log turns to the other area"
@@ -20,8 +20,7 @@ const (
 	whenLoaded         moment = "as a machine has come in whole"
 )
 
-// moment tells that one has come on a node. A fault that waits for it strikes
-// within the time that it may take.
+// moment signals that a node has reached m. A fault that is armed for m strikes within the given time.
 func (w *world) moment(m moment, n *node, within time.Duration) {
 	waiting := w.faults.armed[m]
 	if len(waiting) == 0 {

@@ -14,11 +14,11 @@ import (
 	"quorate/migration/migrationpb"
 )
 
-// transfers are the migrations from and to a node: a twin of migration/agent around the product's
-// own step machines. It implements agent.Transfers.
+// transfers runs a node's migrations. It is a fake of migration/agent around the product's own state
+// machines, and implements agent.Transfers.
 type transfers struct{ c *clusterd }
 
-// What migration/agent does.
+// These timings mirror those of migration/agent.
 const (
 	pollEvery = 100 * time.Millisecond
 	pingEvery = time.Second
@@ -35,7 +35,7 @@ type control struct {
 	queued [2]time.Duration // when the last message in each direction arrives
 }
 
-// say sends a message in order: up is from the target to the source.
+// say sends a message, preserving order. up means from the target to the source.
 func (k *control) say(up bool, from, to *clusterd, arrive func()) {
 	side := 1
 	if up {
@@ -159,12 +159,12 @@ func (x *sourceEnd) turn() {
 	x.inbox = append(x.inbox, migration.ItsTurn{})
 }
 
-// status is what QEMU answers, nil where it does not.
+// status returns the status of the source QEMU, or nil if it does not respond.
 func (x *sourceEnd) status() migration.SourceInput {
 	switch {
 	case x.m.p.dead:
 		return migration.SourceLost{Reason: "it ended"}
-	case x.m.p.still:
+	case x.m.p.frozen:
 		return nil
 	}
 	st := migration.SourceStatus{Run: x.m.runState(), Sample: migration.Sample{Total: 1, Rounds: 1}}
@@ -201,14 +201,14 @@ func (x *sourceEnd) carry(effect migration.SourceEffect) {
 		x.c.p.spawn(x.turn)
 	case migration.StartTransfer:
 		t := x.k.target
-		if x.m.p.dead || t.m == nil || t.m.p.dead || x.m.p.still {
+		if x.m.p.dead || t.m == nil || t.m.p.dead || x.m.p.frozen {
 			x.inbox = append(x.inbox, migration.TransferRefused{Reason: "QEMU does not answer"})
 			return
 		}
 		x.started = true
 		x.relay = join(x.c.w, x.m, t.m, x.c, t.c, x.c.w.pauseFirst)
 	case migration.PauseSource:
-		if !x.m.p.dead && !x.m.p.still {
+		if !x.m.p.dead && !x.m.p.frozen {
 			x.m.pause("paused")
 			x.m.mig.run = migration.Paused
 		}
@@ -225,7 +225,7 @@ func (x *sourceEnd) carry(effect migration.SourceEffect) {
 	case migration.TellRun:
 		x.tell(migration.ToldRun{})
 	case migration.ResumeSource:
-		if !x.m.p.dead && !x.m.p.still {
+		if !x.m.p.dead && !x.m.p.frozen {
 			x.m.run("the move was given up")
 		}
 	case migration.KillSource:
@@ -235,7 +235,7 @@ func (x *sourceEnd) carry(effect migration.SourceEffect) {
 	}
 }
 
-// propose proposes that ownership passes.
+// propose proposes the transfer of ownership.
 func (x *sourceEnd) propose() {
 	x.c.w.moment(atSwitch, x.c.n, 2*time.Millisecond)
 	answer, err := x.hooks.Switch(x.ctx)
@@ -260,7 +260,7 @@ type targetEnd struct {
 	outcome migration.TargetOutcome
 }
 
-// take takes a message of the source in.
+// take queues a message from the source.
 func (t *targetEnd) take(in migration.TargetInput) {
 	t.inbox = append(t.inbox, in)
 	if !t.running {
@@ -282,7 +282,7 @@ func (t *targetEnd) drive() {
 		case t.m == nil:
 		case t.m.p.dead:
 			t.step(migration.TargetLost{Reason: "it ended"})
-		case !t.m.p.still:
+		case !t.m.p.frozen:
 			t.step(migration.TargetStatus{Run: t.m.runState(), Transfer: t.m.mig.state})
 		}
 		t.step(migration.TargetTick{})
@@ -338,7 +338,7 @@ func (t *targetEnd) carry(effect migration.TargetEffect) {
 			t.m.quit()
 		}
 	case migration.Continue:
-		if t.m != nil && !t.m.p.dead && !t.m.p.still && t.m.mig.state == migration.TransferCompleted {
+		if t.m != nil && !t.m.p.dead && !t.m.p.frozen && t.m.mig.state == migration.TransferCompleted {
 			t.m.run("moved here")
 		}
 	case migration.AskOwner:
@@ -350,7 +350,7 @@ func (t *targetEnd) carry(effect migration.TargetEffect) {
 		if !t.asking {
 			t.asking = true
 			t.c.p.spawn(func() {
-				_ = t.c.agent.Moves.Renounce(t.c.agent.Ctx, t.name, t.offer) // what became of it is asked for
+				_ = t.c.agent.Moves.Renounce(t.c.agent.Ctx, t.name, t.offer) // ask determines the outcome
 				t.ask()
 			})
 		}
@@ -359,7 +359,7 @@ func (t *targetEnd) carry(effect migration.TargetEffect) {
 	}
 }
 
-// prepare makes the process that receives a machine, if the database wants it here.
+// prepare starts the process that receives the VM, if the database assigns the migration to this node.
 func (t *targetEnd) prepare() {
 	mc, err := t.c.agent.Moves.Prepare(t.c.agent.Ctx, t.offer)
 	if err != nil {
@@ -378,7 +378,7 @@ func (t *targetEnd) ask() {
 	}
 }
 
-// recoverEvery is migration/agent's.
+// recoverEvery mirrors the interval of migration/agent.
 const recoverEvery = 250 * time.Millisecond
 
 // Recover implements agent.Transfers.
@@ -395,7 +395,7 @@ func (v transfers) Recover(ctx context.Context, mc agent.Machine, incoming bool,
 		if ctx.Err() != nil {
 			return migration.ActWait, ctx.Err()
 		}
-		if m.p.still || m.p.dead {
+		if m.p.frozen || m.p.dead {
 			continue
 		}
 		action := migration.Recover(incoming, m.runState(), m.mig.state, owner)

@@ -15,10 +15,9 @@ import (
 	"quorate/internal/testkit/skip"
 )
 
-// mutants are the ways in which the product is broken, each with the rule that it
-// breaks, and the theme, script or lost part, number of nodes and first seed with which that is soon seen:
-// where it is not 1, those before it were seen to miss it.
-// The seven rules for a witness that is a raft voter are among them.
+// mutants lists the injected bugs. Each has the rule that it breaks, and the theme, script or lost part, node
+// count and first seed that detect it quickly. If the first seed is not 1, the earlier seeds are known to
+// miss it. The list includes the seven rules for a witness that is a raft voter.
 var mutants = []struct {
 	name, theme string
 	nodes       int
@@ -90,15 +89,14 @@ var mutants = []struct {
 	{"leader removed", "members", 0, 1, "rule 7: the leader is neither removed nor demoted"},
 }
 
-// maxSeeds is within how many seeds each mutant must be caught.
+// maxSeeds is the number of seeds within which each mutant must be caught.
 const maxSeeds = 30
 
-// chosen names, in the environment, the mutant of a process.
+// chosen is the environment variable that selects the mutant of a process.
 const chosen = "SIM_MUTANT"
 
-// TestMutantsAreCaught breaks the product in each way and expects a checker to
-// object. Each mutant has a process of its own, for raft has one random source in a
-// process.
+// TestMutantsAreCaught checks that a checker detects each mutant. Each runs in its own process, because raft
+// has one random source per process.
 func TestMutantsAreCaught(t *testing.T) {
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
@@ -107,7 +105,7 @@ func TestMutantsAreCaught(t *testing.T) {
 			cmd.Env = append(os.Environ(), chosen+"="+m.name)
 			out, err := cmd.CombinedOutput()
 			if err != nil {
-				t.Errorf("%s: %v\n%s", m.rule, err, out)
+				t.Errorf("the mutant of the rule %q was not caught: %v\n%s", m.rule, err, out)
 				return
 			}
 			_, said, _ := strings.Cut(string(out), "caught by ")

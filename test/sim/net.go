@@ -7,14 +7,14 @@ type network struct {
 	w    *world
 	cut  map[[2]uint64]bool          // from, to
 	slow map[[2]uint64]time.Duration // added to each message
-	loss int                         // one message in so many is lost; 0: none
+	loss int                         // one in this many messages is lost; 0 for no loss
 }
 
 func newNetwork(w *world) *network {
 	return &network{w: w, cut: map[[2]uint64]bool{}, slow: map[[2]uint64]time.Duration{}}
 }
 
-// delay is how long a message is under way, or negative where it is lost.
+// delay returns the latency of a message, or a negative value if the message is lost.
 func (t *network) delay(link [2]uint64) time.Duration {
 	e := t.w.e
 	if t.cut[link] || t.loss > 0 && e.chance(t.loss) {
@@ -27,7 +27,7 @@ func (t *network) delay(link [2]uint64) time.Duration {
 	return d
 }
 
-// carry takes a message over this network, if it is not cut meanwhile.
+// carry delivers a message over this network, unless the link is cut meanwhile.
 func (t *network) carry(link [2]uint64, d time.Duration, arrive func()) {
 	t.w.e.after(d, nil, func() {
 		if !t.cut[link] {
@@ -36,8 +36,8 @@ func (t *network) carry(link [2]uint64, d time.Duration, arrive func()) {
 	})
 }
 
-// send takes a message over all networks, as the product does with small ones: the
-// first copy arrives, and now and then another.
+// send sends a message over all networks, as the product does with small messages. The fastest copy is
+// delivered, and occasionally a duplicate.
 func (w *world) send(from, to uint64, arrive func()) {
 	if from == to {
 		w.e.after(w.e.between(20*time.Microsecond, 60*time.Microsecond), nil, arrive)
@@ -60,8 +60,8 @@ func (w *world) send(from, to uint64, arrive func()) {
 	}
 }
 
-// ask sends a question and its answer: handle runs at the other node. Unless that stays silent,
-// it calls reply with what takes the answer in at this one.
+// ask simulates a request and its response. handle runs on the remote node; to respond, it calls reply with a
+// function that runs on the requesting node.
 func (w *world) ask(from, to uint64, handle func(reply func(take func()))) {
 	asked, answered := false, false
 	w.send(from, to, func() {

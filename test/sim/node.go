@@ -16,49 +16,47 @@ import (
 	"quorate/quorum"
 )
 
-// node is one server: what survives a loss of power, and the processes on it.
+// node is one server, with its persistent state and its processes.
 type node struct {
 	w      *world
 	id     uint64
 	name   string
 	site   string
 	memory uint64 // in MiB
-	// ppm is how much faster its clock runs than the world's, in millionths;
-	// wallOff is what its wall clock is wrong by.
+	// ppm is the drift of the node's clock in parts per million, and wallOff the offset of its wall clock.
 	ppm     int64
 	wallOff time.Duration
 
 	disk    *localDisk
 	member  bool // it was enrolled, and has a log
-	keeping keeping
-	// pathLost are the LUNs that it does not reach.
+	keeping persistentState
+	// pathLost is the set of LUNs that the node cannot reach.
 	pathLost map[*lun]bool
 	cables   [2]cable
-	// mount is its kernel's part in the file server, or nil; shareLost: it does not
-	// reach that.
+	// mount is the node's NFS client, or nil. shareLost means that the node cannot reach the file server.
 	mount     *mount
 	shareLost bool
 	held      map[string]bool // addresses of the cluster on its interfaces
 
-	promised uint64   // the incarnation of the cluster that it follows at least
-	known    []uint64 // nodes that a node which gave its log up knows
-	tool     *process // that runs in clusterd's place
+	promised uint64   // the oldest cluster incarnation that it may follow
+	known    []uint64 // the peers that the node remembers after discarding its log
+	tool     *process // a process that runs instead of clusterd
 
 	powered, frozen bool
 	scrapped        bool            // taken away for good: nothing powers it on
 	broken          bool            // no QEMU can be started
 	cutOff          bool            // it has no path to the roles' LUNs
 	ownMounts       map[string]bool // groups' LUNs
-	slowStart       time.Duration   // how much longer it takes until one runs
+	slowStart       time.Duration   // extra delay when starting a VM
 	boots           int
-	command         command // of an update, the latest
-	starts          int     // of clusterd
+	command         command // the latest update command
+	starts          int     // number of clusterd starts
 	clusterd        *clusterd
 	noded           *noded
 	machines        []*machine
 	ended           []*machine    // that may still be dying
-	holds           time.Duration // until when the holder of mounts knows the lease to last
-	holding         bool          // it waits for that
+	holds           time.Duration // when the lease expires, according to the mount holder
+	holding         bool          // the holder is waiting for that expiry
 }
 
 func newNode(w *world, id uint64) *node {
@@ -70,10 +68,10 @@ func newNode(w *world, id uint64) *node {
 	return n
 }
 
-// epoch is when a run begins, by all clocks.
+// epoch is the start time of a run on all clocks.
 var epoch = time.Unix(1_800_000_000, 0).UTC()
 
-// mono is the node's own time since the run began. It never jumps.
+// mono returns the node's monotonic time since the start of the run.
 func (n *node) mono() time.Duration {
 	return n.w.e.now + n.w.e.now/1e6*time.Duration(n.ppm)
 }
@@ -81,7 +79,7 @@ func (n *node) mono() time.Duration {
 // now is mono as an instant.
 func (n *node) now() time.Time { return epoch.Add(n.mono()) }
 
-// when is the instant t of the node's clock, in the world's time.
+// when converts a time on the node's clock to simulation time.
 func (n *node) when(t time.Time) time.Duration {
 	mono := t.Sub(epoch)
 	return mono - mono/1e6*time.Duration(n.ppm)
@@ -90,17 +88,16 @@ func (n *node) when(t time.Time) time.Duration {
 // wall is the node's wall clock, in milliseconds.
 func (n *node) wall() int64 { return epoch.Add(n.mono() + n.wallOff).UnixMilli() }
 
-// real is how long a wait of d on the node's clock takes.
+// real converts a duration on the node's clock to simulation time.
 func (n *node) real(d time.Duration) time.Duration { return d - d/1e6*time.Duration(n.ppm) }
 
-// process makes one on this node.
+// process creates a process on this node.
 func (n *node) process(kind string) *process {
 	n.w.pids++
-	return &process{e: n.w.e, id: n.w.pids, name: n.name + "/" + kind, still: n.frozen}
+	return &process{e: n.w.e, id: n.w.pids, name: n.name + "/" + kind, frozen: n.frozen}
 }
 
-// every has do happen in a process again and again, d of the node's time apart,
-// until it returns false.
+// every calls do in process p at intervals of d on the node's clock, until it returns false.
 func (n *node) every(p *process, d time.Duration, do func() bool) {
 	wait := n.real(d)
 	var again func()
@@ -116,8 +113,7 @@ func (n *node) logOptions() journal.Options {
 	return journal.Options{Size: n.w.logSize, Owner: fmt.Sprintf("%s/%d", n.w.id, n.id)}
 }
 
-// enrol lays the node's log down: with the cluster's beginning, or empty for one
-// that joins.
+// enrol creates the node's log: from the cluster's first snapshot, or empty for a joining node.
 func (n *node) enrol(snap *raftpb.Snapshot) {
 	if snap == nil {
 		snap = &raftpb.Snapshot{}
@@ -140,8 +136,7 @@ func (n *node) powerOn() {
 	n.startClusterd()
 }
 
-// powerOff is a loss of power: no process ends in good order, and what the disk
-// had in its cache may be gone.
+// powerOff simulates a power loss: no process exits cleanly, and cached disk writes may be lost.
 func (n *node) powerOff() {
 	if !n.powered {
 		return
@@ -164,7 +159,7 @@ func (n *node) powerOff() {
 	n.disk.s.lose()
 }
 
-// freeze has everything on the node stand still; thaw lets it go on.
+// freeze suspends all processes on the node, and thaw resumes them.
 func (n *node) freeze() {
 	n.frozen = true
 	for _, p := range n.processes() {
@@ -187,7 +182,7 @@ func (n *node) thaw() {
 	n.startClusterd()
 }
 
-// processes are all that run, noded first.
+// processes returns the node's processes, noded first.
 func (n *node) processes() []*process {
 	var out []*process
 	if n.noded != nil {
@@ -219,7 +214,7 @@ func (n *node) killNoded() {
 	}
 }
 
-// machine is the one of a group on this node, or nil.
+// machine returns the group's VM process on this node, or nil.
 func (n *node) machine(group string) *machine {
 	for _, m := range n.machines {
 		if m.group == group {
@@ -229,7 +224,7 @@ func (n *node) machine(group string) *machine {
 	return nil
 }
 
-// described is the node as the database has it.
+// described returns the node's database record.
 func (n *node) described() *pb.Node {
 	return &pb.Node{
 		Id: n.id, Name: n.name, ApiPort: 7400, KeeperPort: 7401, Site: n.site,
@@ -241,7 +236,7 @@ func (n *node) described() *pb.Node {
 // found makes the cluster's first snapshot.
 func (w *world) found() *raftpb.Snapshot {
 	at := epoch.UnixMilli()
-	if w.folder != "" || w.opt.Theme == "saves" || w.opt.Theme == "balance" || w.hasBackups() { // its programs are the newer ones from the beginning
+	if w.folder != "" || w.opt.Theme == "saves" || w.opt.Theme == "balance" || w.hasBackups() { // these clusters start with the newest binaries
 		for _, n := range w.nodes {
 			n.starts = cluster.Format
 		}
@@ -265,7 +260,7 @@ func (w *world) found() *raftpb.Snapshot {
 		i := l.table.Info()
 		do(&pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: i.ID, Serial: i.Serial, Size: i.Size, Url: i.URL}}}})
 	}
-	w.admin0(do)
+	w.initialConfig(do)
 	data, err := db.Snapshot()
 	if err != nil {
 		panic(err)

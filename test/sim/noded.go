@@ -14,25 +14,23 @@ import (
 	"quorate/disk"
 )
 
-// keeping is what noded keeps on the node's disk.
-type keeping struct {
+// persistentState is the state that noded stores on the node's disk.
+type persistentState struct {
 	configured     bool
 	epoch, fencedE uint64
-	lease, beat    time.Duration // the longest lease that it accepts, and how often it asks
-	// luns are the volumes that this node has written to since it last was sure that
-	// nothing of it is under way, with its keys.
+	lease, beat    time.Duration // the longest lease that it accepts, and the renewal interval
+	// luns maps the volumes to which this node may still have writes in flight to its keys.
 	luns     map[string]disk.Key
-	released map[string]uint64 // epochs by which volumes were let go
+	released map[string]uint64 // the epoch at which each volume was released
 }
 
-// noded is what must not stop: a twin of cluster/keeper around the product's own
-// lease and gate. It has the volumes' data path; of the coordinator only what
-// matters to its fencing.
+// noded is a fake of cluster/keeper around the product's own lease and write gate. It has the volumes' data
+// path, and only those parts of the coordinator that matter for fencing.
 type noded struct {
 	n       *node
 	w       *world
 	p       *process
-	conf    keeping // what is on the disk, or is to be
+	conf    persistentState // the persistent state, including unsaved changes
 	state   string
 	lease   fence.Lease
 	until   time.Duration // on the node's clock
@@ -40,15 +38,15 @@ type noded struct {
 	in      uint64 // the incarnation of the cluster in which it has its lease
 	volumes map[string]*attached
 	unclean map[string]*attached
-	admin   *lock            // held while all volumes go,
-	coming  map[string]*lock // while one comes,
-	losing  *lock            // and while a lost lease is dealt with
-	// addressing is held while an address comes or goes.
+	admin   *lock            // held while all volumes are detached
+	coming  map[string]*lock // held while a volume is attached
+	losing  *lock            // held while a lease loss is handled
+	// addressing is held while an address is added or removed.
 	addressing *lock
 	watched    bool
 }
 
-// What cluster/keeper allows.
+// These limits mirror those of cluster/keeper.
 const (
 	drainLimit = 300 * time.Millisecond
 	minAsk     = 100 * time.Millisecond
@@ -64,7 +62,7 @@ func (n *node) startNoded() {
 		admin: &lock{e: n.w.e}, coming: map[string]*lock{}, losing: &lock{e: n.w.e}, addressing: &lock{e: n.w.e},
 	}
 	n.noded = d
-	d.killMachines() // their disks went with the last noded
+	d.killMachines() // their disks disappeared with the previous noded
 	d.dropAddresses()
 	for name, key := range d.conf.luns {
 		d.unclean[name] = &attached{d: d, name: name, l: n.w.luns["naa."+name], key: key, io: &lock{e: n.w.e}}
@@ -114,7 +112,7 @@ func (d *noded) renew() {
 	}
 }
 
-// question asks one clusterd, and where that one sends it.
+// question requests a lease from one clusterd, and follows redirects to the leader.
 func (d *noded) question(to uint64, then func(granted bool)) {
 	asked, epoch := d.conf.epoch, d.conf.epoch
 	sent := d.n.mono()
@@ -130,7 +128,7 @@ func (d *noded) question(to uint64, then func(granted bool)) {
 	}
 	d.w.ask(d.n.id, to, func(reply func(func())) {
 		n := d.w.node(to)
-		if n == nil || n.clusterd == nil || n.clusterd.v == nil || n.clusterd.p.still {
+		if n == nil || n.clusterd == nil || n.clusterd.v == nil || n.clusterd.p.frozen {
 			return
 		}
 		n.clusterd.holdRenewal(d.n.id, asked, func(a leaseAnswer) {
@@ -139,7 +137,7 @@ func (d *noded) question(to uint64, then func(granted bool)) {
 	})
 }
 
-// holdRenewal answers a request for a lease, at once or when there is a leader.
+// holdRenewal responds to a lease request, either immediately or once there is a leader.
 func (c *clusterd) holdRenewal(node, epoch uint64, answer func(leaseAnswer)) {
 	p, answered := c.timings().Short, false
 	var try func(last bool)
@@ -214,7 +212,7 @@ func (d *noded) watch() {
 	})
 }
 
-// permit is asked before each write to a volume.
+// permit is called before each write to a volume, and fails if the lease has expired.
 func (d *noded) permit() error {
 	if d.n.mono() >= d.until {
 		return fence.ErrNoLease
@@ -222,8 +220,8 @@ func (d *noded) permit() error {
 	return nil
 }
 
-// lose is what happens when the lease has run out, or another node has removed
-// this node's key: gates shut, machines die, and then I/O is answered.
+// lose handles the expiry of the lease or the removal of this node's key: it shuts the write gates, kills the
+// VMs, and then completes pending I/O.
 func (d *noded) lose(why string) {
 	if d.state != "active" {
 		return
@@ -256,11 +254,11 @@ func (d *noded) lose(why string) {
 			}
 			_ = a.g.Close()
 		}
-		_ = d.save() // else a noded after this one does not know that its epoch is over
+		_ = d.save() // otherwise the next noded would not know that the epoch has ended
 	})
 }
 
-// save puts what must be kept on the node's disk.
+// save writes the persistent state to the node's disk.
 func (d *noded) save() error {
 	if d.n.disk.broken || d.n.disk.full {
 		return errDisk
@@ -275,8 +273,8 @@ func (d *noded) endEpoch() {
 	d.until = 0
 }
 
-// release stops everything in good order, and gives the lease back: after nil
-// nothing of this node can write but to the volumes that it returns.
+// release stops everything cleanly and returns the lease. On success, this node can no longer write to any
+// volume except the returned ones.
 func (d *noded) release() (unsettled []string, err error) {
 	d.admin.Lock()
 	defer d.admin.Unlock()
@@ -285,7 +283,7 @@ func (d *noded) release() (unsettled []string, err error) {
 		d.coming[name].Unlock() //nolint:staticcheck // who comes now waits for admin
 	}
 	d.killMachines()
-	d.losing.Lock() // what a lost lease has begun is done
+	d.losing.Lock() // waits until the handling of a lease loss is complete
 	defer d.losing.Unlock()
 	d.dropAddresses()
 	volumes := d.volumes
@@ -321,8 +319,7 @@ func (d *noded) release() (unsettled []string, err error) {
 	return unsettled, nil
 }
 
-// settle makes sure, over a new session, that nothing that was sent to a volume is still
-// under way.
+// settle uses a new session to make sure that no earlier write to a volume is still in flight.
 func (d *noded) settle(name string) error {
 	a := d.unclean[name]
 	if a == nil {
@@ -335,7 +332,7 @@ func (d *noded) settle(name string) error {
 	return d.forget(name)
 }
 
-// detach ends the use of a volume, and takes this node's key from its LUN.
+// detach stops using a volume, and unregisters this node's key from its LUN.
 func (d *noded) detach(name string) error {
 	if a := d.volumes[name]; a != nil {
 		a.coord = nil
@@ -350,7 +347,7 @@ func (d *noded) detach(name string) error {
 	return d.settle(name)
 }
 
-// abandon ends the use of a volume without its LUN.
+// abandon stops using a volume without contacting its LUN.
 func (d *noded) abandon(name string) {
 	a := d.volumes[name]
 	if a == nil {
@@ -371,7 +368,7 @@ func (d *noded) remember(name string, key disk.Key) error {
 	return d.save()
 }
 
-// forget notes that nothing of this node can be under way to a volume's LUN.
+// forget records that this node has no writes in flight to a volume's LUN.
 func (d *noded) forget(name string) error {
 	d.conf.luns = maps.Clone(d.conf.luns)
 	delete(d.conf.luns, name)
@@ -400,7 +397,7 @@ func (a *attached) quieten() error {
 	return err
 }
 
-// configure begins an epoch. What is held of an earlier one goes first.
+// configure starts an epoch, after releasing everything from an earlier one.
 func (d *noded) configure(epoch uint64, lease, beat time.Duration) error {
 	k := &d.conf
 	if k.configured && k.epoch != epoch {
@@ -432,17 +429,16 @@ type attached struct {
 	x     *nexus
 	g     *disk.Guard
 	key   disk.Key
-	epoch uint64 // of the coordinator it was told of
+	epoch uint64 // the last coordinator epoch that was reported to this node
 	coord *coordinator
-	// io is held by each I/O: the gate's own waiting is not the simulator's.
+	// io is held during each I/O, because the gate's own blocking is not simulated.
 	io        *lock
 	shut      bool
 	uncertain bool
 	pathLost  bool
 }
 
-// coordinator is what there is of a volume's coordinator: the epoch by which it
-// writes metadata.
+// coordinator is the simulated part of a volume's coordinator: the epoch with which it writes metadata.
 type coordinator struct {
 	epoch uint64
 	count uint64
@@ -504,7 +500,7 @@ func (d *noded) attach(name string, l *lun, key disk.Key, epoch uint64) error {
 	return nil
 }
 
-// write passes the gate, or does not.
+// write writes to the volume if the gate allows it.
 func (a *attached) write(off int64, p []byte, limit time.Duration) error {
 	if a.shut {
 		return disk.ErrFenced
@@ -516,7 +512,7 @@ func (a *attached) write(off int64, p []byte, limit time.Duration) error {
 	}
 	ctx, cancel := a.d.p.withTimeout(context.Background(), limit)
 	defer cancel()
-	if a.uncertain { // what was given up must not land after this
+	if a.uncertain { // an abandoned write must not land after this one
 		if err := a.reset(ctx); err != nil {
 			a.pathLost = true
 			a.noteFence(err)
@@ -545,13 +541,12 @@ func (a *attached) noteFence(err error) {
 	}
 }
 
-// reset ends the writes that were given up. The caller holds io.
+// reset aborts the abandoned writes. The caller holds io.
 func (a *attached) reset(ctx context.Context) error {
 	return a.g.Settle(ctx, func() error { return a.x.ResetUnit(ctx) })
 }
 
-// drained tells whether all that passed the gate before it was shut has been
-// answered.
+// drained reports whether all I/O that passed the gate before it was shut has completed.
 func (a *attached) drained() bool {
 	for end := a.d.w.e.now + drainLimit; a.io.held; {
 		if a.d.w.e.now >= end {
@@ -572,8 +567,7 @@ func (a *attached) unregister(x *nexus) error {
 	return err
 }
 
-// fenceKey fences another node on the volume's LUN, while no I/O of this one is
-// under way.
+// fenceKey fences another node on the volume's LUN, while this node has no I/O in progress.
 func (a *attached) fenceKey(victim disk.Key) (uint32, error) {
 	a.io.Lock()
 	defer a.io.Unlock()
@@ -593,8 +587,7 @@ func (a *attached) fenceKey(victim disk.Key) (uint32, error) {
 	return proof.Generation, err
 }
 
-// coordinate begins to serve the volume: what the coordinator before wrote is read
-// first.
+// coordinate starts serving the volume, after reading the previous coordinator's metadata.
 func (a *attached) coordinate(epoch uint64) error {
 	if a.d.state != "active" || a.d.permit() != nil {
 		return fence.ErrNoLease
@@ -626,8 +619,8 @@ func (a *attached) coordinate(epoch uint64) error {
 	return nil
 }
 
-// letGo is relinquish at the cluster's wish; it is remembered with the epoch that the volume had when
-// that began. epoch is that of the wish, or 0.
+// letGo relinquishes the volume at the cluster's request, and records the epoch that the volume had at the
+// start. epoch is that of the request, or 0.
 func (a *attached) letGo(epoch uint64) error {
 	have := a.epoch
 	if epoch != 0 && have > epoch {
@@ -643,7 +636,7 @@ func (a *attached) letGo(epoch uint64) error {
 	return a.d.save()
 }
 
-// relinquish ends coordinating; nothing of it can write after nil.
+// relinquish stops coordinating the volume. On success, no metadata write can land any more.
 func (a *attached) relinquish() error {
 	a.coord = nil
 	a.io.Lock()
@@ -660,8 +653,7 @@ func (a *attached) relinquish() error {
 	return err
 }
 
-// metadata is a coordinator's writing, and for others a look at whether the path
-// is there.
+// metadata writes metadata on the coordinator. On other nodes it probes the path to the LUN.
 func (a *attached) metadata() bool {
 	if a.shut || a.io.held || a.d.volumes[a.name] != a {
 		return !a.shut
@@ -691,13 +683,13 @@ func (a *attached) status() (state, reason string) {
 	return "direct", ""
 }
 
-// Where things lie on a volume, in bytes.
+// Offsets on a volume, in bytes.
 const (
 	metaOffset = blockSize
 	diskOffset = 1 << 20
 )
 
-// stamp is what is in a block that was written: by whom.
+// stamp is the content of a written block, which identifies the writer.
 type stamp struct {
 	kind  uint64
 	node  uint64
@@ -724,7 +716,7 @@ func stampOf(b []byte) stamp {
 	return stamp{kind: at(0), node: at(1), epoch: at(2), group: at(3), count: at(4)}
 }
 
-// pastAttention repeats a command that a unit attention kept from being performed.
+// pastAttention retries a command that failed with a unit attention.
 func pastAttention(do func() error) error {
 	var err error
 	for range 8 {

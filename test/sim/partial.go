@@ -9,14 +9,14 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// A partial loss is one broken part that nobody mends for long. Whatever does not need it runs,
-// and fails over, as if it were whole.
+// A partial loss is the long-lasting failure of one component. Everything that does not depend on that
+// component must keep running and failing over.
 
-// partialTime is within which what does not need the lost part runs again after a node was lost,
-// or is back: the delays of starts that failed take longest.
+// partialTime is the time within which unaffected groups must run again after a node is lost or returns. It
+// must cover the backoff after failed starts.
 const partialTime = 75 * time.Second
 
-// parts are what Options.Part may name, each with what loses it and what brings it back.
+// parts maps the values of Options.Part to functions that break and repair the component.
 var parts = map[string]func(w *world) (lose, mend func()){
 	"LUN of a volume": func(w *world) (lose, mend func()) {
 		l := w.volumes[len(w.volumes)-1]
@@ -43,11 +43,11 @@ var parts = map[string]func(w *world) (lose, mend func()){
 // Parts are the names that Options.Part may have.
 func Parts() []string { return sorted(parts) }
 
-// partial is the plan of Options.Part: the part is lost, and then each node loses its power and
-// comes back, one after the other, and at last all of them at once. With the part back all is whole.
+// partial schedules the faults for Options.Part: the component fails, each node is power-cycled in turn, and
+// then all at once. After the repair, the cluster must recover fully.
 func (f *faults) partial() {
 	w := f.w
-	w.admin.theme = &theme{deeds: []chance{{"read", 20, ""}, {"wish", 40, ""}, {"move", 40, ""}}}
+	w.admin.theme = &theme{operations: []chance{{"read", 20, ""}, {"wish", 40, ""}, {"move", 40, ""}}}
 	lose, mend := parts[w.opt.Part](w)
 	at := 90 * time.Second
 	then := func(wait time.Duration, do func()) {
@@ -91,7 +91,7 @@ func (f *faults) partial() {
 	w.opt.Length = at
 }
 
-// judgePart looks whether all that does not need the lost part is as it should be.
+// judgePart verifies that everything that does not depend on the lost component is in its desired state.
 func (c *livenessCheck) judgePart() {
 	if wrong := c.wrongBeside(); wrong != "" {
 		c.w.fail("partial loss", "%v after the last change, without the %s: %s", partialTime, c.w.opt.Part, wrong)
@@ -136,8 +136,8 @@ func (c *livenessCheck) wrongBeside() string {
 	return ""
 }
 
-// needsWitness tells whether so few nodes have power that they have no majority without a
-// witness that is lost.
+// needsWitness reports whether the witness is lost and too few nodes have power to form a majority without
+// it.
 func (w *world) needsWitness() bool {
 	up := 0
 	for _, n := range w.nodes {

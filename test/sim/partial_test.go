@@ -2,8 +2,8 @@ package sim
 
 import "testing"
 
-// TestPartialLosses loses one part for long, and each node meanwhile: whatever does not need the
-// part runs again within its time, and all does once the part is back.
+// TestPartialLosses checks that, while one component is lost and each node fails in turn, everything that
+// does not need the component recovers in time, and that the rest recovers once it is back.
 func TestPartialLosses(t *testing.T) {
 	for _, part := range Parts() {
 		t.Run(part, func(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"quorate/disk"
 )
 
-// pathsTheme is played with two paths from each node to each LUN, in two portal groups: the target
-// keeps the session that a node has left, and what was held up on its path arrives later.
+// pathsTheme gives each node two paths to each LUN, in two portal groups. The target keeps a session that a
+// node has left, and commands that were delayed on its path arrive later.
 var pathsTheme = theme{"paths", []chance{
 	{"one of two paths hangs", 30, ""},
 	{"controller hangs", 10, ""},
@@ -22,8 +22,8 @@ var pathsTheme = theme{"paths", []chance{
 	{"power fails", 3, ""},
 }, mixture}
 
-// changeAfter is how long a command has no answer before its nexus changes the path, if the other
-// one answers (disk/iscsi's silentFor).
+// changeAfter is how long a command waits for a response before its nexus fails over to the other path, if
+// that one works (silentFor in disk/iscsi).
 const changeAfter = 700 * time.Millisecond
 
 // hasPaths tells whether LUNs have two paths in this run.
@@ -31,8 +31,8 @@ func (w *world) hasPaths() bool { return w.opt.Theme == pathsTheme.name }
 
 // cable is one of the two paths of a node to the SAN.
 type cable struct {
-	hangs int      // faults that hold it up
-	held  []func() // what arrives when they are over
+	hangs int      // number of active faults that block it
+	held  []func() // commands that arrive when the faults end
 }
 
 // twoPaths is a nexus as the product sees it: a disk.Multipath.
@@ -48,7 +48,7 @@ func (x twoPaths) Reachable() bool {
 	return x.l.reached(x.n) && (x.n.cables[0].hangs == 0 || x.n.cables[1].hangs == 0)
 }
 
-// asLUN is what the product's code gets of a nexus.
+// asLUN returns the nexus as the interface that the product uses.
 func (x *nexus) asLUN() disk.LUN {
 	if x.l.w.hasPaths() {
 		return twoPaths{x}
@@ -69,7 +69,7 @@ func (x *nexus) logIn(path int) {
 		name = fmt.Sprintf("%s/%d", name, path)
 	}
 	x.name, x.h = name, x.l.table.Nexus(name)
-	// As tgt has it: the registration belongs to the session before.
+	// As in tgt, the registration belongs to the previous session.
 	x.l.table.Relogin(name, !x.l.forgets)
 	x.on = &login{path: path, h: x.h}
 }
@@ -119,7 +119,7 @@ func (x *nexus) send(on *login, arrive func(on *login), lost func()) {
 	})
 }
 
-// hang holds up one path of a node, or of all nodes.
+// hang blocks one path of a node, or of all nodes.
 func (f *faults) hang(n *node, x fault) (string, func()) {
 	nodes, path, what := []*node{n}, x.b%2, n.name
 	if x.kind.name == "controller hangs" {
@@ -143,7 +143,7 @@ func (f *faults) hang(n *node, x fault) (string, func()) {
 	}
 }
 
-// orderCheck: a write that a node has given up never lands on one that it has sent later.
+// orderCheck verifies that a write that a node has abandoned never overwrites a later write of that node.
 type orderCheck struct {
 	sent   uint64
 	newest map[written]uint64

@@ -2,9 +2,9 @@ package sim
 
 import "testing"
 
-// TestTwoPathsWhateverFails: nodes change their paths to LUNs while writes are held up on the other
-// one, and are fenced meanwhile.
-func TestTwoPathsWhateverFails(t *testing.T) {
+// TestPathFailoverUnderFaults checks path failover while writes are delayed on the old path and nodes are
+// fenced.
+func TestPathFailoverUnderFaults(t *testing.T) {
 	var all Done
 	for seed := range uint64(4) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: pathsTheme.name}).Done)

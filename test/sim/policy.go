@@ -9,19 +9,19 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// policyCheck: by the nodes' real state, nothing runs on a node that is none of its
-// possible owners, and no two machines that are strictly kept apart run on one; no machine goes
-// elsewhere more often than it may since it failed, and no group to where its LUN is not reached.
+// policyCheck verifies, against the nodes' actual state, that groups run only on their possible owners, that
+// VMs under a hard anti-affinity rule never share a node, that no VM exceeds its failover limit, and that no
+// group is assigned to a node that cannot reach its LUN.
 type policyCheck struct {
 	w    *world
 	now  map[uint64]policies // by incarnation
 	seen map[inGroup]policySeen
-	// cutOff is since when nodes have said that they do not reach the LUNs of groups.
+	// cutOff records since when each node has reported that it cannot reach the groups' LUNs.
 	cutOff map[uint64]time.Duration
-	moved  map[inGroup][]int64 // when a machine went elsewhere since it had failed, by the commands' own times
+	moved  map[inGroup][]int64 // the command timestamps of each VM's failovers
 }
 
-// policies are what is committed.
+// policies holds the committed placement constraints.
 type policies struct {
 	possible map[string][]uint64
 	apart    [][]string
@@ -46,7 +46,7 @@ func (c *policyCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) 
 	}
 	if k := cmd.GetGroupAssign(); k != nil {
 		c.assigned(incarnation, s, cmd.AtMs, k)
-		c.reaches(s, k.Name, k.To, 5*time.Second) // what is said while the leader decides comes too late
+		c.reaches(s, k.Name, k.To, 5*time.Second) // a report that arrives while the leader decides is too late
 	}
 	if k := cmd.GetMigrationStart(); k != nil {
 		c.reaches(s, k.Group, k.To, 0)
@@ -57,7 +57,7 @@ func (c *policyCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) 
 		c.cutOff[k.Node] = c.w.e.now
 	}
 	if cmd.GetGroupAssign() != nil || cmd.GetNodeUp() != nil {
-		c.wishes(incarnation, s)
+		c.recordDesires(incarnation, s)
 	}
 	for name, g := range s.Groups {
 		c.seen[inGroup{incarnation, name}] = policySeen{
@@ -82,8 +82,8 @@ func policiesOf(s *pb.State) policies {
 	return p
 }
 
-// reaches is called when a group is given to a node: that may not have said, for so long, that it has
-// no path to the group's LUN.
+// reaches is called when a group is assigned to a node. It fails if the node has been reporting no path to
+// the group's LUN for longer than since.
 func (c *policyCheck) reaches(s *pb.State, group string, to uint64, since time.Duration) {
 	if at := c.cutOff[to]; at != 0 && s.Groups[group].Type == cluster.TypeRole && c.w.e.now-at > since {
 		c.w.fail("policy", "%s is to go to %s, which has had no path to its LUN for %v", group, s.Nodes[to].Name, c.w.e.now-at)
@@ -111,8 +111,8 @@ func (c *policyCheck) assigned(incarnation uint64, s *pb.State, atMs int64, k *p
 	}
 }
 
-// wishes takes in that a lost node has made another thing of what machines should be.
-func (c *policyCheck) wishes(incarnation uint64, s *pb.State) {
+// recordDesires adds the desired-state changes that a node loss caused to the history.
+func (c *policyCheck) recordDesires(incarnation uint64, s *pb.State) {
 	h := &c.w.checks.history
 	for _, name := range sorted(s.Groups) {
 		g := s.Groups[name]
@@ -120,13 +120,13 @@ func (c *policyCheck) wishes(incarnation uint64, s *pb.State) {
 			continue
 		}
 		if i := h.begin(clients, wish{group: name, in: incarnation, write: true, value: g.Desire}); i >= 0 {
-			h.ops[i].Call = int64(max(0, c.w.e.now-commitWithin)) // it counted when it was committed
+			h.ops[i].Call = int64(max(0, c.w.e.now-commitWithin)) // the change took effect when it was committed
 			h.end(i, g.Desire, false)
 		}
 	}
 }
 
-// runs is called when a process begins to run, or goes on.
+// runs is called when a process starts or resumes.
 func (c *policyCheck) runs(m *machine) {
 	if !m.executes() {
 		return
@@ -147,9 +147,8 @@ func (c *policyCheck) runs(m *machine) {
 	}
 }
 
-// parted says which machines that must be together run on different nodes though nothing has
-// happened for long: only one that moves, or whose move has failed, may be elsewhere, and one
-// that waits, since it may not run where the others are.
+// parted describes a hard affinity rule that is still broken after the cluster has settled. A VM is excused
+// if it is migrating, if its migration failed, or if it waits because it may not run where the others are.
 func (c *policyCheck) parted(s *pb.State) string {
 	for _, name := range sorted(s.Affinities) {
 		if a := s.Affinities[name]; a.Hard && a.Kind == pb.AffinityKind_AFFINITY_KIND_TOGETHER {
@@ -163,7 +162,7 @@ func (c *policyCheck) parted(s *pb.State) string {
 	return ""
 }
 
-// excused tells whether a group need not run: its policy leaves it no node.
+// excused reports whether a group need not run because its policy allows no available node.
 func (c *policyCheck) excused(s *pb.State, g *pb.Group) bool {
 	if g.Desire != pb.Desire_DESIRE_STARTED || len(c.now) == 0 {
 		return false
@@ -176,7 +175,7 @@ func (c *policyCheck) excused(s *pb.State, g *pb.Group) bool {
 	return true
 }
 
-// policy sets one of a machine's.
+// policy sets a random policy for a VM.
 func (a *admin) policy(c *clusterd, g string) {
 	r := a.w.e.rand
 	some := func() (out []uint64) {
@@ -203,7 +202,7 @@ func (a *admin) policy(c *clusterd, g string) {
 	}
 	fields := slices.DeleteFunc(slices.Clone(cluster.PolicyFields), func(string) bool { return a.w.e.chance(2) })
 	cmd := &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: g, Policy: p, Fields: fields}}}
-	a.tried(c, fmt.Sprintf("sets %v of the policy of %s: %s", fields, g, describe(p)), cmd)
+	a.proposeAndLog(c, fmt.Sprintf("sets %v of the policy of %s: %s", fields, g, describe(p)), cmd)
 }
 
 // rule keeps two machines apart or together, or removes a rule.
@@ -211,23 +210,23 @@ func (a *admin) rule(c *clusterd, g string) {
 	other := a.w.groups[a.w.e.rand.IntN(len(a.w.groups))]
 	name := "r" + g
 	if a.w.e.chance(4) {
-		a.tried(c, "removes the rule "+name, &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_AffinityRemove{AffinityRemove: &pb.AffinityRemove{Name: name}}})
+		a.proposeAndLog(c, "removes the rule "+name, &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_AffinityRemove{AffinityRemove: &pb.AffinityRemove{Name: name}}})
 		return
 	}
 	rule := &pb.Affinity{Name: name, Kind: pb.AffinityKind_AFFINITY_KIND_APART, Hard: !a.w.e.chance(3), Groups: []string{g, other}}
 	if a.w.e.chance(3) {
 		rule.Kind = pb.AffinityKind_AFFINITY_KIND_TOGETHER
 		s := c.db.State()
-		for _, near := range a.w.groups { // strictly only where they are as it is made
+		for _, near := range a.w.groups { // a hard rule is accepted only if the VMs already share a node
 			if rule.Hard && near != g && s.Groups[g] != nil && s.Groups[near].GetOwner() == s.Groups[g].Owner {
 				rule.Groups[1] = near
 			}
 		}
 	}
-	a.tried(c, fmt.Sprintf("sets the rule %s: %s", name, cluster.DescribeAffinity(rule)), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: rule}}})
+	a.proposeAndLog(c, fmt.Sprintf("sets the rule %s: %s", name, cluster.DescribeAffinity(rule)), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: rule}}})
 }
 
-// describe is a policy in words that are the same in every run.
+// describe formats a policy deterministically.
 func describe(p *pb.GroupPolicy) string {
 	return fmt.Sprintf("%s, preferred %v, possible %v, %d failovers in %d ms, failback %s",
 		cluster.PriorityOf(p.Priority), p.Preferred, p.Possible, p.MaxFailovers, p.FailoverPeriodMs, cluster.FailbackOf(p))

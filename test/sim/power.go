@@ -11,21 +11,21 @@ import (
 
 var errAgent = errors.New("the fence agent does not answer")
 
-// power has a node fenced now, or sets how nodes are switched off.
+// power fences a node immediately, or configures a node's fence agent.
 func (a *admin) power(c *clusterd) {
 	n := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
 	if a.w.e.chance(2) {
 		epoch := c.db.State().Nodes[n.id].GetEpoch()
-		a.tried(c, "has "+n.name+" fenced", &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_PowerCut{PowerCut: &pb.PowerCut{
+		a.proposeAndLog(c, "has "+n.name+" fenced", &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_PowerCut{PowerCut: &pb.PowerCut{
 			Node: n.id, Epoch: epoch, Reason: "an administrator had it fenced",
 		}}})
 		return
 	}
 	p := &pb.PowerSwitch{Agent: "fence_sim", Options: map[string]string{"plug": n.name}, Always: a.w.e.chance(2), StayOff: a.w.e.chance(4)}
-	a.tried(c, fmt.Sprintf("has %s switched off by an agent, always: %v", n.name, p.Always), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_PowerSet{PowerSet: &pb.PowerSet{Node: n.id, Switch: p}}})
+	a.proposeAndLog(c, fmt.Sprintf("has %s switched off by an agent, always: %v", n.name, p.Always), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_PowerSet{PowerSet: &pb.PowerSet{Node: n.id, Switch: p}}})
 }
 
-// powerSwitch is a node's, behind an agent that is slow, and often fails.
+// powerSwitch is a node's power switch, behind a fence agent that is slow and often fails.
 type powerSwitch struct {
 	c *clusterd
 	p *pb.PowerSwitch
@@ -40,7 +40,7 @@ func (s powerSwitch) node() *node {
 	return nil
 }
 
-// asked is one call of the agent.
+// asked simulates one call of the fence agent.
 func (s powerSwitch) asked(ctx context.Context) (*node, error) {
 	s.c.w.e.sleep(s.c.w.e.between(50*time.Millisecond, 4*time.Second))
 	n := s.node()
@@ -65,7 +65,7 @@ func (s powerSwitch) Off(ctx context.Context) error {
 	if err == nil {
 		s.c.w.tell(s.c.n.name, "switches %s off", n.name)
 		n.powerOff()
-		if s.p.StayOff { // until somebody comes
+		if s.p.StayOff { // until an operator powers it on
 			s.c.w.e.after(s.c.w.e.between(time.Second, time.Minute), nil, n.powerOn)
 		}
 	}

@@ -6,17 +6,16 @@ import (
 	"quorate/migration"
 )
 
-// transfer is QEMU's own migration on one end, as it was found to behave: see
-// migration/DESIGN.md.
+// transfer is one side of QEMU's own migration, modeled on its observed behavior: see migration/DESIGN.md.
 type transfer struct {
 	state migration.Transfer
 	run   migration.Run // while it does not run
 	relay *relay
-	// settling: it pauses once its last write has been answered.
+	// settling means that the VM pauses once its last write has completed.
 	settling bool
 }
 
-// runState is what QEMU says that the processors do.
+// runState returns the run state that QEMU reports.
 func (m *machine) runState() migration.Run {
 	if m.running {
 		return migration.Running
@@ -31,12 +30,11 @@ type relay struct {
 	from, to   *clusterd
 	pauseFirst bool
 	open       bool
-	goOn       bool // the source was told to go on with its last part
+	goOn       bool // the source was told to continue with the final phase
 	stuck      time.Duration
 }
 
-// relayStep is how often a stream is looked at; relayPatience for how long one
-// without progress is kept.
+// relayStep is the poll interval of a stream, and relayPatience the timeout for a stream without progress.
 const (
 	relayStep     = 40 * time.Millisecond
 	relayPatience = 5 * time.Second
@@ -52,7 +50,7 @@ func join(w *world, src, dst *machine, from, to *clusterd, pauseFirst bool) *rel
 	return r
 }
 
-// step moves the transfer on, where everything that it passes through goes on.
+// step advances the transfer, if all processes and links on its path are working.
 func (r *relay) step() {
 	if !r.open {
 		return
@@ -62,7 +60,7 @@ func (r *relay) step() {
 		return
 	}
 	r.w.e.after(relayStep, nil, r.step)
-	if r.src.p.still || r.dst.p.still || r.from.p.still || r.to.p.still || !r.w.connected(r.from.n.id, r.to.n.id) {
+	if r.src.p.frozen || r.dst.p.frozen || r.from.p.frozen || r.to.p.frozen || !r.w.connected(r.from.n.id, r.to.n.id) {
 		if r.stuck += relayStep; r.stuck > relayPatience {
 			r.cut()
 		}
@@ -72,7 +70,7 @@ func (r *relay) step() {
 	src, dst := r.src, r.dst
 	switch {
 	case src.mig.state == migration.TransferActive:
-		// It pauses only when its disk has answered.
+		// The source pauses only after its pending write has completed.
 		src.mig.settling = true
 		if src.busy {
 			return
@@ -121,7 +119,7 @@ func (r *relay) cut() {
 	})
 }
 
-// broken is what the end of a process does to its stream.
+// broken cuts the migration stream of a process that has died.
 func (m *machine) broken() {
 	if m.mig.relay != nil {
 		m.mig.relay.cut()

@@ -16,7 +16,7 @@ import (
 	"quorate/resources/vm/overlay"
 )
 
-// machines are those of a node, as its clusterd reaches them: a twin of resources/vm.
+// machines manages a node's VMs for its clusterd. It is a fake of resources/vm.
 type machines struct{ c *clusterd }
 
 // handle is a machine's process. It implements agent.Machine.
@@ -30,7 +30,7 @@ var (
 	_ agent.Machine  = (*handle)(nil)
 )
 
-// placeOf is the volume and the group of a machine's folder.
+// placeOf returns the volume and the group of a VM's directory.
 func placeOf(folder string) (volume, group string) {
 	return filepath.Base(filepath.Dir(folder)), filepath.Base(folder)
 }
@@ -48,7 +48,7 @@ func (s machines) Find(known map[string]agent.Machine) (found []agent.Machine, b
 			found = append(found, &handle{m, s.c})
 		}
 	}
-	for _, m := range slices.Clone(n.ended) { // asking forgets those that have gone
+	for _, m := range slices.Clone(n.ended) { // dying removes exited processes from the list
 		if n.dying(m.group) {
 			busy = append(busy, m.group)
 		}
@@ -59,7 +59,7 @@ func (s machines) Find(known map[string]agent.Machine) (found []agent.Machine, b
 // Ending implements agent.Machines.
 func (s machines) Ending(group string) bool { return s.c.n.dying(group) }
 
-// gone waits until no process of a machine is left that was killed.
+// gone waits until all killed processes of a VM have exited.
 func (s machines) gone(ctx context.Context, group string) error {
 	for s.c.n.dying(group) {
 		if err := ctx.Err(); err != nil {
@@ -144,9 +144,9 @@ func (h *handle) Settings() vm.Settings {
 	}
 }
 
-// answers waits for a QEMU that hangs, and tells whether there is one.
+// answers waits while QEMU hangs, and returns an error if it has exited.
 func (h *handle) answers(ctx context.Context) error {
-	for h.m.p.still && !h.m.p.dead {
+	for h.m.p.frozen && !h.m.p.dead {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -212,7 +212,7 @@ func (h *handle) Quit(ctx context.Context) error { return h.Kill(ctx) }
 
 // Kill implements agent.Machine.
 func (h *handle) Kill(ctx context.Context) error {
-	if h.m.p.still {
+	if h.m.p.frozen {
 		h.c.w.done.Unhung++
 	}
 	h.m.quit()
@@ -225,7 +225,7 @@ func (h *handle) Wait(ctx context.Context) error {
 	if !h.m.p.dead {
 		defer h.m.p.atEnd(func() {
 			close(ended)
-			h.c.w.e.after(0, h.c.p, func() {}) // clusterd looks at its channels
+			h.c.w.e.after(0, h.c.p, func() {}) // makes clusterd poll its channels
 		})()
 		h.c.p.await(forever, ended, ctx.Done())
 	}

@@ -6,10 +6,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// quorumCheck: no voter, the witness first of all, votes twice in a term; and two
-// sides never both have quorum: once somebody has been elected, no majority
-// follows the leader of an earlier term any more. Who was removed has no vote: it
-// counts in each majority, and is never cast again.
+// quorumCheck verifies that no voter, especially the witness, votes twice in a term, and that two sides never
+// both have quorum: after an election, no majority follows the leader of an earlier term. It also verifies
+// that a removed node has no vote, which would raise the majority without ever being cast.
 type quorumCheck struct {
 	w       *world
 	votes   map[[2]uint64]uint64 // by voter and term: for whom
@@ -24,8 +23,8 @@ type elected struct {
 	by string
 }
 
-// hosts is called when a node has taken a place for a witness: where a later one has
-// lived in the same incarnation of the cluster, that one's log is there.
+// hosts is called when a node starts hosting a witness at a place. It fails if a later witness of the same
+// incarnation has already used that place, because the log there is the later one's.
 func (c *quorumCheck) hosts(by *clusterd, at place, voter uint64) {
 	v := c.w.at(by.incarnation, voter)
 	if later := c.lived[at]; later > v && later>>48 == v>>48 {
@@ -34,7 +33,7 @@ func (c *quorumCheck) hosts(by *clusterd, at place, voter uint64) {
 	c.lived[at] = v
 }
 
-// log is called when a witness begins with an empty log, or goes on from the one that is there.
+// log is called when a witness starts with an empty log or resumes from an existing one.
 func (c *quorumCheck) log(by *clusterd, at place, created bool) {
 	if created {
 		c.logs[at] = by.incarnation
@@ -63,7 +62,7 @@ func (c *quorumCheck) vote(n *node, voter, term, who uint64) {
 	c.votes[k] = who
 }
 
-// slack is for clocks that are converted into one another.
+// slack allows for rounding when times are converted between clocks.
 const slack = 2 * time.Millisecond
 
 func (c *quorumCheck) seen(v *voter) {

@@ -11,7 +11,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// replicasTheme is of VMs that are backed up, replicated to a second site, failed over to it and back, and replaced by namesakes.
+// replicasTheme backs up VMs, replicates them to a second site, fails them over and back, and replaces them
+// with other VMs of the same name.
 var replicasTheme = theme{"replicas", []chance{
 	{"clusterd restarts", 10, ""},
 	{"clusterd hangs", 8, ""},
@@ -50,7 +51,7 @@ type peerSite struct {
 	db       *cluster.Database
 	commands uint64
 	cutUntil time.Duration
-	// standby has the VMs of which the cluster has committed that the peer has taken them over.
+	// standby is the set of VMs whose takeover by the peer the cluster has committed.
 	standby map[string]bool
 }
 
@@ -86,11 +87,11 @@ func (p *peerSite) line() error {
 	return nil
 }
 
-// watch is a twin of site.Watch.
+// watch is a fake of site.Watch.
 func (p *peerSite) watch() {
 	p.w.e.after(askPeerEvery, nil, p.watch)
 	c := p.w.checks.liveness.leader()
-	if c == nil || c.p.still {
+	if c == nil || c.p.frozen {
 		return
 	}
 	c.p.spawn(func() {
@@ -103,12 +104,12 @@ func (p *peerSite) watch() {
 		heard.Machines = cluster.Standings(p.db.State(), ownSite)
 		p.w.e.sleep(p.w.e.between(time.Millisecond, time.Second))
 		if cluster.PeerNews(c.db.State(), heard) {
-			_, _ = c.propose(&pb.Command{Kind: &pb.Command_PeerHeard{PeerHeard: heard}}) // the next question repeats it
+			_, _ = c.propose(&pb.Command{Kind: &pb.Command_PeerHeard{PeerHeard: heard}}) // the next poll retries
 		}
 	})
 }
 
-// send is a twin of sitelink.Sending and of the peer's site.receive.
+// send is a fake of sitelink.Sending and of the peer's site.receive.
 func (p *peerSite) send(ctx context.Context, d backupData, job backupjob.Job) (*pb.BackupPoint, error) {
 	report := func(point *pb.BackupPoint) error {
 		if err := p.line(); err != nil {
@@ -145,7 +146,7 @@ func (p *peerSite) applied(s *pb.State) {
 	}
 }
 
-// left says what is wrong after a calm.
+// left describes what is wrong after the cluster has settled, or returns "".
 func (p *peerSite) left(s *pb.State) string {
 	for _, name := range sorted(s.Replicas) {
 		if ours, theirs := s.Replicas[name], p.db.State().Replicas[name]; cluster.Sends(ours) == cluster.Sends(theirs) {
@@ -155,12 +156,12 @@ func (p *peerSite) left(s *pb.State) string {
 	return ""
 }
 
-// failOver has the site that is the standby of a VM take it over by force. The other one learns of that later.
+// failOver makes a VM's standby site take it over by force. The other site learns of that later.
 func (a *admin) failOver(c *clusterd, g string) {
 	p := a.w.checks.backup.peer
 	take := &pb.Command{Kind: &pb.Command_ReplicaTake{ReplicaTake: &pb.ReplicaTake{Machine: g, Forced: true}}}
 	if p.standby[g] {
-		a.tried(c, "brings "+g+" back from the peer", take)
+		a.proposeAndLog(c, "brings "+g+" back from the peer", take)
 	} else if p.db.State().Replicas[g].GetPoint() != nil && p.apply(take) == nil {
 		a.w.done.SiteFailovers++
 		a.w.tell("admin", "fails %s over to the peer", g)

@@ -7,16 +7,16 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// In a cluster that is short of memory all machines need the same, and may run on every node:
-// whether a loss can be carried is a matter of counting.
+// In a memory-constrained cluster all VMs have the same size and may run on every node, so simple counting
+// decides whether a node loss can be absorbed.
 
 // machineMemory is what a machine needs, in MiB.
 const machineMemory = 512
 
-// isShort tells whether the cluster has little memory, and keeps a reserve of it.
+// isShort reports whether the cluster has little memory and keeps a failover reserve.
 func (w *world) isShort() bool { return w.opt.Theme == "reserve" }
 
-// memory is what a new node has, in MiB.
+// memory returns the memory size of a new node, in MiB.
 func (w *world) memory() uint64 {
 	if w.isShort() {
 		return machineMemory*uint64(2+w.e.rand.IntN(5)) + machineMemory/2
@@ -24,25 +24,25 @@ func (w *world) memory() uint64 {
 	return 64 << 10
 }
 
-// reserveCheck: where room is kept for the loss of so many nodes, no start takes it up; and what
-// such a loss leaves without a node has room on the others until it runs there.
+// reserveCheck verifies that no VM start uses up the capacity that is reserved for node losses, and that the
+// VMs of lost nodes fit on the remaining nodes.
 type reserveCheck struct {
 	w    *world
 	last map[uint64]reserved // by incarnation: after the latest command
 }
 
-// reserved is what room there is.
+// reserved is a snapshot of the cluster's capacity.
 type reserved struct {
-	up     map[uint64]room
+	up     map[uint64]capacity
 	wanted int // machines that are to run
 	lost   int // those of them whose node is down
-	// spare is the loss of how many more nodes can be carried, as it was when all had a node;
-	// below 0: nothing is promised.
+	// spare is the number of further node losses that can be absorbed, based on the last time when all VMs
+	// had a node. A negative value means no guarantee.
 	spare int
 }
 
-// room is for how many machines a node has some, and how many are to run there.
-type room struct{ has, runs int }
+// capacity is the number of VMs that fit on a node, and the number that should run there.
+type capacity struct{ has, runs int }
 
 func (c *reserveCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) {
 	if !c.w.isShort() {
@@ -53,7 +53,7 @@ func (c *reserveCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command)
 	grows := now.wanted > was.wanted
 	switch {
 	case !c.reached(s):
-		now.spare = -1 // which nodes could take a machine is no matter of room alone
+		now.spare = -1 // placement does not depend on capacity alone
 	case now.lost == 0:
 		now.spare = -1
 		if n := int(set.GetReserve()); n < len(now.up) && now.carries(n) {
@@ -88,10 +88,10 @@ func (c *reserveCheck) reached(s *pb.State) bool {
 }
 
 func reservedIn(s *pb.State) reserved {
-	r := reserved{up: map[uint64]room{}}
+	r := reserved{up: map[uint64]capacity{}}
 	for id, n := range s.Nodes {
 		if n.State == pb.NodeState_NODE_STATE_UP {
-			r.up[id] = room{has: int(n.Facts.GetMemoryMib() / machineMemory)}
+			r.up[id] = capacity{has: int(n.Facts.GetMemoryMib() / machineMemory)}
 		}
 	}
 	for _, g := range s.Groups {
@@ -109,7 +109,7 @@ func reservedIn(s *pb.State) reserved {
 	return r
 }
 
-// carries tells whether all would have room were any n more nodes lost.
+// carries reports whether all VMs would still fit after the loss of any n more nodes.
 func (r reserved) carries(n int) bool {
 	if n == 0 {
 		free := 0
@@ -119,7 +119,7 @@ func (r reserved) carries(n int) bool {
 		return r.lost <= free
 	}
 	for id := range r.up {
-		less := reserved{up: map[uint64]room{}, lost: r.lost + r.up[id].runs}
+		less := reserved{up: map[uint64]capacity{}, lost: r.lost + r.up[id].runs}
 		for other, at := range r.up {
 			if other != id {
 				less.up[other] = at
@@ -132,8 +132,8 @@ func (r reserved) carries(n int) bool {
 	return true
 }
 
-// told says that the cluster does not tell of a loss that it could not carry, or tells of one that it
-// could, though nothing has happened for long.
+// told returns a description if, after settling, the cluster's reported capacity shortage disagrees with the
+// actual capacity.
 func (c *reserveCheck) told(s *pb.State) string {
 	n := int(s.Cluster.GetPlacement().GetReserve())
 	now := reservedIn(s)
@@ -143,10 +143,10 @@ func (c *reserveCheck) told(s *pb.State) string {
 	return fmt.Sprintf("room for the loss of %d nodes: %v by count, and told is %v: %+v", n, now.carries(n), s.Cluster.Shortages, now.up)
 }
 
-// reserve has room kept for the loss of nodes.
+// reserve configures the capacity reserve for node losses.
 func (a *admin) reserve(c *clusterd) {
 	p := &pb.PlacementSettings{Reserve: uint32(1 + a.w.e.rand.IntN(2)), Refuse: !a.w.e.chance(4)}
-	a.tried(c, fmt.Sprintf("has room kept for the loss of %d nodes, starts refused: %v", p.Reserve, p.Refuse), reserveSet(p))
+	a.proposeAndLog(c, fmt.Sprintf("has room kept for the loss of %d nodes, starts refused: %v", p.Reserve, p.Refuse), reserveSet(p))
 }
 
 func reserveSet(p *pb.PlacementSettings) *pb.Command {

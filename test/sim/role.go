@@ -10,17 +10,17 @@ import (
 	"quorate/resources"
 )
 
-// A role is a group of resources: a process without a volume of the cluster's, so that nothing
-// but its end keeps it from doing harm where noded hangs. Its rule is that of machines: one
-// runs at a time (machineCheck). It has a LUN of its own, of which there is only who reaches it.
+// A role is a group of resources, simulated as a process without a cluster volume. If noded hangs, only
+// killing the process prevents harm. As with VMs, only one instance may run at a time (machineCheck). A role
+// has its own LUN, of which only reachability is simulated.
 
-// hasRoles tells whether the cluster has some.
+// hasRoles reports whether the cluster has resource groups.
 func (w *world) hasRoles() bool { return w.opt.Theme == "roles" }
 
 // ownLUN is the identity of a role's LUN.
 func ownLUN(role string) string { return "naa.own-" + role }
 
-// addRole makes one with a service and a LUN, which gets that number among the cluster's disks.
+// addRole adds a resource group with a service and a LUN. disk is the LUN's number among the cluster's disks.
 func addRole(do func(*pb.Command), name string, owner uint64, disk int) {
 	do(&pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: ownLUN(name), Size: volumeSize}}}})
 	do(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: cluster.TypeRole, Owner: owner}}}})
@@ -42,7 +42,7 @@ func (n *node) unreached() (out []string) {
 	return out
 }
 
-// cutLUNs takes a node's paths to the roles' LUNs. What uses one fails when the path is given up.
+// cutLUNs cuts a node's paths to the groups' LUNs. Services that use them fail after the path timeout.
 func (n *node) cutLUNs() (restore func()) {
 	n.cutOff = true
 	n.w.e.after(n.w.profile.PathLost, nil, func() {
@@ -56,8 +56,8 @@ func (n *node) cutLUNs() (restore func()) {
 // isRole tells whether a process is a role's.
 func (m *machine) isRole() bool { return m.volume == "" }
 
-// hold is told of the lease by noded, as its holder is: when that is over the holder ends the
-// services, whatever noded does.
+// hold simulates the holder process, to which noded reports the lease. When the lease expires, the holder
+// kills the services, whatever noded does.
 func (n *node) hold(until time.Duration) {
 	n.holds = until
 	if !n.w.hasRoles() || n.holding {
@@ -74,8 +74,7 @@ func (n *node) hold(until time.Duration) {
 	})
 }
 
-// endRoles ends the services of a node, unless it stands still itself: then it does when it
-// wakes.
+// endRoles kills a node's services. On a frozen node that happens when it wakes.
 func (n *node) endRoles() {
 	if n.frozen || !n.powered || mutant.On("services outlive the lease") {
 		return

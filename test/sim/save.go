@@ -18,11 +18,11 @@ import (
 
 // stateFile is a machine's saved state on its volume.
 type stateFile struct {
-	stint uint64 // of the memory in it, as machineCheck counts; 0: it is not whole
-	used  int    // how often a process ran by it
+	stint uint64 // the run period of the saved memory (see machineCheck); 0 if the file is incomplete
+	used  int    // how many processes have resumed from it
 }
 
-// stateKey names one.
+// stateKey identifies a saved state.
 type stateKey struct {
 	group string
 	id    uint64
@@ -45,7 +45,7 @@ func stateOf(path string) stateKey {
 	return stateKey{group, id}
 }
 
-// folderOfState is the folder of the machine that a state is of.
+// folderOfState returns the directory of the VM that a saved state belongs to.
 func folderOfState(path string) string {
 	return strings.TrimSuffix(filepath.Dir(path), "/"+vm.CheckpointFolder)
 }
@@ -122,7 +122,7 @@ func (s machines) Restore(ctx context.Context, folder, path string, _ vm.StateIn
 	m := mc.(*handle).m
 	m.mig = transfer{run: migration.Awaiting}
 	s.c.w.e.sleep(s.c.w.e.between(50*time.Millisecond, 2*time.Second))
-	if m.p.dead || m.p.still {
+	if m.p.dead || m.p.frozen {
 		m.quit()
 		return nil, errMachine
 	}
@@ -143,16 +143,16 @@ func (h *handle) Save(ctx context.Context, path string) (info vm.StateInfo, err 
 		c.w.e.sleep(20 * time.Millisecond)
 	}
 	m.mig.settling = false
-	if m.busy || m.p.dead || m.p.still || !m.running {
+	if m.busy || m.p.dead || m.p.frozen || !m.running {
 		return info, errNotSaved
 	}
 	m.pause("")
-	m.mig.state, m.mig.run = migration.TransferFailed, migration.Paused // where clusterd dies its stream is broken
+	m.mig.state, m.mig.run = migration.TransferFailed, migration.Paused // if clusterd dies, the stream is broken
 	key, f := stateOf(path), &stateFile{}
 	c.w.states[key] = f
 	for range 1 + c.w.e.rand.IntN(20) {
 		c.w.e.sleep(100 * time.Millisecond)
-		if err = ctx.Err(); err != nil || m.p.dead || m.p.still || !c.n.writes(volume) {
+		if err = ctx.Err(); err != nil || m.p.dead || m.p.frozen || !c.n.writes(volume) {
 			delete(c.w.states, key)
 			return info, errors.Join(errNotSaved, err)
 		}
@@ -164,10 +164,10 @@ func (h *handle) Save(ctx context.Context, path string) (info vm.StateInfo, err 
 	return vm.StateInfo{Size: 1}, nil
 }
 
-// saveCheck: a saved state is used at most once, whoever has its file.
+// saveCheck verifies that a saved state is resumed at most once, on any node.
 type saveCheck struct{ w *world }
 
-// runs is called when a process begins to run that was made from a state.
+// runs is called when a process that was restored from a saved state starts running.
 func (c *saveCheck) runs(m *machine) {
 	if m.from.used++; m.from.used > 1 {
 		c.w.fail("save", "%s runs on %s, process %d, from a saved state that was used before", m.group, m.n.name, m.pid)
@@ -175,7 +175,7 @@ func (c *saveCheck) runs(m *machine) {
 	m.from = nil
 }
 
-// left names a state of a machine that runs and is not to be saved: its file should be gone.
+// left describes a leftover saved state of a running VM, or returns "".
 func (c *saveCheck) left(g *pb.Group) string {
 	if g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE || c.w.incarnation > 1 {
 		return ""
@@ -188,8 +188,7 @@ func (c *saveCheck) left(g *pb.Group) string {
 	return ""
 }
 
-// applied takes in that a command has made another thing of what a machine should be: a
-// save, or a state that is of no use.
+// applied records in the history that a save, or an unusable saved state, has changed a VM's desired state.
 func (c *saveCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) {
 	name := cmd.GetGroupSaved().GetName()
 	if r := cmd.GetGroupReport(); r.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && r.GetSaved() != 0 {
@@ -202,11 +201,10 @@ func (c *saveCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) {
 	}
 	h := &c.w.checks.history
 	if i := h.begin(clients, wish{group: name, in: incarnation, write: true, value: g.Desire}); i >= 0 {
-		h.ops[i].Call = int64(max(0, c.w.e.now-commitWithin)) // it counted when it was committed
+		h.ops[i].Call = int64(max(0, c.w.e.now-commitWithin)) // the change took effect when it was committed
 		h.end(i, g.Desire, false)
 	}
 }
 
-// commitWithin is for how long a command may have been committed when the first replica
-// applies it.
+// commitWithin is the longest time between the commit of a command and its first application.
 const commitWithin = time.Minute

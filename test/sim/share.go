@@ -33,9 +33,8 @@ type fileServer struct {
 	reclaims map[*mount]bool
 }
 
-// newFileServer draws from a source of its own: what else happens in a run without a
-// share does not depend on it. first tells whether the cluster begins with its witness
-// there.
+// newFileServer uses a separate random source, so that runs without a share do not depend on it. first
+// reports whether the cluster starts with a share witness.
 func newFileServer(w *world) (s *fileServer, first bool) {
 	r := rand.New(rand.NewPCG(w.opt.Seed, 0x5a4e))
 	return &fileServer{
@@ -44,10 +43,10 @@ func newFileServer(w *world) (s *fileServer, first bool) {
 	}, r.IntN(3) == 0 || w.opt.Theme == "share"
 }
 
-// restart is one of the server; with power, what was not committed is lost.
+// restart restarts the server. If power is true, uncommitted writes are lost.
 func (s *fileServer) restart(power bool) {
 	if s.w.e.now >= s.grace {
-		clear(s.reclaims) // who has not come back in the grace period before may not now
+		clear(s.reclaims) // a client that missed the previous grace period may not reclaim now
 	}
 	for _, name := range sorted(s.files) {
 		f := s.files[name]
@@ -71,13 +70,12 @@ type shareFile struct {
 	holder *shareHead
 }
 
-// mount is a node's client of the server: a part of its kernel, from one start of it
-// to the loss of its power.
+// mount is a node's kernel NFS client. It lives from boot until power loss.
 type mount struct {
 	s     *fileServer
 	n     *node
 	dead  bool
-	boot  int           // of the server, at which its state there is
+	boot  int           // the server boot in which the client's state was established
 	seen  time.Duration // when the server heard of it last
 	heads []*shareHead  // that are open
 	// pending is what was written and is not known to be committed, by file and block.
@@ -94,7 +92,7 @@ type shareFiles struct {
 	p *process
 }
 
-// mounted is the node's client, and begins to be one where it is none yet.
+// mounted returns the node's NFS client, creating it if necessary.
 func (n *node) mounted() *mount {
 	if n.mount == nil {
 		n.mount = &mount{s: n.w.server, n: n, seen: n.w.e.now, boot: n.w.server.boot, pending: map[*shareFile]map[int64][]byte{}}
@@ -102,7 +100,7 @@ func (n *node) mounted() *mount {
 	return n.mount
 }
 
-// share is a witness's folder, as a process of the node sees it.
+// share returns a witness directory as a process on the node sees it.
 func (n *node) share(p *process, folder string) *witness.Share {
 	return witness.NewShare(witness.ShareOptions{Folder: folder, ClusterID: n.w.id, Files: shareFiles{n.mounted(), p}, LogSize: shareLog})
 }
@@ -112,10 +110,10 @@ const shareLog = 4 << 20
 
 func (m *mount) reached() bool { return !m.s.down && !m.n.shareLost && !m.n.frozen }
 
-// contact is what the server and the client do about the client's state at each call.
+// contact updates the client's lease and lock state, as every call to the server does.
 func (m *mount) contact() {
 	s, now := m.s, m.s.w.e.now
-	for _, f := range s.files { // the kernel that it had before its loss of power is no more
+	for _, f := range s.files { // release the locks that the node held before its power loss
 		if !m.met && f.holder != nil && f.holder.m.n == m.n && f.holder.m.dead {
 			f.holder = nil
 		}
@@ -144,7 +142,7 @@ func (m *mount) contact() {
 	})
 }
 
-// expire has the server break what a client holds.
+// expire makes the server break the client's locks.
 func (m *mount) expire() {
 	for _, h := range m.heads {
 		if h.f.holder == h {
@@ -155,7 +153,7 @@ func (m *mount) expire() {
 	}
 }
 
-// tick is the kernel's: it renews the lease, and closes what dead processes had open.
+// tick simulates the kernel, which renews the lease and closes the files of dead processes.
 func (m *mount) tick() {
 	if m.dead || len(m.heads) == 0 {
 		m.ticks = false
@@ -168,9 +166,9 @@ func (m *mount) tick() {
 	m.s.w.e.after(100*time.Millisecond, nil, m.tick)
 }
 
-// call makes a call to the server. It hangs while that does not answer, as that of a
-// hard mount does; who has given up may have it done later. early: it is taken in the
-// grace period too.
+// call makes a call to the server. As on a hard mount, it blocks while the server does not respond, and may
+// still be executed after the caller has timed out. If early is set, the call is also served during the grace
+// period.
 func (f shareFiles) call(ctx context.Context, early bool, do func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err

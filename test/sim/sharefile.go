@@ -11,8 +11,7 @@ import (
 	"quorate/quorum/witness"
 )
 
-// shareHead is a file that a process has open past its node's cache, with the lock that
-// goes with the descriptor.
+// shareHead is a file that a process has opened for uncached I/O, with the descriptor's lock.
 type shareHead struct {
 	shareFiles
 	f      *shareFile
@@ -23,7 +22,7 @@ type shareHead struct {
 
 var _ witness.Head = (*shareHead)(nil)
 
-// errLost is what the kernel answers through a descriptor whose lock was broken.
+// errLost is the kernel's error for I/O on a descriptor whose lock was broken.
 var errLost = fmt.Errorf("input/output error: the lock is lost")
 
 // Read implements witness.Head.
@@ -44,8 +43,8 @@ func (h *shareHead) Read(ctx context.Context, b []byte) error {
 	return err
 }
 
-// Write implements witness.Head. The server checks the lock and writes at once: it
-// breaks the lock of no client of which a call is under way.
+// Write implements witness.Head. The server checks the lock and writes atomically: it never breaks the lock
+// of a client with a call in progress.
 func (h *shareHead) Write(ctx context.Context, b []byte, off int64) error {
 	b = slices.Clone(b)
 	return h.call(ctx, true, func() error {
@@ -130,8 +129,7 @@ func (d *shareLogFile) ReadAt(ctx context.Context, p []byte, off int64) error {
 	return err
 }
 
-// WriteAt implements disk.Device: into the cache, from which the kernel writes it back
-// when it likes.
+// WriteAt implements disk.Device. It writes to the page cache, which the kernel writes back at a random time.
 func (d *shareLogFile) WriteAt(ctx context.Context, p []byte, off int64) error {
 	if err := disk.CheckRange(d.info, off, len(p)); err != nil {
 		return err
@@ -156,15 +154,15 @@ func (d *shareLogFile) WriteAt(ctx context.Context, p []byte, off int64) error {
 	return nil
 }
 
-// writeBack has what a client has pending reach the server, and not its disk.
+// writeBack sends a client's pending writes to the server's cache, without committing them.
 func (m *mount) writeBack(f *shareFile, blocks map[int64][]byte) {
 	for _, b := range sorted(blocks) {
 		f.s.write(blocks[b], b*blockSize)
 	}
 }
 
-// Flush implements disk.Device: everything is written, late now and then, and committed;
-// where the server has restarted in between it is written again.
+// Flush implements disk.Device. It writes all pending data, sometimes with a delay, and commits it. If the
+// server restarts in between, the data is written again.
 func (d *shareLogFile) Flush(ctx context.Context) error {
 	m, e := d.m, d.m.s.w.e
 	for {

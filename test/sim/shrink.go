@@ -2,10 +2,9 @@ package sim
 
 import "time"
 
-// Shrink looks for the shortest run that shows what a run has shown: it ends it
-// right after the violation, and leaves out faults as long as the same checker
-// objects. It tries for no longer than budget, and returns the options that it came
-// to and their result, with its story.
+// Shrink searches for the shortest run that reproduces a violation. It ends the run right after the
+// violation, and skips faults as long as the same checker fails. After at most budget it returns the best
+// options and their result, including the story.
 func Shrink(opt Options, found Result, budget time.Duration) (Options, Result) {
 	deadline := time.Now().Add(budget)
 	opt.Until = found.Violation.At + time.Second
@@ -22,7 +21,7 @@ func Shrink(opt Options, found Result, budget time.Duration) (Options, Result) {
 		best, best.Until = o, r.Violation.At+time.Second
 		return true
 	}
-	if shows(best) { // it may not, where the judgement came at the run's very end
+	if shows(best) { // this can fail if the violation was found at the very end of the run
 		for size := found.Faults; size > 0; size /= 2 {
 			for at := 0; at < found.Faults && time.Now().Before(deadline); at += size {
 				try, more := best, false

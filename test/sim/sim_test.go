@@ -11,8 +11,8 @@ import (
 	"quorate/internal/testkit/skip"
 )
 
-// fixed is how many seeds are run each time, from 1 on; found are those that have
-// found something before.
+// fixed is the number of seeds that always run, starting from 1. found lists the seeds that have exposed bugs
+// before.
 const fixed = 12
 
 var found = []uint64{1795530901471301803}
@@ -28,8 +28,7 @@ func check(t *testing.T, opt Options) Result {
 	return r
 }
 
-// TestSeeds runs the fixed seeds, and says what happened in them: a simulation in
-// which nothing does proves nothing.
+// TestSeeds runs the fixed seeds, and checks that they exercise every kind of activity.
 func TestSeeds(t *testing.T) {
 	var all Done
 	seeds := slices.Clone(found)
@@ -59,9 +58,8 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestFreshSeeds runs as many others as SIM_FRESH says, from SIM_FROM on, a number
-// in hexadecimal: `make test` makes it of the commit, so that each commit meets
-// seeds that none has met before, and a second run of it meets the same.
+// TestFreshSeeds runs SIM_FRESH seeds starting at the hexadecimal SIM_FROM. `make test` derives it from the
+// commit, so each commit gets new seeds, and a rerun gets the same ones.
 func TestFreshSeeds(t *testing.T) {
 	count, err := strconv.Atoi(os.Getenv("SIM_FRESH"))
 	if err != nil {
@@ -78,8 +76,7 @@ func TestFreshSeeds(t *testing.T) {
 	t.Logf("%d fresh seeds from %d on, %.1f hours simulated, %.1f per real minute", count, first, simulated.Hours(), simulated.Hours()/time.Since(began).Minutes())
 }
 
-// TestSameSeedSameRun: two runs of a seed are the same, byte for byte, and those of
-// two seeds are not.
+// TestSameSeedSameRun checks that two runs of one seed are identical, and that different seeds differ.
 func TestSameSeedSameRun(t *testing.T) {
 	opt := Options{Seed: 7, Story: true, Length: 8 * time.Minute}
 	one, two := Run(opt), Run(opt)

@@ -11,19 +11,19 @@ import (
 	"quorate/resources/vm"
 )
 
-// mirror is what QEMU has of a move: it outlives clusterd.
+// mirror is QEMU's state of a storage move, which outlives clusterd.
 type mirror struct {
 	move uint64
 	to   string
-	held bool // the machine waits with its writes
-	// equal is when both sides are.
+	held bool // the VM's writes are blocked
+	// equal is the time at which both sides are in sync.
 	equal time.Duration
 }
 
-// folder is a machine's on a volume.
+// folder is a VM's directory on a volume.
 type folder struct {
-	move  uint64 // by which it was made, or is left
-	whole bool   // it has all that the machine wrote
+	move  uint64 // the storage move that created or left it
+	whole bool   // it contains all of the VM's writes
 }
 
 var (
@@ -31,16 +31,15 @@ var (
 	errMirror = errors.New("mirroring a disk failed")
 )
 
-// storageCheck: a machine starts from a folder that has all that it wrote, and that
-// folder is not removed. Where quorum was forced, the move that the others committed is
-// among what is lost.
+// storageCheck verifies that a VM starts from a directory that contains all its writes, and that this
+// directory is never removed. Forcing quorum may lose a storage move that other nodes committed.
 type storageCheck struct {
 	w       *world
 	folders map[string]map[string]*folder // by machine and volume
 	written map[string]int                // how often a machine has written
 }
 
-// begins is called with each machine that there is at first.
+// begins is called for each initial VM.
 func (c *storageCheck) begins(group, volume string) {
 	c.folders[group] = map[string]*folder{volume: {whole: true}}
 }
@@ -60,7 +59,7 @@ func (c *storageCheck) wrote(m *machine) {
 	}
 }
 
-// removed is called when a folder goes.
+// removed is called when a VM's directory is removed.
 func (c *storageCheck) removed(n *node, group, volume string) {
 	delete(c.folders[group], volume)
 	for _, f := range c.folders[group] {
@@ -71,18 +70,18 @@ func (c *storageCheck) removed(n *node, group, volume string) {
 	c.w.fail("storage", "%s removes from %s the only folder with all that %s wrote", n.name, volume, group)
 }
 
-// usable tells whether a folder on a volume can be used from this node.
+// usable reports whether this node can access directories on a volume.
 func (c *clusterd) usable(volume string) bool {
 	d := c.n.noded
-	if d == nil || d.p.still {
+	if d == nil || d.p.frozen {
 		return false
 	}
 	a := d.volumes[volume]
 	return a != nil && !a.shut
 }
 
-// home is a machine's folder on the volume to which it moves, which knows whether it has all that
-// the machine wrote. It implements agent.Home.
+// home is the destination directory of a storage move. It tracks whether it contains all of the VM's writes,
+// and implements agent.Home.
 type home struct {
 	c        *clusterd
 	from, to string // volumes
@@ -100,7 +99,7 @@ func newHome(c *clusterd, from, to string, act cluster.MoveStorage, runs bool) *
 	return h
 }
 
-// pass lets time pass while both volumes can be used.
+// pass waits for span, and fails if one of the volumes becomes unusable meanwhile.
 func (c *clusterd) pass(ctx context.Context, span time.Duration, volumes ...string) error {
 	for end := c.w.e.now + span; c.w.e.now < end; {
 		c.w.e.sleep(100 * time.Millisecond)
@@ -169,8 +168,7 @@ func (h *handle) Mirrored(ctx context.Context) (copied, total int64, equal bool,
 	return 0, 1, h.c.w.e.now >= h.m.mirror.equal, nil
 }
 
-// HoldMirror implements agent.Machine: it waits until what the machine writes has been answered, and
-// lets it begin no more.
+// HoldMirror implements agent.Machine. It waits for the VM's pending writes and blocks new ones.
 func (h *handle) HoldMirror(ctx context.Context) error {
 	m := h.m
 	mir := m.mirror
@@ -179,7 +177,7 @@ func (h *handle) HoldMirror(ctx context.Context) error {
 	}
 	h.c.w.checks.backup.noCapture(m, "is switched to its mirror")
 	mir.held = true
-	for end := h.c.w.e.now + 5*time.Second; m.busy || m.p.still; h.c.w.e.sleep(20 * time.Millisecond) {
+	for end := h.c.w.e.now + 5*time.Second; m.busy || m.p.frozen; h.c.w.e.sleep(20 * time.Millisecond) {
 		if m.p.dead || h.c.w.e.now > end || ctx.Err() != nil {
 			return errMirror
 		}
@@ -199,7 +197,7 @@ func (h *handle) EndMirror(_ context.Context, move uint64, lives string) error {
 	if m.p.dead {
 		return nil
 	}
-	if m.p.still {
+	if m.p.frozen {
 		return errMirror
 	}
 	if m.mirror != nil {
@@ -216,12 +214,12 @@ func (h *handle) EndMirror(_ context.Context, move uint64, lives string) error {
 	return nil
 }
 
-// storage has a machine move to another volume, or gives that up.
+// storage starts or cancels a storage move of a VM.
 func (a *admin) storage(c *clusterd, g string) {
 	if mv := c.db.State().Groups[g].GetStorageMove(); mv.GetStep() == pb.StorageStep_STORAGE_STEP_COPYING && a.w.e.chance(3) {
-		a.tried(c, "gives up the move of "+g+" to "+mv.To, cluster.StorageFailed(g, mv.Id, "the administrator gave it up"))
+		a.proposeAndLog(c, "gives up the move of "+g+" to "+mv.To, cluster.StorageFailed(g, mv.Id, "the administrator gave it up"))
 		return
 	}
 	to := a.w.volumes[a.w.e.rand.IntN(len(a.w.volumes))].name
-	a.tried(c, fmt.Sprintf("moves %s to %s", g, to), &pb.Command{Kind: &pb.Command_StorageMoveStart{StorageMoveStart: &pb.StorageMoveStart{Group: g, To: to}}})
+	a.proposeAndLog(c, fmt.Sprintf("moves %s to %s", g, to), &pb.Command{Kind: &pb.Command_StorageMoveStart{StorageMoveStart: &pb.StorageMoveStart{Group: g, To: to}}})
 }

@@ -5,23 +5,23 @@ import (
 	"slices"
 )
 
-// theme is what a storm is made of: which faults, and what the administrators do
-// meanwhile. Many faults of one sort find what a mixture of all hardly ever does.
+// theme defines a storm: the mix of faults and of administrator operations. Many faults of one type find bugs
+// that a uniform mix rarely does.
 type theme struct {
 	name   string
 	faults []chance
-	// deeds are what the administrators do.
-	deeds []chance
+	// operations are what the administrators do.
+	operations []chance
 }
 
-// chance is one thing among several, with its weight.
+// chance is one option of a weighted random choice.
 type chance struct {
 	what   string
 	weight int
 	moment moment // of a fault, or ""
 }
 
-// mixture is what administrators do where nothing else is said.
+// mixture is the default mix of administrator operations.
 var mixture = []chance{
 	{"read", 28, ""},
 	{"wish", 30, ""},
@@ -35,7 +35,7 @@ var mixture = []chance{
 	{"address", 2, ""},
 }
 
-// themes are all, the mixture of everything first.
+// themes lists the themes that are picked at random. The first mixes all faults.
 var themes = []theme{
 	{"mixed", []chance{
 		{"clusterd crashes", 10, ""},
@@ -346,7 +346,7 @@ func Themes() []string {
 	return append(names, rolesTheme.name, reserveTheme.name, hardwareTheme.name, checkpointsTheme.name, backupsTheme.name, replicasTheme.name, pathsTheme.name, claimsTheme.name)
 }
 
-// rolesTheme is of a world of its own, whose groups are no machines: only who names it gets it.
+// rolesTheme uses resource groups instead of VMs. It runs only when selected by name.
 var rolesTheme = theme{"roles", []chance{
 	{"noded hangs", 10, ""},
 	{"noded crashes", 8, ""},
@@ -365,7 +365,7 @@ var rolesTheme = theme{"roles", []chance{
 	{"network is slow", 4, ""},
 }, []chance{{"read", 5, ""}, {"wish", 35, ""}, {"move", 40, ""}, {"drain", 8, ""}, {"resume", 8, ""}, {"policy", 4, ""}}}
 
-// reserveTheme is of a cluster that is short of memory.
+// reserveTheme simulates a cluster that is short of memory.
 var reserveTheme = theme{"reserve", []chance{
 	{"power fails", 16, ""},
 	{"node is cut off", 8, ""},
@@ -376,7 +376,7 @@ var reserveTheme = theme{"reserve", []chance{
 	{"power fails everywhere", 1, ""},
 }, []chance{{"read", 5, ""}, {"wish", 70, ""}, {"move off", 15, ""}, {"reserve", 8, ""}}}
 
-// hardwareTheme is of machines that get disks while they run, and go elsewhere with them.
+// hardwareTheme hot-plugs disks into running VMs and migrates them.
 var hardwareTheme = theme{"hardware", []chance{
 	{"clusterd crashes", 8, ""},
 	{"clusterd restarts", 6, ""},
@@ -388,8 +388,8 @@ var hardwareTheme = theme{"hardware", []chance{
 	{"network is slow", 4, ""},
 }, []chance{{"read", 5, ""}, {"wish", 20, ""}, {"move", 45, ""}, {"plug", 30, ""}}}
 
-// pickTheme is a storm's: the one that is named, else the mixture for every second
-// storm and any for the others.
+// pickTheme returns the theme of a storm: the named one, or else the mixed theme half of the time and a
+// random one otherwise.
 func pickTheme(r *rand.Rand, name string) *theme {
 	for _, t := range []*theme{&rolesTheme, &reserveTheme, &hardwareTheme, &checkpointsTheme, &backupsTheme, &replicasTheme, &pathsTheme, &claimsTheme} {
 		if name == t.name {
@@ -403,7 +403,7 @@ func pickTheme(r *rand.Rand, name string) *theme {
 	return &themes[i]
 }
 
-// draw picks one of several.
+// draw makes a weighted random choice.
 func draw(r *rand.Rand, from []chance) chance {
 	total := 0
 	for _, c := range from {
@@ -417,7 +417,7 @@ func draw(r *rand.Rand, from []chance) chance {
 	return from[i]
 }
 
-// fault draws one.
+// fault picks a random fault of the theme.
 func (t *theme) fault(r *rand.Rand) kind {
 	c := draw(r, t.faults)
 	i := slices.IndexFunc(kinds, func(k kind) bool { return k.name == c.what && k.moment == c.moment })

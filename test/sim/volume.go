@@ -6,15 +6,14 @@ import (
 	"quorate/disk"
 )
 
-// volumeCheck: a volume has one coordinator, and what a fenced node sent does not
-// land.
+// volumeCheck verifies that a volume has one coordinator, and that no write of a fenced node lands.
 type volumeCheck struct {
 	w     *world
 	epoch map[*lun]coordinated      // by the newest coordinator that has read the volume
-	gone  map[fencedKey]coordinated // by whom, and in which incarnation; by no epoch
+	gone  map[fencedKey]coordinated // the fencing node and its incarnation; the epoch is unused
 }
 
-// coordinated says by whom, and by which epoch, in which incarnation of the cluster.
+// coordinated identifies a coordinator by node, cluster incarnation and epoch.
 type coordinated struct {
 	n         *node
 	in, epoch uint64
@@ -25,8 +24,8 @@ type fencedKey struct {
 	key disk.Key
 }
 
-// coordinating is called when a node has read what the coordinator before it wrote,
-// and before it writes itself.
+// coordinating is called when a new coordinator has read its predecessor's metadata, before it writes its
+// own.
 func (c *volumeCheck) coordinating(a *attached, epoch uint64, found stamp) {
 	n := a.d.n
 	now := coordinated{n, n.in(), epoch}
@@ -48,8 +47,8 @@ func (c *volumeCheck) wrote(x *nexus, s stamp) {
 	}
 }
 
-// fenced is called when something was proved of a dead node: once all is, its keys
-// write no more.
+// fenced is called when a fence proof is committed. Once fencing is complete, no write with the node's keys
+// may land.
 func (c *volumeCheck) fenced(s *pb.State, node uint64) {
 	n := s.Nodes[node]
 	if n == nil || n.Fence.GetDoneMs() == 0 {

@@ -14,12 +14,10 @@ import (
 	database "quorate/cluster/replica"
 )
 
-// guardTicks is that of cluster/node: for how long a voter that has just started gives
-// no vote.
+// guardTicks mirrors cluster/node: it is how long a voter that has just started withholds its vote.
 const guardTicks = 10
 
-// replica is the database as consensus drives it. It tells the checkers what it
-// was given.
+// replica is the database as consensus drives it. It reports each applied entry to the checkers.
 type replica struct {
 	w    *world
 	by   string // for the checkers
@@ -59,7 +57,7 @@ type voter struct {
 	db      *replica
 	inbox   []func()
 	wake    *signal
-	ticking bool // a tick waits to be taken in
+	ticking bool // a tick is queued
 	ctx     *simContext
 	stop    bool
 	err     error
@@ -74,7 +72,7 @@ type voter struct {
 	unhost  func() // of a witness
 }
 
-// maxInbox is consensus's bound of messages that wait for the loop.
+// maxInbox mirrors the limit of package consensus on queued messages.
 const maxInbox = 1024
 
 func (c *clusterd) startVoter(cfg consensus.VoterConfig, db *replica, changed func()) (*voter, error) {
@@ -93,7 +91,7 @@ func (c *clusterd) startVoter(cfg consensus.VoterConfig, db *replica, changed fu
 	return v, nil
 }
 
-// tick lets a unit of raft's time pass, again and again until the voter ends.
+// tick advances raft by one tick, and reschedules itself until the voter stops.
 func (v *voter) tick() {
 	if !v.ticking {
 		v.ticking = true
@@ -115,7 +113,7 @@ func (v *voter) over() bool {
 	}
 }
 
-// do puts f before the loop.
+// do queues f for the voter's loop.
 func (v *voter) do(f func()) {
 	if len(v.inbox) >= maxInbox || v.over() {
 		return
@@ -130,7 +128,7 @@ func (v *voter) poke() {
 	}
 }
 
-// step hands a message in.
+// step queues a raft message for the voter.
 func (v *voter) step(m *raftpb.Message, generation uint64) {
 	v.do(func() {
 		if err := v.v.Step(m, generation); errors.Is(err, consensus.ErrOutdated) {
@@ -174,7 +172,7 @@ func (v *voter) finish() {
 	}
 	if !v.witness && v.err != nil {
 		v.c.n.w.tell(v.c.n.name, "its replica ended: %v", v.err)
-		v.c.anew()
+		v.c.restart()
 	}
 }
 

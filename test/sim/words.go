@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// words makes a logger whose lines go into the story.
-func (n *node) words() *zap.Logger {
+// storyLogger returns a logger that writes to the story.
+func (n *node) storyLogger() *zap.Logger {
 	if !n.w.opt.Story {
 		return zap.NewNop()
 	}

@@ -22,40 +22,39 @@ type Options struct {
 	Seed uint64
 	// Length is of the run, in simulated time.
 	Length time.Duration
-	// Until ends the run earlier; what happens until then is the same. 0: it does
-	// not.
+	// Until ends the run early without changing what happens before that time. 0 means the full length.
 	Until time.Duration
-	// Nodes is how many there are at the beginning, 0 for a number by the seed.
+	// Nodes is the initial number of nodes, or 0 to derive it from the seed.
 	Nodes int
-	// Sites is in how many of them the nodes are, 0 for a number by the seed.
+	// Sites is the number of sites, or 0 to derive it from the seed.
 	Sites int
-	// Groups is how many machines, 0 for a number by the seed.
+	// Groups is the number of VMs, or 0 to derive it from the seed.
 	Groups int
-	// Theme is that of every storm (see Themes), or empty: each has its own then.
+	// Theme is the theme of every storm (see Themes). If it is empty, each storm picks its own.
 	Theme string
 	// Story keeps the log of what happened.
 	Story bool
 	// Skip are the faults, by number, that are left out.
 	Skip map[int]bool
-	// Losses, where it is not 0, stands for all other faults: the power of so many
-	// nodes fails at a third of the run and is back at two.
+	// Losses, if not 0, replaces all other faults: this many nodes lose power during the middle third of the
+	// run.
 	Losses int
-	// LostSite, where it is not empty, stands for all other faults in the same way: the
-	// power of a site fails.
+	// LostSite, if not empty, replaces all other faults: this site loses power during the middle third of the
+	// run.
 	LostSite string
-	// Part, where it is not empty, stands for all other faults too: this part (see Parts) is lost
-	// for most of the run, and nodes lose their power meanwhile. Length is as that takes.
+	// Part, if not empty, replaces all other faults: this component (see Parts) is lost for most of the run,
+	// while nodes are power-cycled. The scenario determines Length.
 	Part string
 
-	// script, where a test sets it, stands for all faults and administrators. The cluster has the
-	// profile normal and the newest programs.
+	// script, if a test sets it, replaces all faults and administrators. The cluster has the normal profile
+	// and the newest binaries.
 	script func(*world)
-	// notUpgraded: under a script the database begins with the format before cluster.LeaseFormat.
-	// untimed: the nodes' programs are of that format too.
+	// notUpgraded starts a scripted cluster with the database format before cluster.LeaseFormat. untimed
+	// gives the nodes binaries of that format too.
 	notUpgraded, untimed bool
 }
 
-// DefaultLength is that of a run, where nothing else is said.
+// DefaultLength is the default simulated time of a run.
 const DefaultLength = 20 * time.Minute
 
 // Result is how a run ended.
@@ -63,60 +62,59 @@ type Result struct {
 	Seed uint64
 	// Violation is what a checker found, or nil.
 	Violation *Violation
-	// Simulated is how far the run came.
+	// Simulated is the simulated time that the run reached.
 	Simulated time.Duration
-	// Hash is over all that happened: equal runs have equal ones.
+	// Hash covers all events of the run, so identical runs have the same hash.
 	Hash uint64
-	// Story is one line for each thing of note.
+	// Story has one line for each notable event.
 	Story []string
-	// Faults is how many there were, and Done what the cluster did meanwhile.
+	// Faults is the number of planned faults, and Done counts the cluster's activity.
 	Faults int
 	Done   Done
 }
 
-// Done counts what happened in a run: a run in which nothing does proves nothing.
+// Done counts the activity in a run. A run without activity proves nothing.
 type Done struct {
 	Commits, Elections, Takeovers, NodesDown, Fences, Starts, Moves, MovesFailed, LateWrites, Reads, Addresses, Settled int
-	// PathChanges is how often a node went on over its other path to a LUN.
+	// PathChanges counts failovers to the other path to a LUN.
 	PathChanges int
-	// Partial is how often all but a lost part was found well.
+	// Partial counts the health checks that passed during a partial loss.
 	Partial int
-	// Saves are the machines that were saved, Restores those that went on from that.
+	// Saves counts saved VMs, and Restores the VMs that resumed from a saved state.
 	Saves, Restores int
-	// Policies are those that were set, Failovers the machines that went elsewhere since
-	// they had failed.
+	// Policies counts policy changes, and Failovers the VMs that moved after a failure.
 	Policies, Failovers int
-	// Together is how often a strict rule that has machines run on one node was found kept.
+	// Together counts the passed checks of hard affinity rules.
 	Together int
-	// Balanced are the moves for the load of nodes, Commands those of updates that were begun.
+	// Balanced counts load-balancing migrations, and Commands the started update commands.
 	Balanced, Commands int
-	// Answers are what was done about machines whose guests, or QEMUs, hung, Unhung those
-	// that were ended for their QEMU.
+	// Answers counts the resets of hung guests, and Unhung the hung QEMU processes that were killed.
 	Answers, Unhung int
-	// Admitted are starts for which room was kept.
+	// Admitted counts the starts that passed admission control.
 	Admitted int
-	// Drained are the nodes that came to be drained.
+	// Drained counts completed drains.
 	Drained int
-	// OnShare are those takeovers of a witness on a share, Broken the locks that its
-	// server broke.
+	// OnShare counts takeovers of a share witness, and Broken the locks that the file server broke.
 	OnShare, Broken int
-	// Backups are the jobs that were done, BackupsRepeated those of them with several attempts, and
-	// BackupsExpired the points that were removed.
+	// Backups counts completed jobs, BackupsRepeated those that needed retries, and BackupsExpired the
+	// removed restore points.
 	Backups, BackupsRepeated, BackupsExpired int
-	// ReplicaPoints are those that the second site has stored, and SiteFailovers counts the VMs that it took over.
+	// ReplicaPoints counts the restore points that the second site stored, and SiteFailovers the VMs that it
+	// took over.
 	ReplicaPoints, SiteFailovers int
-	// Plugged are the disks that were added to machines while they ran.
+	// Plugged counts hot-plugged disks.
 	Plugged int
-	// Checkpoints were made of running machines; Reverts and Merges are those that reached the folders.
+	// Checkpoints counts checkpoints of running VMs. Reverts and Merges count those operations that reached
+	// the disk.
 	Checkpoints, Reverts, Merges int
-	// StorageMoves are those between volumes that were made.
+	// StorageMoves counts completed storage moves.
 	StorageMoves int
 	// Replaced are the restores that replaced the disks of a VM.
 	Replaced int
-	// Forced is how often quorum was forced, Superseded how often a node gave its state
-	// up after that, and Lost how many entries only others had.
+	// Forced counts how often quorum was forced, Superseded how often a node then discarded its state, and
+	// Lost the committed entries that were lost.
 	Forced, Superseded, Lost int
-	// TwoClusters is how often two incarnations of the cluster were met at once.
+	// TwoClusters counts how often two incarnations of the cluster were active at once.
 	TwoClusters int
 	// Format is that of the database.
 	Format uint32
@@ -186,8 +184,8 @@ type world struct {
 	nets    []*network
 	witness *lun
 	server  *fileServer
-	folder  string // of the witness at the beginning, where it is on a share
-	folders int    // how many there were
+	folder  string // the initial directory of a share witness
+	folders int    // number of witness directories created
 	// incarnation is the cluster's newest.
 	incarnation  uint64
 	incarnations map[uint64]uint64 // each has a number
@@ -199,7 +197,7 @@ type world struct {
 	faults       *faults
 	admin        *admin
 	groups       []string
-	// pauseFirst: QEMU is of a version that must be paused while it is copied.
+	// pauseFirst means that this QEMU version must be paused during a migration.
 	pauseFirst bool
 	logSize    int64 // of each node's log, in bytes: a small one turns over often
 	added      int   // nodes since the beginning
@@ -209,8 +207,7 @@ type world struct {
 	lastSave   uint64
 }
 
-// seeded is a random source for what draws from crypto/rand: raft its election
-// timeouts.
+// seeded replaces crypto/rand, from which raft draws its election timeouts.
 type seeded struct{ *mathrand.PCG }
 
 // Read implements io.Reader.
@@ -313,7 +310,7 @@ func (w *world) begin() {
 		w.nets = append(w.nets, newNetwork(w))
 	}
 	size := int64(witnessSize)
-	if w.opt.Groups > 100 { // the database lies there too
+	if w.opt.Groups > 100 { // the witness also stores the database
 		size *= 8
 	}
 	w.witness = w.addLUN("Q", size)
@@ -347,13 +344,12 @@ func (w *world) begin() {
 	w.faults.begin()
 }
 
-// newest tells whether the cluster begins with the newest format, for what there is in
-// that alone.
+// newest reports whether the cluster starts with the newest format, because the run needs its features.
 func (w *world) newest() bool {
 	return w.opt.Theme == "storage" || w.opt.Theme == claimsTheme.name || w.opt.Part != "" || w.hasRoles() || w.isShort() || w.opt.script != nil
 }
 
-// locate puts the nodes into sites, where there are enough and the seed will have it.
+// locate assigns the nodes to sites, depending on their number and the seed.
 func (w *world) locate() {
 	sites := w.opt.Sites
 	if drawn := w.e.chance(2); sites == 0 && (drawn && len(w.nodes) > 2 || w.opt.Theme == "sites") {
@@ -367,8 +363,7 @@ func (w *world) locate() {
 	}
 }
 
-// format makes the witness's LUN what it is, and the folder on the share, where the
-// cluster begins with one.
+// format formats the witness LUN, and the witness directory if the cluster starts with a share witness.
 func (w *world) format() {
 	p := &process{e: w.e, name: "setup"}
 	p.spawn(func() {
@@ -392,11 +387,11 @@ func (w *world) addLUN(name string, size int64) *lun {
 	return l
 }
 
-// travel is how long a command of the SAN or its answer is under way.
+// travel returns the one-way latency of a SAN command or response.
 func (w *world) travel() time.Duration { return w.e.between(40*time.Microsecond, 150*time.Microsecond) }
 
-// landing is how long a write is under way at the target: late, now and then, but not
-// while the world is calm.
+// landing returns how long the target takes to apply a write. Some writes are late, except during calm
+// periods.
 func (w *world) landing(l *lun) time.Duration {
 	often, most := 40, 1500*time.Millisecond
 	if l == w.witness {
@@ -424,7 +419,7 @@ func (w *world) node(id uint64) *node {
 	return nil
 }
 
-// apply is one command at the founding.
+// mustApply applies a command during cluster creation, and panics if it fails.
 func mustApply(d *cluster.Database, c *pb.Command) {
 	if res, err := d.Apply(c, 1); err != nil || res.Code != pb.Code_CODE_OK {
 		panic(fmt.Sprintf("founding: %v %v", res, err))

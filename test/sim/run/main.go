@@ -22,29 +22,29 @@ import (
 	"quorate/test/sim"
 )
 
-// fixed is how many seeds, from 1 on, are run where nothing else is said.
+// fixed is the default number of seeds, starting from 1.
 const fixed = 40
 
 func main() {
-	seed := flag.Uint64("seed", 0, "simulate this seed alone, and tell the story")
+	seed := flag.Uint64("seed", 0, "simulate only this seed, and print its event log")
 	from := flag.Uint64("from", 1, "the first of several seeds")
 	count := flag.Int("count", fixed, "how many seeds")
-	hours := flag.Float64("hours", 0, "simulate fresh seeds for so many simulated hours, on all processors")
+	hours := flag.Float64("hours", 0, "simulate fresh seeds for this many simulated hours, on all CPUs")
 	length := flag.Duration("length", sim.DefaultLength, "simulated time of each run")
-	shrink := flag.Duration("shrink", time.Minute, "for how long a shorter run is looked for")
+	shrink := flag.Duration("shrink", time.Minute, "time limit for shrinking a failing run")
 	jobs := flag.Int("jobs", runtime.NumCPU(), "processes at once")
-	skip := flag.String("skip", "", "numbers of faults to leave out, by commas")
+	skip := flag.String("skip", "", "comma-separated numbers of faults to skip")
 	theme := flag.String("theme", "", "theme of all storms: "+strings.Join(sim.Themes(), ", "))
-	nodes := flag.Int("nodes", 0, "how many nodes, 0 for a number by the seed")
-	groups := flag.Int("groups", 0, "how many machines, 0 for a number by the seed")
-	sites := flag.Int("sites", 0, "in how many sites the nodes are, 0 for a number by the seed")
-	lost := flag.String("lost-site", "", "instead of all faults: the power of this site, a, b or so on, fails at a third of the run and is back at two")
+	nodes := flag.Int("nodes", 0, "number of nodes, 0 to derive it from the seed")
+	groups := flag.Int("groups", 0, "number of VMs, 0 to derive it from the seed")
+	sites := flag.Int("sites", 0, "number of sites, 0 to derive it from the seed")
+	lost := flag.String("lost-site", "", "replace all faults: this site (a, b, ...) loses power during the middle third of the run")
 	part := flag.String("part", "", "instead of all faults: this part is lost for long, and nodes lose their power meanwhile: "+strings.Join(sim.Parts(), ", "))
 	until := flag.Duration("until", 0, "end the run early")
-	profile := flag.String("profile", "", "write a profile of the processor's time to this file")
+	profile := flag.String("profile", "", "write a CPU profile to this file")
 	flag.Parse()
 	written := profiled(*profile)
-	// Much is made and dropped, and little kept but of large clusters.
+	// The simulation allocates much and, except for large clusters, retains little.
 	debug.SetGCPercent(4000)
 	debug.SetMemoryLimit(1 << 30)
 	opt := sim.Options{Seed: *seed, Length: *length, Theme: *theme, Nodes: *nodes, Groups: *groups, Sites: *sites, LostSite: *lost, Part: *part, Until: *until, Skip: map[int]bool{}}
@@ -75,8 +75,7 @@ func main() {
 	}
 }
 
-// profiled begins a profile of the processor's time, where a file is named, and returns
-// what ends it.
+// profiled starts a CPU profile if path is not empty, and returns a function that stops it.
 func profiled(path string) func() {
 	if path == "" {
 		return func() {}
@@ -138,8 +137,8 @@ func rate(simulated, took time.Duration) {
 // perProcess is how many seeds one process runs before another takes over.
 const perProcess = 20
 
-// soak runs fresh seeds in processes of their own, for raft has one random source in
-// a process. It goes on after a violation, and says so in the end.
+// soak runs fresh seeds in separate processes, because raft has one random source per process. It continues
+// after a violation, and reports whether all seeds passed.
 func soak(hours float64, jobs int, length time.Duration) bool {
 	self, err := os.Executable()
 	if err != nil {

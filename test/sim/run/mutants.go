@@ -10,5 +10,5 @@ import (
 
 // With the build tag `mutants` the product can be broken: see test/sim.
 func init() {
-	flag.StringVar(&mutant.Alive, "mutant", "", "the way in which the product is broken")
+	flag.StringVar(&mutant.Alive, "mutant", "", "name of the bug to inject")
 }
