@@ -189,7 +189,8 @@ func TestMail(t *testing.T) {
 	}
 }
 
-// TestJournalHasEveryEventOnce, also after a restart, and after the database was replaced by an older one.
+// TestJournalHasEveryEventOnce checks that each event is logged once, also after a restart and after the
+// database was replaced by an older one.
 func TestJournalHasEveryEventOnce(t *testing.T) {
 	a, path := newAlone(t), t.TempDir()+"/last"
 	core, logs := observer.New(zap.InfoLevel)
@@ -216,6 +217,6 @@ func TestJournalHasEveryEventOnce(t *testing.T) {
 		count[e.Message]++
 	}
 	if count["one false line"] != 1 || count["two"] != 1 || count["of a cluster with fewer events"] != 1 {
-		t.Errorf("%v", count)
+		t.Errorf("log counts by message = %v, want each event once", count)
 	}
 }

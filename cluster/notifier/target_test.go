@@ -20,7 +20,7 @@ func TestMailServersAsPeopleWriteThem(t *testing.T) {
 		target, err := NewTarget(&apipb.NotifyAddRequest{Name: "x", Mail: []string{"a@example.com"}, Server: text})
 		if err != nil {
 			if want != "" || !strings.Contains(err.Error(), "mail.example.com:587") {
-				t.Errorf("%q: %v", text, err)
+				t.Errorf("NewTarget with server %q = %v, want %q or an error with an example", text, err, want)
 			}
 			continue
 		}
@@ -50,6 +50,6 @@ func TestWrongTargetsAreRefused(t *testing.T) {
 	}
 	target, err := NewTarget(&apipb.NotifyAddRequest{Webhook: "https://x", Kinds: []string{"Node_Down", "group-*"}, Severity: "ERROR"})
 	if err != nil || target.Severity != "error" || strings.Join(target.Kinds, " ") != "node-down group-*" {
-		t.Errorf("%v, %v", target, err)
+		t.Errorf("NewTarget = %v, %v, want normalized severity and kinds", target, err)
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-func TestMeaningsAreOfEventsThatThereAre(t *testing.T) {
+func TestMeaningsReferToKnownKinds(t *testing.T) {
 	for kind, m := range Meanings {
 		if !slices.Contains(Kinds, kind) || m.Means == "" || m.Remedy == "" {
-			t.Errorf("%s: %+v", kind, m)
+			t.Errorf("Meanings[%q] = %+v, want a known kind with a meaning and a remedy", kind, m)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Message is what a target gets.
+// Message is a notification for one target.
 type Message struct {
 	// ID follows from the cluster, the event and the target, so that a repeat can be recognised. It is a
 	// Message-ID without its brackets (RFC 5322, section 3.6.4).
@@ -19,9 +19,9 @@ type Message struct {
 	// Subject is one line.
 	Subject string
 	Body    string
-	// Event is what it tells of, and the latest of those that were counted. It has no ID in a test.
+	// Event is the reported event or, in a summary, the latest repeat. In a test message it has no ID.
 	Event *pb.Event
-	// Repeats is how many events were counted; 0: the message is of one.
+	// Repeats is the number of events in a summary, or 0 for a single event.
 	Repeats uint32
 	Cluster *pb.Cluster
 }
@@ -60,7 +60,8 @@ func newMessage(s *pb.State, t *pb.NotifyTarget, e *pb.Event, repeats uint32, mi
 	return m
 }
 
-// idOf has the time of the event too: after quorum was forced, another event can have the same number.
+// idOf returns a message ID. It includes the event's time, because event IDs can be reused after quorum was
+// forced.
 func idOf(s *pb.State, t *pb.NotifyTarget, e *pb.Event, repeats uint32) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d\x00%s\x00%d\x00%d\x00%s\x00%d", s.GetCluster().GetId(), t.Id, t.Name, e.Id, e.AtMs, e.Subject, repeats))
 	return fmt.Sprintf("event-%d.%s@quorate.invalid", e.Id, hex.EncodeToString(sum[:16]))

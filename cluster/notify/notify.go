@@ -1,12 +1,12 @@
-// Package notify decides which events a target of notifications gets, and what a message says. It is
-// pure: time comes in, messages go out.
+// Package notify decides which events a notification target receives, and formats the messages. It is pure:
+// the caller supplies the time.
 //
-// It is called by cluster/notifier, which delivers a message first and then has the progress recorded
-// that Next returned with it. Whatever crashes in between, the next leader decides the same again: the
-// target gets the message twice, with the same ID, and never not at all.
+// It is called by cluster/notifier, which first delivers a message and then records the progress that Next
+// returned with it. After a crash in between, the next leader makes the same decision, so the target receives
+// the message at least once, always with the same ID.
 //
-// Traps: what Next returns depends only on the database and, for events that are counted, on the time
-// that it is given. Anything else would give a repeated message another ID or another text.
+// Caveats: the result of Next must depend only on the database and, for summaries of repeated events, on the
+// given time. Otherwise a resent message would have a different ID or text.
 package notify
 
 import (
@@ -22,29 +22,30 @@ import (
 )
 
 const (
-	// Window is how long events like one that was sent are counted, before the target gets their number.
+	// Window is how long repeats of a sent event are counted before the target gets a summary.
 	Window = 10 * time.Minute
-	// maxRepeats is how many kinds of such events are counted for a target.
+	// maxRepeats limits the number of distinct events whose repeats are counted per target.
 	maxRepeats = 100
-	// lag is how many events that a target does not get are passed over before that is recorded.
+	// lag is the number of filtered events that are skipped before the progress is recorded.
 	lag = 100
 )
 
 // Levels of events, the least first.
 var Levels = []string{cluster.Info, cluster.Warning, cluster.Error}
 
-// Step is what is next for a target.
+// Step is the next action for a target.
 type Step struct {
-	// Message is to be delivered before Progress is recorded; nil: there is none.
+	// Message, if not nil, must be delivered before Progress is recorded.
 	Message *Message
 	// Progress is to be recorded; nil: there is nothing to record.
 	Progress *pb.NotifyProgress
-	// At is when events that were counted are due, in ms since 1970, where nothing is to be done now; 0: none are.
+	// At is when the next summary is due, in Unix ms, or 0 if none is pending. It is set only if there is
+	// nothing to do now.
 	At int64
 }
 
-// Wants tells whether a target gets an event. It gets none about itself: each failure to reach it
-// would cause the next message.
+// Wants reports whether a target receives an event. A target gets no events about itself, or each delivery
+// failure would cause another message.
 func Wants(t *pb.NotifyTarget, e *pb.Event) bool {
 	if slices.Index(Levels, e.Level) < slices.Index(Levels, t.Severity) || e.Subject == t.Name && isOwn(e.Kind) {
 		return false
@@ -64,7 +65,7 @@ func isOwn(kind string) bool {
 func Next(s *pb.State, t *pb.NotifyTarget, now int64) Step {
 	p := proto.CloneOf(t.Progress)
 	p.Revision++
-	if step, due := repeated(s, t, p, now); due {
+	if step, due := dueSummary(s, t, p, now); due {
 		return step
 	}
 	counted := false
@@ -74,7 +75,7 @@ func Next(s *pb.State, t *pb.NotifyTarget, now int64) Step {
 		if !Wants(t, e) {
 			continue
 		}
-		if r := like(p.Repeats, e); r != nil {
+		if r := matchingRepeat(p.Repeats, e); r != nil {
 			r.Count, r.Last, counted = r.Count+1, e, true
 			continue
 		}
@@ -95,9 +96,9 @@ func Next(s *pb.State, t *pb.NotifyTarget, now int64) Step {
 	return Step{At: at}
 }
 
-// repeated forgets what was sent too long ago, and returns the number of events that were counted since.
-// They are counted on from then.
-func repeated(s *pb.State, t *pb.NotifyTarget, p *pb.NotifyProgress, now int64) (Step, bool) {
+// dueSummary drops expired repeat counters, and returns a summary for the first one that counted any events.
+// That counter then starts a new window.
+func dueSummary(s *pb.State, t *pb.NotifyTarget, p *pb.NotifyProgress, now int64) (Step, bool) {
 	over := func(r *pb.NotifyRepeat) bool { return now >= r.SinceMs+Window.Milliseconds() }
 	p.Repeats = slices.DeleteFunc(p.Repeats, func(r *pb.NotifyRepeat) bool { return over(r) && r.Count == 0 })
 	for _, r := range p.Repeats {
@@ -110,14 +111,15 @@ func repeated(s *pb.State, t *pb.NotifyTarget, p *pb.NotifyProgress, now int64) 
 	return Step{}, false
 }
 
-// After are the events that follow one.
+// After returns the events whose ID is greater than done.
 func After(events []*pb.Event, done uint64) []*pb.Event {
 	i, _ := slices.BinarySearchFunc(events, done+1, func(e *pb.Event, id uint64) int { return cmp.Compare(e.Id, id) })
 	return events[i:]
 }
 
-// like returns the count to which an event belongs, or nil. What happened after a count is over is sent.
-func like(repeats []*pb.NotifyRepeat, e *pb.Event) *pb.NotifyRepeat {
+// matchingRepeat returns the repeat counter that matches an event, or nil. An event after the counter's window does not
+// match.
+func matchingRepeat(repeats []*pb.NotifyRepeat, e *pb.Event) *pb.NotifyRepeat {
 	for _, r := range repeats {
 		if r.Level == e.Level && r.Kind == e.Kind && r.Subject == e.Subject && e.AtMs < r.SinceMs+Window.Milliseconds() {
 			return r
@@ -136,7 +138,8 @@ func Waiting(s *pb.State, t *pb.NotifyTarget) (n int) {
 	return n
 }
 
-// Failing is the progress that records whether a target can be reached; nil: that is recorded.
+// Failing returns the progress that records whether a target is reachable, or nil if the failure is already
+// recorded.
 func Failing(t *pb.NotifyTarget, why string) *pb.NotifyProgress {
 	if t.Progress.GetFailing() != "" && why != "" {
 		return nil

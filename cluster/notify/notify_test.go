@@ -52,7 +52,8 @@ func TestWhichEventsATargetGets(t *testing.T) {
 	}
 }
 
-// TestRepeatedEventsAreCounted: the first is sent at once, and the number of the others after the window.
+// TestRepeatedEventsAreCounted checks that the first event is sent immediately, and a summary of its repeats
+// after the window.
 func TestRepeatedEventsAreCounted(t *testing.T) {
 	to := target(cluster.Warning)
 	var events []*pb.Event
@@ -82,22 +83,23 @@ func TestRepeatedEventsAreCounted(t *testing.T) {
 	}
 }
 
-// TestLostEventsAreTold: a target that was away for longer than the database keeps events learns it.
-func TestLostEventsAreTold(t *testing.T) {
+// TestLostEventsAreReported checks that a target is notified of events that left the database while it was
+// unreachable.
+func TestLostEventsAreReported(t *testing.T) {
 	to := target(cluster.Info)
 	s := state(to, &pb.Event{Level: cluster.Info, Kind: "note", Text: "x"})
 	s.Events[0].Id = 500
 	if m := Next(s, to, 0).Message; m == nil || !strings.Contains(m.Body, "Up to 499 earlier events were not sent") {
-		t.Errorf("%+v", m)
+		t.Errorf("message = %+v, want a note about 499 unsent events", m)
 	}
 }
 
-// TestSubjectIsOneLine: what a user typed cannot add a header, nor control a terminal.
+// TestSubjectIsOneLine checks that user input cannot inject headers or terminal control sequences.
 func TestSubjectIsOneLine(t *testing.T) {
 	to := target(cluster.Info)
 	m := Next(state(to, &pb.Event{Level: cluster.Info, Kind: "note", Text: "a\r\nBcc: x@example.com\r\n\x1b[2J" + strings.Repeat("ы", 500)}), to, 0).Message
 	if strings.ContainsAny(m.Subject+m.ID, "\r\n\x1b") || strings.Contains(m.Body, "\x1b") || len([]rune(m.Subject)) > maxSubject {
-		t.Errorf("%q", m.Subject)
+		t.Errorf("subject = %q, want at most %d characters and no control characters in the message", m.Subject, maxSubject)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // DefaultConsoleListen is where the web console is served unless the options say otherwise.
 const DefaultConsoleListen = ":7443"
 
-// Console says where people find the web console of this node.
+// Console configures this node's web console.
 type Console struct {
 	// Listen is host:port, or "off".
 	Listen string `yaml:"listen"`
@@ -23,7 +23,7 @@ type Console struct {
 // Off tells whether there is no console on this node.
 func (c Console) Off() bool { return strings.EqualFold(c.Listen, "off") }
 
-// Validate lists all that is wrong.
+// Validate returns all errors in the settings.
 func (c Console) Validate() error {
 	var errs []error
 	if !c.Off() {

@@ -4,6 +4,6 @@ import (
 	"path/filepath"
 )
 
-// CreatingPath names the cluster that this node has founded and not yet furnished, so that
-// the same `clusterctl create` goes on where it stopped.
+// CreatingPath is the file that names a cluster that this node has founded but not finished setting up, so
+// that the same `clusterctl create` can resume.
 func (o Node) CreatingPath() string { return filepath.Join(o.StateDir, "creating") }

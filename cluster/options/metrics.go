@@ -8,20 +8,20 @@ import (
 	"strconv"
 )
 
-// Metrics say where Prometheus and load balancers find this node, and who may read what.
+// Metrics configures the endpoint for Prometheus and load balancers, and its access control.
 type Metrics struct {
-	// Listen is host:port; empty: nowhere.
+	// Listen is host:port. Empty disables the endpoint.
 	Listen string `yaml:"listen"`
 	// Certificate and Key are files in PEM format; empty: without TLS.
 	Certificate string `yaml:"certificate"`
 	Key         string `yaml:"key"`
-	// ClientCA is a file with the authority of those who may read metrics, TokenFile one with a bearer
-	// token by which they may. Without either, everybody may.
+	// ClientCA is a file with the CA of clients that may read metrics. TokenFile is a file with a bearer
+	// token for them. Without either, everyone may read metrics.
 	ClientCA  string `yaml:"client-ca"`
 	TokenFile string `yaml:"token-file"`
 }
 
-// Validate lists all that is wrong.
+// Validate returns all errors in the settings.
 func (m Metrics) Validate() error {
 	if m == (Metrics{}) {
 		return nil
@@ -42,7 +42,7 @@ func (m Metrics) Validate() error {
 	return errors.Join(errs...)
 }
 
-// checkListen refuses what is not host:port. example is what to write instead.
+// checkListen returns an error unless listen is host:port. example is shown in the error.
 func checkListen(of, listen, example string) error {
 	_, port, err := net.SplitHostPort(listen)
 	if err != nil {

@@ -1,6 +1,6 @@
-// Package options are the settings of a clusterd, and where it keeps its files.
+// Package options defines clusterd's settings and file locations.
 //
-// It is read by all that belongs to clusterd; cmd/clusterd fills it in.
+// cmd/clusterd fills them in, and the rest of clusterd reads them.
 package options
 
 import (
@@ -22,25 +22,25 @@ import (
 	"quorate/resources/vm"
 )
 
-// Ports, where the options give none.
+// Default ports.
 const (
 	DefaultAPIPort    = 7400
 	DefaultKeeperPort = 7401
 	DefaultGossipPort = 7402
 )
 
-// Node are a node's. Zero fields get the defaults of EnsureDefaults.
+// Node holds a node's settings. EnsureDefaults fills in zero fields.
 type Node struct {
-	// Name is the node's; the host name unless given.
+	// Name is the node's name. It defaults to the host name.
 	Name string
-	// StateDir holds identity, log and favourites; RunDir sockets; EtcDir what
-	// configuration management lays down; StorageDir the volumes' mounts.
+	// StateDir holds the identity, the log and the favourite portals, RunDir the sockets, EtcDir the
+	// configuration files, and StorageDir the mount points of volumes.
 	StateDir, RunDir, EtcDir, StorageDir string
-	// MediaDir is the node's own folder of media, or a share that it has mounted. Empty: media lie
-	// on the volumes alone.
+	// MediaDir is a local directory or mounted share with ISO images. If empty, ISO images are only on the
+	// volumes.
 	MediaDir string
-	// MachineLogs is a folder for the logs of machines that has its own memory (vm.MountLogs);
-	// empty: they lie in RunDir.
+	// MachineLogs is a directory for VM logs with its own memory limit (vm.MountLogs). If empty, the logs are
+	// in RunDir.
 	MachineLogs string
 	// Listen is the address of the one TLS port.
 	Listen string
@@ -48,30 +48,29 @@ type Node struct {
 	KeeperPort, GossipPort int
 	// Profile names the timings.
 	Profile string
-	// Accel is how machines' processors are run.
+	// Accel selects the accelerator for vCPUs.
 	Accel vm.Accel
-	// QEMU is the program that runs machines. Empty: the one that is found in a usual place.
+	// QEMU is the QEMU binary. If empty, the standard locations are searched.
 	QEMU string
 	// BackupDir is where the cluster's settings are backed up each day, and BackupPassphrase a file with the
 	// passphrase for that, or empty.
 	BackupDir, BackupPassphrase string
-	// KernelLUNs is where LUNs of the kernel are looked for; empty: they are used only by their names.
+	// KernelLUNs is where the kernel's LUNs are discovered. If empty, they can only be used by name.
 	KernelLUNs kernel.Tree
 	// Networks names this node's bridge for a network of the cluster.
 	Networks map[string]string
-	// Metrics say where Prometheus and load balancers find this node.
+	// Metrics configures the endpoint for Prometheus and load balancers.
 	Metrics Metrics
-	// Console says where people find the web console of this node.
+	// Console configures the web console.
 	Console Console
-	// ShareGuard says whether the file system of a directory can guard a witness;
-	// nil, and so witness.Guarded, everywhere but in tests that bring their own.
+	// ShareGuard checks whether a directory's file system can protect a witness. Only tests set it; nil means
+	// witness.Guarded.
 	ShareGuard func(dir string) error
-	// DirectoryGuard says whether nodes can share the file system of a directory, and
-	// what it is; nil, and so witness.Shared, everywhere but in tests.
+	// DirectoryGuard checks whether nodes can share a directory's file system, and returns its type. Only
+	// tests set it; nil means witness.Shared.
 	DirectoryGuard func(dir string) (kind string, err error)
-	// Addresses are where other nodes reach this one, and MachineID is the file by which servers
-	// are told apart; empty, and so the server's own, everywhere but in tests that run several nodes
-	// on one server.
+	// Addresses overrides this node's addresses, and MachineID the file that identifies the server. Only
+	// tests that run several nodes on one server set them.
 	Addresses []*pb.NodeAddress
 	MachineID string
 	Log       *zap.Logger
@@ -87,7 +86,7 @@ func Profiles() (names []string) {
 	return names
 }
 
-// EnsureDefaults fills in what was left out, and spells words as the rest of the node does.
+// EnsureDefaults fills in unset fields, and normalizes the spelling of enumerated values.
 func (o *Node) EnsureDefaults() {
 	def := func(s *string, d string) {
 		if *s == "" {
@@ -123,7 +122,7 @@ func (o *Node) EnsureDefaults() {
 	}
 }
 
-// Validate lists all that is wrong.
+// Validate returns all errors in the settings.
 func (o Node) Validate() error {
 	var errs []error
 	if err := cluster.CheckName("node", o.Name); err != nil {
@@ -206,25 +205,25 @@ func (o Node) LogPath() string { return filepath.Join(o.StateDir, "raft.log") }
 // UpdatesDir has what commands of updates have printed.
 func (o Node) UpdatesDir() string { return filepath.Join(o.StateDir, "updates") }
 
-// IncarnationPath says which incarnation of the cluster this node has promised to follow.
+// IncarnationPath is the file with the cluster incarnation that this node has promised to follow.
 func (o Node) IncarnationPath() string { return filepath.Join(o.StateDir, "incarnation") }
 
 // EventsPath has the number of the last event that was written to the log.
 func (o Node) EventsPath() string { return filepath.Join(o.StateDir, "events-logged") }
 
-// PeersPath says where the other nodes are, until the replica does.
+// PeersPath is the file with the other nodes' addresses, used until the replica has them.
 func (o Node) PeersPath() string { return filepath.Join(o.StateDir, "peers.json") }
 
 // SocketPath is the API for root on this server.
 func (o Node) SocketPath() string { return filepath.Join(o.RunDir, "clusterd.sock") }
 
-// KeeperSocket is that of noded.
+// KeeperSocket returns the path of noded's socket.
 func (o Node) KeeperSocket() string { return filepath.Join(o.RunDir, "noded.sock") }
 
-// MachinesDir has a folder for the sockets of each machine that runs.
+// MachinesDir holds a socket directory for each running VM.
 func (o Node) MachinesDir() string { return filepath.Join(o.RunDir, "machines") }
 
-// ServicesDir has what is kept of services that run.
+// ServicesDir holds the state of running services.
 func (o Node) ServicesDir() string { return filepath.Join(o.StateDir, "services") }
 
 // EnrollKeyPath has the key by which servers are enrolled without a line, where there is one.
@@ -233,7 +232,7 @@ func (o Node) EnrollKeyPath() string { return filepath.Join(o.EtcDir, "enroll.ke
 // EnrollKeySpentPath is a file that is there once this server has been a node.
 func (o Node) EnrollKeySpentPath() string { return filepath.Join(o.StateDir, "enroll-key-spent") }
 
-// Timings are those that Profile names.
+// Timings returns the timings of the configured profile.
 func (o Node) Timings() cluster.Profile {
 	p, _ := cluster.ProfileNamed(o.Profile) // validated
 	return p

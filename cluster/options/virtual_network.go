@@ -5,7 +5,7 @@ import (
 	"quorate/internal/netbridge"
 )
 
-// Bridges are this node's, with what its clusterd.yaml says that they are.
+// Bridges returns this node's bridges, and their network names from clusterd.yaml.
 func (o Node) Bridges() (*pb.Bridges, error) {
 	list, err := netbridge.List()
 	if err != nil {

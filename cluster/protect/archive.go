@@ -17,10 +17,10 @@ import (
 	"quorate/protection/store"
 )
 
-// archiveTimeout is how long a bucket may take to list the points of a machine.
+// archiveTimeout limits how long a bucket may take to list a VM's restore points.
 const archiveTimeout = 2 * time.Minute
 
-// setArchive gives a target a bucket that answers, or none.
+// setArchive sets a target's archive bucket after checking that it responds, or removes the archive.
 func setArchive(ctx context.Context, t *pb.BackupTarget, a *apipb.BackupArchive) error {
 	if strings.EqualFold(strings.TrimSpace(a.Url), "none") {
 		t.Archive = nil
@@ -33,11 +33,11 @@ func setArchive(ctx context.Context, t *pb.BackupTarget, a *apipb.BackupArchive)
 	if err := backupjob.ArchiveOf(t).Validate(); err != nil {
 		return rpcerr.Invalidf("%w", err)
 	}
-	_, err := archived(ctx, t, "quorate-test") // it has no such machine, and says so only to a valid key
+	_, err := archived(ctx, t, "quorate-test") // listing a nonexistent VM succeeds only with a valid key
 	return err
 }
 
-// archived returns the points of a machine in the bucket of a target. Their names begin with their times.
+// archived returns the IDs of a VM's restore points in a target's bucket. IDs begin with a timestamp.
 func archived(ctx context.Context, t *pb.BackupTarget, machine string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
@@ -49,7 +49,7 @@ func archived(ctx context.Context, t *pb.BackupTarget, machine string) ([]string
 	return ids, nil
 }
 
-// archivedUnder returns the points of the VMs with a name in the bucket of a target, with the directory of each.
+// archivedUnder returns the archived restore points of all VMs with a name, and the directory of each.
 func archivedUnder(ctx context.Context, t *pb.BackupTarget, machine string) (ids []string, directories map[string]string, err error) {
 	listing, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
@@ -97,22 +97,22 @@ func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.Bac
 		id = res.Archived[len(res.Archived)-1]
 	}
 	if !slices.Contains(res.Archived, id) {
-		return nil, rpcerr.NotFoundf("%s has no such point of %q, in this spelling: see `clusterctl backup fetch --list`", t.Archive.Url, c.Machine)
+		return nil, rpcerr.NotFoundf("%s has no such restore point of %q (the spelling must match exactly): see `clusterctl backup fetch --list`", t.Archive.Url, c.Machine)
 	}
 	st, err := open(ctx, m, t)
 	if err != nil {
-		return nil, coded(err)
+		return nil, withRPCCode(err)
 	}
-	// The points in the target may have been merged, and then do not fit those of the archive.
+	// Restore points in the target may have been merged, and then no longer match those in the archive.
 	if have, err := st.Inventory(ctx, directories[id]); err != nil {
-		return nil, coded(err)
+		return nil, withRPCCode(err)
 	} else if len(have) > 0 {
-		return nil, rpcerr.Refusedf("%s has points of %s: add an empty directory as another target with the same --archive, and fetch there", t.Name, c.Machine)
+		return nil, rpcerr.Refusedf("%s has restore points of %s: add an empty directory as another target with the same --archive, and fetch there", t.Name, c.Machine)
 	}
 	if err := st.Fetch(ctx, directories[id], id, backupjob.ArchiveOf(t)); err != nil {
-		return nil, coded(err)
+		return nil, withRPCCode(err)
 	}
-	p, err := chosen(ctx, m, &apipb.BackupChoice{Machine: directories[id], Point: id, Target: t.Name})
+	p, err := findRestorePoint(ctx, m, &apipb.BackupChoice{Machine: directories[id], Point: id, Target: t.Name})
 	if err != nil {
 		return nil, err
 	}

@@ -52,8 +52,8 @@ func uuidAt(ctx context.Context, folder string) string {
 	return s.UUID
 }
 
-// NamedSince returns when a VM got its name, for RecordName. Of one that is not highly available that is unknown, so no
-// point is taken for its own by its name alone.
+// NamedSince returns when a VM got its name, for RecordName. For a VM that is not highly available the time
+// is unknown, so no restore point is attributed to it by name alone.
 func NamedSince(m *member.Member, name string) time.Time {
 	since := time.Now().UTC()
 	m.DB.View(func(s *pb.State) {
@@ -64,8 +64,8 @@ func NamedSince(m *member.Member, name string) time.Time {
 	return since
 }
 
-// RecordName tells the backup targets that the VM in a directory was renamed, so that its points are found by the new name
-// even if the VM is lost before its next backup. A target that does not answer learns the name with that backup.
+// RecordName records a VM's new name in the backup targets, so that its restore points are found by that name
+// even if the VM is lost before its next backup. An unresponsive target learns the name with that backup.
 func RecordName(ctx context.Context, m *member.Member, folder, old, name string, oldSince time.Time) {
 	targets, _ := targetsNamed(m, "") // it fails only if there is none
 	if len(targets) == 0 {
@@ -101,18 +101,18 @@ func needsNewIdentity(ctx context.Context, point reading, p vm.FromPoint, name s
 		return isCopy, nil
 	}
 	if typed := req.Point.GetMachine(); req.NewName == "" && typed != name && point.m.Known(typed) {
-		return false, rpcerr.Refusedf("the point %s is of the machine that is now named %s, not of the present %s: use that name, or restore with --as NAME",
+		return false, rpcerr.Refusedf("the restore point %s belongs to the VM that is now named %s, not to the current %s: use that name, or restore with --as NAME",
 			point.ID, name, typed)
 	}
 	restored, _, _, err := p.Settings()
 	if err != nil {
-		return false, coded(err)
+		return false, withRPCCode(err)
 	}
 	switch present := uuidAt(ctx, p.Folder); {
 	case present == restored.UUID:
 		return false, nil
 	case present != "" && name == point.Machine:
-		return false, rpcerr.Refusedf("the point %s is of another machine that was named %s (UUID %s, not %s): restore it with --as NAME, or delete %s first",
+		return false, rpcerr.Refusedf("the restore point %s belongs to another VM that was named %s (UUID %s, not %s): restore it with --as NAME, or delete %s first",
 			point.ID, name, restored.UUID, present, name)
 	}
 	return isCopy, nil

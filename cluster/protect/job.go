@@ -17,7 +17,7 @@ import (
 	"quorate/internal/rpcerr"
 )
 
-// progressTimeout is how long a node may take to say how far its backups are.
+// progressTimeout limits how long a node may take to report its backup progress.
 const progressTimeout = time.Second
 
 // BackupStatus implements the service.
@@ -34,7 +34,7 @@ func (h *Handlers) BackupStatus(ctx context.Context, _ *connect.Request[apipb.Ba
 // BackupRun implements the service.
 func (h *Handlers) BackupRun(ctx context.Context, r *connect.Request[apipb.BackupRunRequest]) (*connect.Response[apipb.BackupJobsResponse], error) {
 	if r.Msg.All == (len(r.Msg.Machines) > 0) {
-		return nil, rpcerr.Invalidf("name the machines to back up, or use --all")
+		return nil, rpcerr.Invalidf("name the VMs to back up, or use --all")
 	}
 	m, err := h.current(ctx)
 	if err != nil {
@@ -48,7 +48,7 @@ func (h *Handlers) BackupRun(ctx context.Context, r *connect.Request[apipb.Backu
 	if err != nil {
 		return nil, err
 	}
-	newest := map[string]*apipb.BackupJobInfo{} // of each machine at that commit; it may have ended since
+	newest := map[string]*apipb.BackupJobInfo{} // each VM's newest job at that commit, which may have finished since
 	m.DB.View(func(s *pb.State) {
 		for _, j := range answer.BackupJobs(s, time.Now()) {
 			if j.Target == t.Name && j.Id <= res.Number && s.Groups[j.Machine] != nil && (r.Msg.All || slices.Contains(r.Msg.Machines, j.Machine)) {
@@ -60,8 +60,8 @@ func (h *Handlers) BackupRun(ctx context.Context, r *connect.Request[apipb.Backu
 	return connect.NewResponse(&apipb.BackupJobsResponse{Jobs: jobs}), nil
 }
 
-// BackupJobs implements the service. Without quorum it answers from this node's replica, so that whoever
-// follows a job outlasts an election.
+// BackupJobs implements the service. Without quorum it responds from the local replica, so that a client can
+// follow a job through an election.
 func (h *Handlers) BackupJobs(ctx context.Context, r *connect.Request[apipb.BackupJobsRequest]) (*connect.Response[apipb.BackupJobsResponse], error) {
 	m, err := h.member()
 	if err != nil {
@@ -100,7 +100,7 @@ func (h *Handlers) BackupJobs(ctx context.Context, r *connect.Request[apipb.Back
 	return connect.NewResponse(res), nil
 }
 
-// progressOf asks a node how far its backups are. It returns nothing if the node does not answer.
+// progressOf returns the backup progress of a node, or nil if the node does not respond.
 func progressOf(ctx context.Context, m *member.Member, node uint64) (out []*apipb.BackupJobInfo) {
 	if node == m.ID.NodeID {
 		for id, p := range m.Backups.Progress() {
@@ -134,7 +134,7 @@ func (h *Handlers) BackupProgress(ctx context.Context, _ *connect.Request[apipb.
 // BackupCancel implements the service.
 func (h *Handlers) BackupCancel(ctx context.Context, r *connect.Request[apipb.BackupCancelRequest]) (*connect.Response[apipb.BackupCancelResponse], error) {
 	if r.Msg.All == (r.Msg.Machine != "" || r.Msg.Job != 0) {
-		return nil, rpcerr.Invalidf("name a machine, or use --job or --all")
+		return nil, rpcerr.Invalidf("name a VM, or use --job or --all")
 	}
 	m, err := h.member()
 	if err != nil {

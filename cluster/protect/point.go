@@ -24,20 +24,21 @@ import (
 	"quorate/protection/store"
 )
 
-// listStall is how long a target may be silent while its points are listed.
+// listStall is how long a target may stall while its restore points are listed.
 const listStall = 15 * time.Second
 
-// stored is a point in a target. Its Machine is the present name of its VM, as far as that is known.
+// stored is a restore point in a target. Its Machine is the VM's current name, if known.
 type stored struct {
 	protection.Point
 	target *pb.BackupTarget
-	// directory is the VM's in the target: the name under which the store knows the point.
+	// directory is the VM's directory in the target, by which the store identifies the restore point.
 	directory string
-	// namesake: the cluster's VM of that name is another one. foreign: another cluster has made the point.
+	// namesake means that the cluster's VM with that name is a different VM. foreign means that another
+	// cluster created the restore point.
 	namesake, foreign bool
 }
 
-// reading names the point for the store.
+// reading returns the store's reference to the restore point.
 func (p stored) reading(key string) store.Reading {
 	return store.Reading{Machine: p.directory, ID: p.ID, Identities: key}
 }
@@ -65,7 +66,7 @@ func (p stored) info() *apipb.BackupPointInfo {
 	return out
 }
 
-// pointsIn returns all points in a target. With an error it returns what could be read.
+// pointsIn returns all restore points in a target. On error it also returns those that it could read.
 func pointsIn(ctx context.Context, m *member.Member, t *pb.BackupTarget, vms identities) (out []stored, err error) {
 	st, err := targetsOf(m).Open(ctx, t, listStall)
 	if err != nil {
@@ -89,8 +90,8 @@ func pointsIn(ctx context.Context, m *member.Member, t *pb.BackupTarget, vms ide
 	return out, nil
 }
 
-// pointsOf is pointsIn for several targets at once. It sorts by machine, and then puts the oldest first, and those of
-// namesakes before all others. With a machine, it looks up only that one in the cluster.
+// pointsOf runs pointsIn on several targets concurrently. The result is sorted by VM, then with restore
+// points of namesakes first, then oldest first. If machine is set, only that VM is looked up in the cluster.
 func pointsOf(ctx context.Context, m *member.Member, targets []*pb.BackupTarget, machine string) ([]stored, []error) {
 	vms := identitiesOf(ctx, m, machine)
 	found, faults := make([][]stored, len(targets)), make([]error, len(targets))
@@ -112,7 +113,7 @@ func pointsOf(ctx context.Context, m *member.Member, targets []*pb.BackupTarget,
 			return -1
 		case b.namesake && !a.namesake:
 			return 1
-		case len(targets) == 1: // a directory knows the order of its points, whatever the clocks said
+		case len(targets) == 1: // keep a directory's own order, regardless of timestamps
 			return newest[a.directory].Compare(newest[b.directory])
 		}
 		return a.Time.Compare(b.Time)
@@ -120,7 +121,7 @@ func pointsOf(ctx context.Context, m *member.Member, targets []*pb.BackupTarget,
 	return all, slices.DeleteFunc(faults, func(err error) bool { return err == nil })
 }
 
-// named returns the points of the VMs that have a name, whatever its case, and of those that had it.
+// named returns the restore points of VMs that have a name, ignoring case, and of VMs that used to have it.
 func named(all []stored, machine string) (present, former []stored) {
 	var known []string
 	for _, p := range all {
@@ -143,8 +144,9 @@ func named(all []stored, machine string) (present, former []stored) {
 	return present, former
 }
 
-// meantBy returns the points that a name means. A former name of a VM is valid as long as no other VM has it.
-func meantBy(m *member.Member, all []stored, machine string) []stored {
+// pointsForName returns the restore points that a name refers to. A VM's former name is valid until another VM
+// takes it.
+func pointsForName(m *member.Member, all []stored, machine string) []stored {
 	present, former := named(all, machine)
 	if len(present) > 0 || m.Known(machine) {
 		return present
@@ -164,12 +166,12 @@ func (h *Handlers) BackupList(ctx context.Context, r *connect.Request[apipb.Back
 	}
 	points, faults := pointsOf(ctx, m, targets, r.Msg.Machine)
 	if r.Msg.Machine != "" {
-		points = meantBy(m, points, r.Msg.Machine)
+		points = pointsForName(m, points, r.Msg.Machine)
 	}
 	res := &apipb.BackupListResponse{}
 	for _, p := range points {
 		res.Points = append(res.Points, p.info())
-		if p.Damage != "" && p.Format == 0 { // its own index cannot be read, so the list lacks what that says
+		if p.Damage != "" && p.Format == 0 { // its index is unreadable, so its details are missing from the list
 			faults = append(faults, fmt.Errorf("target %s: %s: %s; remove it with `clusterctl backup remove %s`",
 				p.target.Name, p.Machine, p.Damage, shell.Quote(p.Machine+"@"+p.ID)))
 		}
@@ -182,10 +184,11 @@ func (h *Handlers) BackupList(ctx context.Context, r *connect.Request[apipb.Back
 
 func meansLatest(point string) bool { return point == "" || strings.EqualFold(point, "latest") }
 
-// chosen finds the point that a request names. The latest one is not guessed while something cannot be read.
-func chosen(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (stored, error) {
+// findRestorePoint finds the restore point that a request names. It does not pick the latest while any target is
+// unreadable.
+func findRestorePoint(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (stored, error) {
 	if c.GetMachine() == "" {
-		return stored{}, rpcerr.Invalidf("name a machine: see `clusterctl backup list`")
+		return stored{}, rpcerr.Invalidf("name a VM: see `clusterctl backup list`")
 	}
 	targets, err := targetsNamed(m, c.Target)
 	if err != nil {
@@ -201,12 +204,12 @@ func chosen(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (store
 			}
 		}
 	}
-	points := meantBy(m, all, c.Machine)
+	points := pointsForName(m, all, c.Machine)
 	switch {
 	case len(faults) > 0 && len(points) > 0:
-		return stored{}, rpcerr.Refusedf("not all points of %s can be read (%w): name one in full, from `clusterctl backup list`", c.Machine, errors.Join(faults...))
+		return stored{}, rpcerr.Refusedf("not all restore points of %s can be read (%w): name one in full, from `clusterctl backup list`", c.Machine, errors.Join(faults...))
 	case len(faults) > 0:
-		return stored{}, coded(errors.Join(faults...))
+		return stored{}, withRPCCode(errors.Join(faults...))
 	case len(points) == 0:
 		return stored{}, rpcerr.NotFoundf("there is no backup of %q: see `clusterctl backup list`", c.Machine)
 	case meansLatest(id):
@@ -214,22 +217,22 @@ func chosen(ctx context.Context, m *member.Member, c *apipb.BackupChoice) (store
 	}
 	switch points = slices.DeleteFunc(points, func(p stored) bool { return !strings.HasPrefix(p.ID, id) }); len(points) {
 	case 0:
-		return stored{}, rpcerr.NotFoundf("%s has no point %q: see `clusterctl backup list`", c.Machine, id)
+		return stored{}, rpcerr.NotFoundf("%s has no restore point %q: see `clusterctl backup list`", c.Machine, id)
 	case 1:
 		return points[0], nil
 	}
-	return stored{}, rpcerr.Invalidf("%d points of %s begin with %q: name one in full, from `clusterctl backup list`", len(points), c.Machine, id)
+	return stored{}, rpcerr.Invalidf("%d restore points of %s begin with %q: name one in full, from `clusterctl backup list`", len(points), c.Machine, id)
 }
 
-// latest returns the last of the points of a name, unless the user may mean another one.
+// latest returns the last restore point for a name, or an error if the choice is ambiguous.
 func latest(points []stored) (stored, error) {
 	p := points[len(points)-1]
 	list := "`clusterctl backup list " + shell.Quote(p.Machine) + "`"
 	switch {
 	case p.namesake:
-		return stored{}, rpcerr.NotFoundf("there is no backup of %s, only of another machine that had its name: name a point in full, from %s", p.Machine, list)
+		return stored{}, rpcerr.NotFoundf("there is no backup of %s, only of another VM that had its name: name a restore point in full, from %s", p.Machine, list)
 	case p.foreign && slices.ContainsFunc(points, func(other stored) bool { return !other.foreign && !other.namesake && other.Labels != nil }):
-		return stored{}, rpcerr.Refusedf("another cluster, %s, has made the latest point of %s: name a point in full, from %s", p.Labels[backupjob.LabelCluster], p.Machine, list)
+		return stored{}, rpcerr.Refusedf("another cluster, %s, created the latest restore point of %s: name a restore point in full, from %s", p.Labels[backupjob.LabelCluster], p.Machine, list)
 	}
 	return p, nil
 }
@@ -240,7 +243,7 @@ func (h *Handlers) BackupShow(ctx context.Context, r *connect.Request[apipb.Back
 	if err != nil {
 		return nil, err
 	}
-	p, err := chosen(ctx, m, r.Msg.Point)
+	p, err := findRestorePoint(ctx, m, r.Msg.Point)
 	if err != nil {
 		return nil, err
 	}
@@ -250,27 +253,27 @@ func (h *Handlers) BackupShow(ctx context.Context, r *connect.Request[apipb.Back
 // BackupRemove implements the service.
 func (h *Handlers) BackupRemove(ctx context.Context, r *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
 	if strings.TrimSpace(r.Msg.Point.GetPoint()) == "" {
-		return nil, rpcerr.Invalidf("name the point to remove, as in MACHINE@POINT: see `clusterctl backup list`")
+		return nil, rpcerr.Invalidf("name the restore point to remove, as in MACHINE@POINT: see `clusterctl backup list`")
 	}
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p, err := chosen(ctx, m, r.Msg.Point)
+	p, err := findRestorePoint(ctx, m, r.Msg.Point)
 	if err != nil {
 		return nil, err
 	}
 	st, err := open(ctx, m, p.target)
 	if err != nil {
-		return nil, coded(err)
+		return nil, withRPCCode(err)
 	}
 	removal, err := st.RemovePoints(ctx, p.directory, p.ID)
 	if removal.Refused != nil {
-		return nil, coded(removal.Refused)
+		return nil, withRPCCode(removal.Refused)
 	}
-	left, _ := st.Inventory(ctx, p.directory) // what cannot be read is not recent
+	left, _ := st.Inventory(ctx, p.directory) // unreadable restore points cannot become the latest
 	if _, still := st.Point(ctx, p.directory, p.ID); err != nil && !errors.Is(still, store.ErrNotFound) {
-		return nil, coded(err)
+		return nil, withRPCCode(err)
 	}
 	latest := &pb.BackupLatest{Machine: p.Machine, Target: p.target.Name, Removed: p.ID}
 	for _, other := range left {
@@ -279,9 +282,9 @@ func (h *Handlers) BackupRemove(ctx context.Context, r *connect.Request[apipb.Ba
 		}
 	}
 	record(ctx, m, &pb.Command{Kind: &pb.Command_BackupLatest{BackupLatest: latest}})
-	record(ctx, m, note("backup-removed", p.Machine, "the point %s of %s was removed from %s", p.ID, p.Machine, p.target.Name))
+	record(ctx, m, note("backup-removed", p.Machine, "the restore point %s of %s was removed from %s", p.ID, p.Machine, p.target.Name))
 	if err != nil {
-		return nil, fmt.Errorf("the point %s of %s was removed, but not all space was freed: %w", p.ID, p.Machine, err)
+		return nil, fmt.Errorf("the restore point %s of %s was removed, but not all space was freed: %w", p.ID, p.Machine, err)
 	}
 	info := p.info()
 	if why := removal.Retained[p.ID]; why != nil {

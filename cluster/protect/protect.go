@@ -1,11 +1,11 @@
-// Package protect answers the requests about backups of machines: targets, schedules, jobs and points.
+// Package protect handles the API requests for VM backups: targets, schedules, jobs and restore points.
 //
-// cluster/api embeds its handlers. Backups themselves are made by cluster/backupjob, on the node that has
-// the machine. Points are listed, verified and restored here, on the node that is asked, from the target
-// alone: the database knows only the latest one of each machine.
+// cluster/api embeds its handlers. cluster/backupjob creates the backups, on the node that owns the VM.
+// Restore points are listed, verified and restored on the node that receives the request, using only the
+// target: the database knows only the latest restore point of each VM.
 //
-// Traps: a target may hang, so every access to one has a context that ends. No request over the network
-// names a path: only root chooses the directory of a target.
+// Caveats: a target may hang, so every access has a cancellable context. No request over the network names a
+// path: only root chooses the directory of a target.
 package protect
 
 import (
@@ -30,7 +30,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// AddMachine makes a machine on a volume highly available.
+// AddMachine makes a VM on a volume highly available.
 type AddMachine func(context.Context, *connect.Request[apipb.VmAddRequest]) (*connect.Response[apipb.VmAddResponse], error)
 
 // Handlers implement the rpcs of apipb whose names begin with Backup.
@@ -39,12 +39,12 @@ type Handlers struct {
 	addMachine AddMachine
 }
 
-// New makes the handlers of a node. joined returns its part in its cluster, or why it has none.
+// New returns the handlers of a node. joined returns the node's membership, or an error if it has none.
 func New(joined func() (*member.Member, error), add AddMachine) *Handlers {
 	return &Handlers{member: joined, addMachine: add}
 }
 
-// current returns this node's part in its cluster when its replica has all that is committed.
+// current returns this node's membership, once its replica is up to date.
 func (h *Handlers) current(ctx context.Context) (*member.Member, error) {
 	m, err := h.member()
 	if err != nil {
@@ -53,15 +53,15 @@ func (h *Handlers) current(ctx context.Context) (*member.Member, error) {
 	return m, m.Barrier(ctx)
 }
 
-// coded gives an error of a store or of a machine's folder its code, and its remedy.
-func coded(err error) error {
+// withRPCCode adds an RPC code and a remedy to an error from a store or a VM's directory.
+func withRPCCode(err error) error {
 	switch {
 	case errors.Is(err, store.ErrNotFound):
 		return connect.NewError(connect.CodeNotFound, err)
 	case errors.Is(err, store.ErrNeedsKey):
 		return rpcerr.Refusedf("%w: name the file with --key-file", err)
 	case errors.Is(err, store.ErrDamaged):
-		return fmt.Errorf("%w; `clusterctl backup list` shows the other points", err)
+		return fmt.Errorf("%w; `clusterctl backup list` shows the other restore points", err)
 	case errors.Is(err, store.ErrHeld), errors.Is(err, store.ErrNoStore), errors.Is(err, store.ErrBusy), errors.Is(err, store.ErrInUse),
 		errors.Is(err, vm.ErrExists), errors.Is(err, vm.ErrSpec), errors.Is(err, vm.ErrLocked):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
@@ -112,7 +112,7 @@ func open(ctx context.Context, m *member.Member, t *pb.BackupTarget) (*store.Sto
 	return targetsOf(m).Open(ctx, t, 0)
 }
 
-// record commits what has happened to a target's points. It has happened even if that fails.
+// record commits a change that was already made to a target. A failure is only logged.
 func record(ctx context.Context, m *member.Member, cmd *pb.Command) {
 	if _, err := m.Propose(context.WithoutCancel(ctx), cmd); err != nil {
 		m.Log.Warn("not recorded in the database", zap.Stringer("command", cmd), zap.Error(err))

@@ -27,7 +27,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// reading is a point that is read for a caller who follows the progress.
+// reading is a restore point that is being read, with progress streamed to the caller.
 type reading struct {
 	stored
 	m     *member.Member
@@ -41,7 +41,7 @@ func (h *Handlers) read(ctx context.Context, c *apipb.BackupChoice, key string, 
 	if err != nil {
 		return reading{}, err
 	}
-	p, err := chosen(ctx, m, c)
+	p, err := findRestorePoint(ctx, m, c)
 	if err != nil {
 		return reading{}, err
 	}
@@ -49,9 +49,9 @@ func (h *Handlers) read(ctx context.Context, c *apipb.BackupChoice, key string, 
 	return reading{p, m, st, key, out}, err
 }
 
-// during runs a phase that reads the point, and sends its progress meanwhile. A caller who is slow to take
-// that does not slow the reading. Damage that is found is recorded.
-func (r reading) during(ctx context.Context, phase string, do func(*store.Store, store.Reading) error) error {
+// runPhase runs a phase that reads the restore point, and streams its progress. A slow caller does not slow the
+// read. Detected damage is recorded.
+func (r reading) runPhase(ctx context.Context, phase string, do func(*store.Store, store.Reading) error) error {
 	var mu sync.Mutex
 	var now protection.Progress
 	over := make(chan struct{})
@@ -79,36 +79,36 @@ func (r reading) during(ctx context.Context, phase string, do func(*store.Store,
 	err := do(r.store, which)
 	close(over)
 	sender.Wait()
-	return r.noticed(ctx, err)
+	return r.recordIfDamaged(ctx, err)
 }
 
-// noticed records an error that says that the point is damaged.
-func (r reading) noticed(ctx context.Context, err error) error {
+// recordIfDamaged records damage to the restore point if err reports any, and returns err.
+func (r reading) recordIfDamaged(ctx context.Context, err error) error {
 	if errors.Is(err, store.ErrDamaged) {
-		r.checked(ctx, err.Error())
+		r.recordCheck(ctx, err.Error())
 	}
 	return err
 }
 
-// checked records what was found in the point.
-func (r reading) checked(ctx context.Context, damage string) {
+// recordCheck records the result of checking the restore point.
+func (r reading) recordCheck(ctx context.Context, damage string) {
 	record(ctx, r.m, &pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: r.Machine, Target: r.target.Name, Point: r.ID, Damage: damage}}})
 }
 
-// machine describes the machine that the point makes in a folder.
+// machine describes the VM that restoring the restore point to a directory would create.
 func (r reading) machine(ctx context.Context, folder string) (vm.FromPoint, error) {
 	files, err := r.store.Files(ctx, r.reading(r.key))
 	p := vm.FromPoint{Folder: folder, Files: files, Sizes: map[string]int64{}, Write: func(paths map[string]string) error {
-		return r.during(ctx, "restoring", func(st *store.Store, which store.Reading) error { return st.Restore(ctx, which, paths) })
+		return r.runPhase(ctx, "restoring", func(st *store.Store, which store.Reading) error { return st.Restore(ctx, which, paths) })
 	}}
 	for _, d := range r.Disks {
 		p.Sizes[d.Name] = d.Size
 	}
-	return p, r.noticed(ctx, err)
+	return p, r.recordIfDamaged(ctx, err)
 }
 
-// volumeFor returns the volume for a restored machine: the named one, that of the first of some machines
-// which the cluster has, or the only one.
+// volumeFor returns the volume for a restored VM: the named volume, else the volume of the first given VM
+// that exists, else the only volume.
 func volumeFor(m *member.Member, named string, machines ...string) (volume string, err error) {
 	m.DB.View(func(s *pb.State) {
 		for _, name := range machines {
@@ -142,7 +142,7 @@ func CheckReplacement(ctx context.Context, s *pb.State, name, volume string) err
 	}
 	switch {
 	case g.Type != cluster.TypeVM:
-		return rpcerr.Refusedf("%s is a group, not a machine: restore under another name with --as", g.Name)
+		return rpcerr.Refusedf("%s is a group, not a VM: restore under another name with --as", g.Name)
 	case conflict != nil:
 		return rpcerr.Refusedf("%w", conflict)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
@@ -157,8 +157,8 @@ func CheckReplacement(ctx context.Context, s *pb.State, name, volume string) err
 	return nil
 }
 
-// place decides where a machine is restored to, and whether another is in its way.
-func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
+// planRestore decides where a VM is restored, and whether it replaces an existing VM.
+func planRestore(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
 	m := r.m
 	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(), Name: cmp.Or(names.Clean(req.NewName), r.Machine)}
 	if err := vm.CheckName(to.Name); err != nil {
@@ -166,23 +166,23 @@ func place(ctx context.Context, r reading, req *apipb.BackupRestoreRequest) (*ap
 	}
 	s := m.DB.Clone()
 	to.Name = m.MachineNamed(ctx, names.Among(slices.Collect(maps.Keys(s.Groups)), 0, to.Name))
-	lies, _ := m.Find(to.Name, "") // a volume that this node cannot search does not keep it from restoring to another
+	existingVolume, _ := m.Find(to.Name, "") // a volume that this node cannot search does not keep it from restoring to another
 	var err error
-	if to.Volume, err = volumeFor(m, cmp.Or(req.Volume, lies), to.Name, r.Machine); err != nil {
+	if to.Volume, err = volumeFor(m, cmp.Or(req.Volume, existingVolume), to.Name, r.Machine); err != nil {
 		return nil, err
 	}
 	_, missing := os.Lstat(m.Folder(to.Volume, to.Name))
 	g := s.Groups[to.Name]
 	switch to.Replaces = g != nil || missing == nil; {
-	case (to.Replaces || lies != "") && !req.Replace:
-		return nil, rpcerr.Refusedf("there is already a machine %s: restore beside it with --as NAME, or delete its present disks with --replace", to.Name)
+	case (to.Replaces || existingVolume != "") && !req.Replace:
+		return nil, rpcerr.Refusedf("there is already a VM %s: restore beside it with --as NAME, or delete its current disks with --replace", to.Name)
 	case g != nil:
 		if assumesStop(req) { // s is a copy
 			g.Desire, g.Status = pb.Desire_DESIRE_STOPPED, &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Epoch: g.Epoch}
 		}
 		return to, CheckReplacement(ctx, s, g.Name, to.Volume)
-	case lies != "" && lies != to.Volume:
-		return nil, rpcerr.Refusedf("%s is on %s, and is replaced there: leave --to out", to.Name, lies)
+	case existingVolume != "" && existingVolume != to.Volume:
+		return nil, rpcerr.Refusedf("%s is on %s, and is replaced there: leave --to out", to.Name, existingVolume)
 	}
 	return to, nil
 }
@@ -200,7 +200,7 @@ func (h *Handlers) BackupRestore(ctx context.Context, req *connect.Request[apipb
 			return err
 		}
 	}
-	to, err := place(ctx, r, req.Msg)
+	to, err := planRestore(ctx, r, req.Msg)
 	if err != nil {
 		return err
 	}
@@ -211,17 +211,17 @@ func (h *Handlers) BackupRestore(ctx context.Context, req *connect.Request[apipb
 	return r.m.Claims.Run(ctx, task, func(ctx context.Context) error { return h.restore(ctx, r, req, out) })
 }
 
-// restore makes a machine of a point, or only checks that it can.
+// restore creates a VM from a restore point, or only checks that this is possible.
 func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[apipb.BackupRestoreRequest],
 	out *connect.ServerStream[apipb.BackupUpdate],
 ) error {
-	to, err := place(ctx, r, req.Msg)
+	to, err := planRestore(ctx, r, req.Msg)
 	if err != nil {
 		return err
 	}
 	p, err := r.machine(ctx, r.m.Folder(to.Volume, to.Name))
 	if err != nil {
-		return coded(err)
+		return withRPCCode(err)
 	}
 	p.Replace = to.Replaces
 	if p.Renew, err = needsNewIdentity(ctx, r, p, to.Name, req.Msg); err != nil {
@@ -239,8 +239,8 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 		if err := cmp.Or(write(paths), r.m.Barrier(ctx)); err != nil {
 			return err
 		}
-		// The copy takes long, and a database without claims lets the machine be saved or moved meanwhile.
-		if now, err := place(ctx, r, req.Msg); err != nil {
+		// The copy is slow, and in a database without claims the VM may be saved or moved meanwhile.
+		if now, err := planRestore(ctx, r, req.Msg); err != nil {
 			return err
 		} else if now.Volume != to.Volume {
 			return rpcerr.Refusedf("%s was moved to %s during the restore, and is unchanged: repeat the command", to.Name, now.Volume)
@@ -249,10 +249,10 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 		return err
 	}
 	if _, err := p.Make(); err != nil {
-		return coded(err)
+		return withRPCCode(err)
 	}
 	to.Trash = r.m.KeptInTrash(to.Volume, to.Trash)
-	record(ctx, r.m, note("backup-restored", to.Name, "%s was restored on %s from the point %s of %s in %s", to.Name, to.Volume, r.ID, r.Machine, r.target.Name))
+	record(ctx, r.m, note("backup-restored", to.Name, "%s was restored on %s from the restore point %s of %s in %s", to.Name, to.Volume, r.ID, r.Machine, r.target.Name))
 	if !r.m.Known(to.Name) {
 		_, err := h.addMachine(context.WithoutCancel(ctx), connect.NewRequest(&apipb.VmAddRequest{Name: to.Name, Volume: to.Volume}))
 		if said := new(connect.Error); errors.As(err, &said) {

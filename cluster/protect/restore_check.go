@@ -12,12 +12,12 @@ import (
 	"quorate/resources/vm"
 )
 
-// checkRestore refuses a restore that could not be completed, or whose machine could not take the place of the
-// present one. It adds to the update what would be lost. Nothing is written.
+// checkRestore refuses a restore that could not complete, or whose VM could not replace the existing one. It
+// lists in the update what would be lost. Nothing is written.
 func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.BackupUpdate) error {
 	settings, _, _, err := p.Settings()
 	if err != nil {
-		return coded(err)
+		return withRPCCode(err)
 	}
 	if to.Replaces {
 		if err := r.checkReplacement(vm.Place{Settings: settings, Folder: p.Folder}, to); err != nil {
@@ -26,7 +26,7 @@ func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.Bac
 	}
 	need, err := r.store.DataSize(ctx, r.reading(r.key))
 	if err != nil {
-		return coded(r.noticed(ctx, err))
+		return withRPCCode(r.recordIfDamaged(ctx, err))
 	}
 	free, err := r.m.Bin(to.Volume).AvailableFor(need)
 	if err != nil || free >= need {
@@ -34,16 +34,15 @@ func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.Bac
 	}
 	remedy := "free some space, or restore to another volume with --to"
 	if to.Replaces {
-		remedy = fmt.Sprintf("the present disks stay until the restore is complete. Free some space, restore to another volume with --as and --to, "+
-			"or delete the machine first with `clusterctl vm delete %s`", shell.Quote(to.Name))
+		remedy = fmt.Sprintf("the current disks stay until the restore is complete. Free some space, restore to another volume with --as and --to, or delete the VM first with `clusterctl vm delete %s`", shell.Quote(to.Name))
 	}
-	return rpcerr.Refusedf("the point %s of %s has %d MiB of data, and %s has %d MiB free, so nothing was changed: %s",
+	return rpcerr.Refusedf("the restore point %s of %s has %d MiB of data, and %s has %d MiB free, so nothing was changed: %s",
 		r.ID, r.Machine, (need+1<<20-1)>>20, to.Volume, free>>20, remedy)
 }
 
 func (r reading) checkReplacement(restored vm.Place, to *apipb.BackupUpdate) error {
 	if other, shared := r.m.SharedWithOthers(restored, to.Name); other != "" {
-		return rpcerr.Refusedf("the point has %s, which %s has now: restore with --as NAME and without --keep-identity, or change %[2]s first", shared, other)
+		return rpcerr.Refusedf("the restore point has %s, which %s has now: restore with --as NAME and without --keep-identity, or change %[2]s first", shared, other)
 	}
 	if path, user := r.m.UsedByOthers(to.Name, restored.Folder); path != "" {
 		return rpcerr.Refusedf("%s uses %s, which would be replaced with %s: give it a file of its own first", user, path, to.Name)

@@ -62,7 +62,7 @@ func (h *Handlers) BackupScheduleSet(ctx context.Context, r *connect.Request[api
 	return connect.NewResponse(res), nil
 }
 
-// scheduleOf returns a schedule as a request wants it, but for its target.
+// scheduleOf builds the schedule that a request describes, except for its target.
 func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSchedule, error) {
 	name := cmp.Or(r.Name, defaultSchedule)
 	b := proto.CloneOf(s.BackupSchedules[name])
@@ -76,12 +76,12 @@ func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSched
 	}
 	for _, machine := range slices.Concat(r.Machines, r.Except) {
 		if s.Groups[machine].GetType() != cluster.TypeVM {
-			return nil, rpcerr.NotFoundf("%q is no highly available machine: see `clusterctl vm list`", machine)
+			return nil, rpcerr.NotFoundf("%q is not a highly available VM: see `clusterctl vm list`", machine)
 		}
 	}
 	switch {
 	case len(r.Machines) > 0 && (r.All || len(r.Except) > 0):
-		return nil, rpcerr.Invalidf("name the machines that are backed up, or use --all and --except, but not both")
+		return nil, rpcerr.Invalidf("name the VMs to back up, or use --all and --except, but not both")
 	case len(r.Machines) > 0 || r.All || len(r.Except) > 0:
 		b.Machines, b.Except = slices.Compact(slices.Sorted(slices.Values(r.Machines))), slices.Compact(slices.Sorted(slices.Values(r.Except)))
 	}

@@ -29,16 +29,16 @@ import (
 )
 
 const (
-	// spaceTimeout is how long a target may take to tell its space.
+	// spaceTimeout limits how long a target may take to report its free space.
 	spaceTimeout = 3 * time.Second
 	// addTimeout is how long all nodes may take to find a new target, and its archive to answer.
 	addTimeout = 3 * time.Minute
-	// maxHold is the longest time for which points can be held: a slip must not fill a target for good.
+	// maxHold is the longest hold on restore points, so that a typo cannot fill a target permanently.
 	maxHold = 10 * 366 * 24 * time.Hour
 )
 
-// described returns a target with its space.
-func described(ctx context.Context, m *member.Member, t *pb.BackupTarget) *apipb.BackupTargetInfo {
+// describeTarget returns a target with its space.
+func describeTarget(ctx context.Context, m *member.Member, t *pb.BackupTarget) *apipb.BackupTargetInfo {
 	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
 	defer cancel()
 	info := answer.BackupTarget(t)
@@ -65,14 +65,14 @@ func (h *Handlers) BackupTargetList(ctx context.Context, _ *connect.Request[apip
 	res := &apipb.BackupTargetListResponse{Targets: make([]*apipb.BackupTargetInfo, len(targets))}
 	var work sync.WaitGroup
 	for i, t := range targets {
-		work.Go(func() { res.Targets[i] = described(ctx, m, t) })
+		work.Go(func() { res.Targets[i] = describeTarget(ctx, m, t) })
 	}
 	work.Wait()
 	return connect.NewResponse(res), nil
 }
 
-// change applies settings to a target.
-func change(ctx context.Context, t *pb.BackupTarget, set *apipb.BackupTargetSettings) error {
+// applySettings applies settings to a target.
+func applySettings(ctx context.Context, t *pb.BackupTarget, set *apipb.BackupTargetSettings) error {
 	if set == nil {
 		return nil
 	}
@@ -81,12 +81,12 @@ func change(ctx context.Context, t *pb.BackupTarget, set *apipb.BackupTargetSett
 	}
 	if set.AtOnce != nil {
 		if t.AtOnce = *set.AtOnce; t.AtOnce < 1 || t.AtOnce > cluster.MaxBackupsAtOnce {
-			return rpcerr.Invalidf("a node backs up 1 to %d machines at once, not %d", cluster.MaxBackupsAtOnce, t.AtOnce)
+			return rpcerr.Invalidf("a node backs up 1 to %d VMs at once, not %d", cluster.MaxBackupsAtOnce, t.AtOnce)
 		}
 	}
 	if set.HoldMs != nil {
 		if t.HoldMs = *set.HoldMs; t.HoldMs < 0 || t.HoldMs > maxHold.Milliseconds() {
-			return rpcerr.Invalidf("points can be held for up to 10 years: write the time as in 30d, or 0 for none")
+			return rpcerr.Invalidf("restore points can be held for up to 10 years: write the time as in 30d, or 0 for none")
 		}
 	}
 	if set.AppendOnly != nil {
@@ -114,13 +114,13 @@ func change(ctx context.Context, t *pb.BackupTarget, set *apipb.BackupTargetSett
 	return nil
 }
 
-// locate returns the directory or the share that was typed, as the database has it.
+// locate validates a directory or share from the user, and returns its normalized form.
 func locate(ctx context.Context, m *member.Member, typed string) (string, error) {
 	switch scheme, _, isURL := strings.Cut(strings.ToLower(strings.TrimSpace(typed)), "://"); {
 	case !isURL:
 		return filepath.Clean(typed), checkDirectory(ctx, m, typed)
 	case scheme == "s3":
-		return "", rpcerr.Invalidf("a bucket gets copies of the points of a target: add a directory or a share, with --archive %s", typed)
+		return "", rpcerr.Invalidf("a bucket only archives the restore points of a target: add a directory or a share, with --archive %s", typed)
 	case scheme != "nfs":
 		return "", rpcerr.Invalidf("a target is a directory or nfs://SERVER/PATH: mount other shares at the same path on every node, and name that path")
 	}
@@ -131,20 +131,20 @@ func locate(ctx context.Context, m *member.Member, typed string) (string, error)
 	return s.String(), nil
 }
 
-// checkDirectory refuses what cannot be a target. Users over the network can give machines the files of
-// shared volumes and of the folder of media, and a backup should outlive the SAN.
+// checkDirectory refuses a directory that is unsuitable as a target. Remote users can attach files from
+// shared volumes and the ISO directory to VMs, and a backup should outlive the SAN.
 func checkDirectory(ctx context.Context, m *member.Member, dir string) error {
 	if !filepath.IsAbs(dir) {
-		return rpcerr.Invalidf("%q is not a whole path: name the directory as every node has it, as in /mnt/backup", dir)
+		return rpcerr.Invalidf("%q is not an absolute path: name the directory as every node has it, as in /mnt/backup", dir)
 	}
 	_, err := agent.Awaited(ctx, func() (bool, error) {
-		lies, err := filepath.EvalSymlinks(dir)
+		realPath, err := filepath.EvalSymlinks(dir)
 		if errors.Is(err, os.ErrNotExist) {
 			return false, rpcerr.NotFoundf("there is no directory %s on %s: mount or create it on every node first", dir, m.ID.NodeName)
 		}
 		for _, shared := range []string{m.Server.Opt.StorageDir, m.Server.Opt.MediaDir} {
-			if real, _ := filepath.EvalSymlinks(shared); shared != "" && agent.IsBelow(cmp.Or(real, shared), lies+"/") {
-				return false, rpcerr.Refusedf("%s is in %s, whose files machines can have: choose a directory on other storage", dir, shared)
+			if real, _ := filepath.EvalSymlinks(shared); shared != "" && agent.IsBelow(cmp.Or(real, shared), realPath+"/") {
+				return false, rpcerr.Refusedf("%s is in %s, whose files can be attached to VMs: choose a directory on other storage", dir, shared)
 			}
 		}
 		return true, err
@@ -171,7 +171,7 @@ func (h *Handlers) BackupTargetAdd(ctx context.Context, r *connect.Request[apipb
 	if err != nil {
 		return nil, rpcerr.Invalidf("%w: choose a name with --name", err)
 	}
-	if err := change(ctx, t, r.Msg.Settings); err != nil {
+	if err := applySettings(ctx, t, r.Msg.Settings); err != nil {
 		return nil, err
 	}
 	st, err := open(ctx, m, t)
@@ -200,7 +200,7 @@ func (h *Handlers) BackupTargetAdd(ctx context.Context, r *connect.Request[apipb
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(described(ctx, m, t)), nil
+	return connect.NewResponse(describeTarget(ctx, m, t)), nil
 }
 
 // reachFromOthers sends a request to the other nodes that are up, and returns their errors.
@@ -248,7 +248,7 @@ func (h *Handlers) BackupReach(ctx context.Context, r *connect.Request[apipb.Bac
 	if err == nil {
 		_, _, err = st.Space(ctx)
 	}
-	return res, coded(err)
+	return res, withRPCCode(err)
 }
 
 // BackupTargetSet implements the service.
@@ -259,19 +259,19 @@ func (h *Handlers) BackupTargetSet(ctx context.Context, r *connect.Request[apipb
 	}
 	if set := r.Msg.Settings; set != nil && access.CallerOf(ctx).Role != access.Root && (len(set.EncryptTo) > 0 || set.HoldMs != nil || set.AppendOnly != nil || set.Archive != nil) {
 		return nil, connect.NewError(connect.CodePermissionDenied, errors.New(
-			"only root on a node can change the keys of a target, its archive and what protects its points: run `clusterctl backup target set` there. From here, you can set --bandwidth and --at-once"))
+			"only root on a node can change the keys of a target, its archive and the protection of its restore points: run `clusterctl backup target set` there. From here, you can set --bandwidth and --at-once"))
 	}
 	t, err := targetNamed(m, r.Msg.Name)
 	if err != nil {
 		return nil, err
 	}
-	if err := change(ctx, t, r.Msg.Settings); err != nil {
+	if err := applySettings(ctx, t, r.Msg.Settings); err != nil {
 		return nil, err
 	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Target: t}}}); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(described(ctx, m, t)), nil
+	return connect.NewResponse(describeTarget(ctx, m, t)), nil
 }
 
 // BackupTargetRemove implements the service.

@@ -22,48 +22,48 @@ import (
 )
 
 const (
-	// defaultBoot is how long a machine may take to boot, and longestBoot the most that can be asked for.
+	// defaultBoot is the default boot timeout of a VM, and longestBoot the maximum.
 	defaultBoot = 5 * time.Minute
 	longestBoot = 2 * time.Hour
-	// bootLook is how often a machine that boots is looked at, and how long its agent may take to answer.
-	bootLook = time.Second
-	// killTimeout is how long the end of a tried machine is waited for.
+	// bootPollInterval is how often a booting VM is polled, and how long its agent may take to respond.
+	bootPollInterval = time.Second
+	// killTimeout limits the wait for a test VM to exit.
 	killTimeout = 30 * time.Second
-	// trialName is the name of every machine that is tried.
+	// trialName is the name of every VM in a boot test.
 	trialName = "backup-trial"
 )
 
-// trying has an element while this process tries a machine, or ends those of an earlier process.
-var trying = make(chan struct{}, 1)
+// bootTestSem is a semaphore, held during a boot test and while the test VMs of an earlier process are killed.
+var bootTestSem = make(chan struct{}, 1)
 
 // BackupVerify implements the service.
 func (h *Handlers) BackupVerify(ctx context.Context, req *connect.Request[apipb.BackupVerifyRequest], out *connect.ServerStream[apipb.BackupUpdate]) error {
 	if ms := req.Msg.BootMs; ms < 0 || ms > longestBoot.Milliseconds() {
-		return rpcerr.Invalidf("a machine can have up to %v to boot", longestBoot)
+		return rpcerr.Invalidf("the boot timeout can be at most %v", longestBoot)
 	}
 	r, err := h.read(ctx, req.Msg.Point, req.Msg.Key, out)
 	if err != nil {
 		return err
 	}
-	err = r.during(ctx, "verifying", func(st *store.Store, which store.Reading) error { return st.Verify(ctx, which) })
+	err = r.runPhase(ctx, "verifying", func(st *store.Store, which store.Reading) error { return st.Verify(ctx, which) })
 	if err != nil {
-		return coded(err)
+		return withRPCCode(err)
 	}
 	r.Verified, r.Damage = time.Now(), ""
-	r.checked(ctx, "")
+	r.recordCheck(ctx, "")
 	if req.Msg.Boot {
-		if err := try(ctx, r, req.Msg); err != nil {
-			return coded(err)
+		if err := testBoot(ctx, r, req.Msg); err != nil {
+			return withRPCCode(err)
 		}
 	}
 	return out.Send(&apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info()})
 }
 
-// try restores a point to a scratch folder and boots it there without networks, one at a time on a node.
-func try(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) error {
+// testBoot restores a restore point to a scratch directory and boots it without networks, one at a time per node.
+func testBoot(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) error {
 	select {
-	case trying <- struct{}{}:
-		defer func() { <-trying }()
+	case bootTestSem <- struct{}{}:
+		defer func() { <-bootTestSem }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -85,21 +85,21 @@ func try(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) error {
 		if err := cmp.Or(endTrials(ctx, host), hasMemory(s), r.out.Send(&apipb.BackupUpdate{Phase: "booting", Point: r.info()})); err != nil {
 			return err
 		}
-		if err := os.Truncate(host.ConsoleLog(trialName), 0); err != nil && !errors.Is(err, os.ErrNotExist) { // it has the last trial's
+		if err := os.Truncate(host.ConsoleLog(trialName), 0); err != nil && !errors.Is(err, os.ErrNotExist) { // it holds the output of the previous test
 			return err
 		}
 		mc, err := host.Start(ctx, r.m.Furnished(ctx, s), folder)
 		if err != nil {
-			return fmt.Errorf("the point %s of %s does not start: %w", r.ID, r.Machine, err)
+			return fmt.Errorf("the restore point %s of %s does not start: %w", r.ID, r.Machine, err)
 		}
 		if err = awaitBoot(ctx, mc, req); err != nil {
-			err = fmt.Errorf("the point %s of %s has not booted: %w", r.ID, r.Machine, err)
+			err = fmt.Errorf("the restore point %s of %s has not booted: %w", r.ID, r.Machine, err)
 		}
-		return errors.Join(err, end(ctx, mc))
+		return errors.Join(err, killTestVM(ctx, mc))
 	})
 }
 
-// hasMemory refuses a trial that would take memory from the node's machines.
+// hasMemory refuses a boot test that would take memory from the node's VMs.
 func hasMemory(s vm.Settings) error {
 	proc, err := procfs.NewDefaultFS()
 	if err != nil {
@@ -110,12 +110,12 @@ func hasMemory(s vm.Settings) error {
 		return err
 	}
 	if free := int64(*info.MemAvailable >> 10); free < s.MemoryMiB {
-		return rpcerr.Refusedf("the machine needs %d MiB of memory, and this node has %d MiB available: run the command on another node", s.MemoryMiB, free)
+		return rpcerr.Refusedf("the VM needs %d MiB of memory, and this node has %d MiB available: run the command on another node", s.MemoryMiB, free)
 	}
 	return nil
 }
 
-// awaitBoot waits until a machine has printed a text, or its agent answers.
+// awaitBoot waits until a VM prints the expected text, or its guest agent responds.
 func awaitBoot(ctx context.Context, mc *vm.Machine, req *apipb.BackupVerifyRequest) error {
 	limit := cmp.Or(time.Duration(req.BootMs)*time.Millisecond, defaultBoot)
 	booted := func() bool { return agentAnswers(ctx, mc) }
@@ -129,7 +129,7 @@ func awaitBoot(ctx context.Context, mc *vm.Machine, req *apipb.BackupVerifyReque
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(bootLook):
+		case <-time.After(bootPollInterval):
 		case <-late:
 			if req.ConsoleText != "" {
 				return fmt.Errorf("its serial console has not shown %q within %v", req.ConsoleText, limit)
@@ -157,7 +157,7 @@ func consoleShows(log, text string) func() bool {
 }
 
 func agentAnswers(ctx context.Context, mc *vm.Machine) bool {
-	ctx, cancel := context.WithTimeout(ctx, bootLook)
+	ctx, cancel := context.WithTimeout(ctx, bootPollInterval)
 	defer cancel()
 	if there, _ := mc.AgentThere(ctx); !there {
 		return false
@@ -170,7 +170,7 @@ func agentAnswers(ctx context.Context, mc *vm.Machine) bool {
 	return agent.Ping(ctx) == nil
 }
 
-func end(ctx context.Context, mc *vm.Machine) error {
+func killTestVM(ctx context.Context, mc *vm.Machine) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), killTimeout)
 	defer cancel()
 	defer mc.Close()
@@ -181,16 +181,16 @@ func end(ctx context.Context, mc *vm.Machine) error {
 func endTrials(ctx context.Context, host *vm.Host) error {
 	left, _, err := host.Find(nil)
 	for _, mc := range left {
-		err = errors.Join(err, end(ctx, mc))
+		err = errors.Join(err, killTestVM(ctx, mc))
 	}
 	return err
 }
 
-// EndTrials ends a machine that an earlier clusterd was trying.
+// EndTrials kills boot test VMs that an earlier clusterd left running.
 func EndTrials(ctx context.Context, m *member.Member) {
 	select {
-	case trying <- struct{}{}:
-		defer func() { <-trying }()
+	case bootTestSem <- struct{}{}:
+		defer func() { <-bootTestSem }()
 	default:
 		return // a trial is in progress, which has done that
 	}
@@ -200,6 +200,6 @@ func EndTrials(ctx context.Context, m *member.Member) {
 	}
 	if err != nil {
 		m.Moves.TellEvent(cluster.Warning, "job-failed", m.ID.NodeName,
-			fmt.Sprintf("%s cannot stop the machine of an interrupted `backup verify --boot`: %v", m.ID.NodeName, err))
+			fmt.Sprintf("%s cannot stop the VM of an interrupted `backup verify --boot`: %v", m.ID.NodeName, err))
 	}
 }

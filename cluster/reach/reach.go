@@ -34,7 +34,7 @@ const (
 	echoHeader  = 8
 )
 
-// Try finds out whether somebody answers at an address.
+// Try checks whether an address accepts a TCP connection.
 func Try(ctx context.Context, addr string) *apipb.Reached {
 	ctx, cancel := context.WithTimeout(ctx, peer.DialTimeout)
 	defer cancel()
@@ -47,8 +47,8 @@ func Try(ctx context.Context, addr string) *apipb.Reached {
 	return &apipb.Reached{Address: addr, Ok: true, RttUs: time.Since(began).Microseconds()}
 }
 
-// Passes finds out whether a packet of size bytes gets to an address and back in one piece.
-// Where small ones are not answered either, nothing is known.
+// Passes checks whether a packet of size bytes reaches an address and returns unfragmented. If small packets
+// get no reply either, the result is unknown.
 func Passes(ctx context.Context, r *apipb.Reached, size int) {
 	ap, err := netip.ParseAddrPort(r.Address)
 	if err != nil || echo(ctx, ap.Addr().Unmap(), smallPacket) != nil {
@@ -109,7 +109,7 @@ func answered(conn net.PacketConn, from netip.Addr, reply byte, request []byte) 
 		}
 		ip, ok := addr.(*net.IPAddr)
 		if !ok || !ip.IP.Equal(from.AsSlice()) || n != len(request) || buf[0] != reply || string(buf[4:echoHeader]) != string(request[4:echoHeader]) {
-			continue // the answer to somebody else's
+			continue // a reply to another request
 		}
 		return true
 	}
@@ -130,7 +130,7 @@ func dontFragment(c syscall.RawConn, v6 bool) error {
 	return errors.Join(cerr, err)
 }
 
-// checksum is the Internet's (RFC 1071).
+// checksum computes the Internet checksum (RFC 1071).
 func checksum(b []byte) uint16 {
 	var sum uint32
 	for i := 0; i+1 < len(b); i += 2 {

@@ -20,7 +20,7 @@ func TestPacketsPassInOnePiece(t *testing.T) {
 		}
 		r := &apipb.Reached{Address: netip.AddrPortFrom(to, 7400).String()}
 		if Passes(t.Context(), r, 9000); err != nil || r.Passed != 9000 || r.SizeError != "" {
-			t.Errorf("%s: %v, %v", host, err, r)
+			t.Errorf("%s: echo = %v, result = %v, want 9000 bytes to pass", host, err, r)
 		}
 	}
 	r := &apipb.Reached{Address: "127.0.0.1:7400"}

@@ -1,10 +1,9 @@
-// Package sanpath makes a node's report about its paths to LUNs with several portals, and the
-// events that tell of a path that was lost or is back.
+// Package sanpath builds a node's report on its paths to LUNs with several portals, and the events for lost
+// and restored paths.
 //
-// clusterd calls it when it describes its node. It reads no clock and asks nobody.
+// clusterd calls it when it reports its node's facts. It uses no clock and does no I/O.
 //
-// Traps: each change of a report is a commit, so a latency is reported again only when it has
-// changed much.
+// Caveats: each change of a report is a commit, so a latency is only updated after a large change.
 package sanpath
 
 import (

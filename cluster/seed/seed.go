@@ -1,4 +1,4 @@
-// Package seed makes the medium for cloud-init that a request for a new machine asks for.
+// Package seed creates the cloud-init ISO image for a new VM.
 package seed
 
 import (
@@ -19,7 +19,7 @@ func cloudConfig(r *apipb.CloudInit) cloudinit.Config {
 	}
 }
 
-// writeSeed makes the medium for the first boot of a machine.
+// writeSeed writes the cloud-init image for a VM's first boot.
 func writeSeed(c cloudinit.Config, path string, s vm.Settings) error {
 	if cloudinit.IsHostname(s.Name) {
 		c.Hostname = cmp.Or(c.Hostname, s.Name)
@@ -31,11 +31,11 @@ func writeSeed(c cloudinit.Config, path string, s vm.Settings) error {
 	return c.Write(path, s.UUID, mac)
 }
 
-// checkSeed refuses what cloud-init would not understand, before anything is made. second: the medium goes
-// into the second CD drive.
+// checkSeed rejects an invalid cloud-init configuration before anything is created. second is true if the
+// image goes into the second CD drive.
 func checkSeed(c cloudinit.Config, cards int, second bool, format uint32) error {
 	if second && format < cluster.MachineFormat {
-		return connect.NewError(connect.CodeFailedPrecondition, errors.New("the medium for cloud-init needs a second CD drive, which nodes of an earlier version do not have: upgrade them, then run `clusterctl cluster upgrade`"))
+		return connect.NewError(connect.CodeFailedPrecondition, errors.New("the cloud-init image needs a second CD drive, which nodes of an earlier version do not have: upgrade them, then run `clusterctl cluster upgrade`"))
 	}
 	if err := c.Check(cards); err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
@@ -43,7 +43,7 @@ func checkSeed(c cloudinit.Config, cards int, second bool, format uint32) error 
 	return nil
 }
 
-// Of returns what writes the medium for cloud-init that a request asks for, or nil if it asks for none.
+// Of returns a function that writes the requested cloud-init image, or nil if the request has none.
 func Of(r *apipb.VmCreateRequest, format uint32) (func(string, vm.Settings) error, error) {
 	conf := cloudConfig(r.CloudInit)
 	if conf.Empty() {
@@ -52,8 +52,7 @@ func Of(r *apipb.VmCreateRequest, format uint32) (func(string, vm.Settings) erro
 	return func(path string, s vm.Settings) error { return writeSeed(conf, path, s) }, checkSeed(conf, len(r.Networks), r.Iso != "", format)
 }
 
-// OfClone is Of for a clone of a machine. It gets the user data and the keys of that machine's
-// medium where the request has none.
+// OfClone is like Of for a clone. User data and keys default to those in the source VM's image.
 func OfClone(r *apipb.VmCloneRequest, s vm.Settings, format uint32) (func(path, old string, s vm.Settings) error, error) {
 	conf := cloudConfig(r.CloudInit)
 	if conf.Empty() && !s.Seeded() {

@@ -22,13 +22,13 @@ import (
 	"quorate/resources/vm"
 )
 
-// silenceWaited is for how long a peer must have been silent before a machine is taken from it by force.
-// If it is down, it then counts as having had an outage, and asks before it starts the machine.
+// silenceWaited is how long a peer must be silent before a forced failover takes a VM from it. A peer that is
+// down for that long registers an outage, and checks with this cluster before it starts the VM.
 const silenceWaited = cluster.OutageAfter + 5*time.Second
 
-// failover is one in progress.
+// failover is a site failover in progress.
 type failover struct {
-	*making
+	*vmBuilder
 	req            *apipb.ReplicaFailoverRequest
 	name           string
 	volume, folder string
@@ -41,16 +41,16 @@ type failover struct {
 func (h *Sites) ReplicaFailover(ctx context.Context, r *connect.Request[apipb.ReplicaFailoverRequest], out *connect.ServerStream[apipb.ReplicaUpdate]) error {
 	name := r.Msg.Machine
 	if r.Msg.Point != "" && !r.Msg.Force {
-		return invalid(errors.New("a failover to an earlier point loses what was written since: use --force with --point"))
+		return invalid(errors.New("a failover to an earlier restore point loses what was written since: use --force with --point"))
 	}
 	k, err := h.making(ctx, name, out)
 	if err != nil {
 		return err
 	}
-	f := &failover{making: k, req: r.Msg, name: name, volume: k.peer.Volume}
+	f := &failover{vmBuilder: k, req: r.Msg, name: name, volume: k.peer.Volume}
 	began := time.Now()
 	all, silent := exchange(ctx, k.m, k.peer.Name)
-	if k.replica, k.peer, err = replicaOf(k.m, name); err != nil { // with what the peer has said
+	if k.replica, k.peer, err = replicaOf(k.m, name); err != nil { // reload, to include the peer's response
 		return err
 	}
 	if silent != nil {
@@ -67,7 +67,7 @@ func (h *Sites) ReplicaFailover(ctx context.Context, r *connect.Request[apipb.Re
 		if k.m.Known(name) {
 			return rpcerr.Refusedf("%s already belongs to this cluster: to fail it over to %s, run the command there", name, k.peer.Name)
 		}
-		return k.run(ctx, done, f.volume, !r.Msg.StayOff) // the failover was cut off
+		return k.run(ctx, done, f.volume, !r.Msg.StayOff) // resume an interrupted failover
 	}
 	theirs := standingIn(all, name)
 	if err := f.refusal(theirs, silent); err != nil {
@@ -76,33 +76,33 @@ func (h *Sites) ReplicaFailover(ctx context.Context, r *connect.Request[apipb.Re
 	take := &pb.ReplicaTake{Machine: name, Forced: r.Msg.Force, From: "the disks that it had here"}
 	point, err := f.disks(ctx, theirs)
 	if err != nil {
-		return coded(err)
+		return withRPCCode(err)
 	}
 	if point.ID != "" {
-		done.Point, take.From = pointInfo(point), "the point of "+point.Time.UTC().Format("2006-01-02 15:04:05 MST")
+		done.Point, take.From = pointInfo(point), "the restore point of "+point.Time.UTC().Format("2006-01-02 15:04:05 MST")
 	}
-	// From here on a caller who leaves does not leave half a failover.
+	// From here on, the failover completes even if the caller disconnects.
 	return f.takeOver(context.WithoutCancel(ctx), take, done)
 }
 
-// refusal returns why the machine is not failed over without --force.
+// refusal returns the reason why the failover needs --force, or nil.
 func (f *failover) refusal(theirs *pb.ReplicaStanding, silent error) error {
 	force := "`clusterctl replica failover " + shell.Quote(f.name) + " --force`"
 	switch {
 	case f.req.Force:
 		return nil
 	case silent != nil:
-		return rpcerr.Refusedf("%s. If that site is lost, make sure that %s does not run there, and run %s: what was not replicated is lost", plain(silent), f.name, force)
+		return rpcerr.Refusedf("%s. If that site is lost, make sure that %s does not run there, and run %s: what was not replicated is lost", errorMessage(silent), f.name, force)
 	case f.replica.Conflict:
 		return rpcerr.Refusedf("%s was failed over in both clusters: to keep the one here, run %s", f.name, force)
 	case theirs == nil || theirs.Role == pb.ReplicaRole_REPLICA_ROLE_ENDED:
-		return rpcerr.Refusedf("%s no longer replicates %s, and may still run it: to run its last point here too, run %s", f.peer.Name, f.name, force)
+		return rpcerr.Refusedf("%s no longer replicates %s, and may still run it: to run its last restore point here too, run %s", f.peer.Name, f.name, force)
 	}
 	return nil
 }
 
-// disks gives the machine's folder the disks with which it is to run, and returns their point. That is
-// empty if they are those that it had here.
+// disks puts the disks to run into the VM's directory, and returns their restore point. The result is empty
+// if the existing local disks are used.
 func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point protection.Point, err error) {
 	planned := !f.req.Force && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY
 	if !planned && f.req.Point == "" && (f.replica.LocalNewest || f.replica.Conflict) && f.m.Known(f.name) {
@@ -119,14 +119,15 @@ func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point
 	return point, err
 }
 
-// replaceDisks makes the machine's folder of a point: the newest that the peer can send if the failover is planned.
+// replaceDisks rebuilds the VM's directory from a restore point. A planned failover uses the newest that the
+// peer can send.
 func (f *failover) replaceDisks(ctx context.Context, planned bool) (point protection.Point, err error) {
 	if err := f.replaceable(ctx); err != nil { // it may have moved before it was claimed
 		return point, err
 	}
 	if planned {
-		f.say("Asking %s for a new point", f.peer.Name)
-		point, err = f.ask(ctx, &sitepb.Request{Subject: &sitepb.Request_Sync{Sync: f.name}})
+		f.reportStep("Asking %s for a new restore point", f.peer.Name)
+		point, err = f.requestPoint(ctx, &sitepb.Request{Subject: &sitepb.Request_Sync{Sync: f.name}})
 	} else {
 		point, err = f.point(ctx, f.req.Point)
 	}
@@ -135,24 +136,24 @@ func (f *failover) replaceDisks(ctx context.Context, planned bool) (point protec
 	}
 	p, err := f.machineOf(ctx, point)
 	if err == nil && planned {
-		return f.handedOver(ctx, p, point)
+		return f.copyWithHandOver(ctx, p, point)
 	} else if err == nil {
 		err = f.makeMachine(ctx, p)
 	}
 	return point, err
 }
 
-// replaceable refuses while the machine that this cluster had before cannot be replaced.
+// replaceable returns an error if this cluster's earlier copy of the VM cannot be replaced now.
 func (f *failover) replaceable(ctx context.Context) (err error) {
 	f.m.DB.View(func(s *pb.State) { err = protect.CheckReplacement(ctx, s, f.name, f.volume) })
 	if err != nil {
-		return rpcerr.Refusedf("this cluster's earlier copy of the machine cannot be replaced: %s", plain(err))
+		return rpcerr.Refusedf("this cluster's earlier copy of the VM cannot be replaced: %s", errorMessage(err))
 	}
 	return nil
 }
 
-// ask asks the peer for a point, and returns it as it has arrived here.
-func (f *failover) ask(ctx context.Context, r *sitepb.Request) (protection.Point, error) {
+// requestPoint requests a restore point from the peer, and returns the local copy.
+func (f *failover) requestPoint(ctx context.Context, r *sitepb.Request) (protection.Point, error) {
 	a, err := sitelink.Ask(ctx, f.peer, r)
 	if err != nil {
 		return protection.Point{}, rpcerr.Refusedf("%w; run the command again when that is solved", err)
@@ -160,17 +161,18 @@ func (f *failover) ask(ctx context.Context, r *sitepb.Request) (protection.Point
 	return f.store.Point(ctx, f.name, a.Point.GetId())
 }
 
-// machineOf describes the machine of a point. It replaces the one that is in its folder, if that is the same machine.
+// machineOf describes the VM of a restore point. It replaces the VM in the directory only if both have the
+// same UUID.
 func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.FromPoint, error) {
 	p, err := f.fromPoint(ctx, point, f.folder)
 	p.Discard = f.discardOldCopy
 	p.Replace, p.Check = true, func(s vm.Settings) error {
 		if old, err := vm.Load(f.folder); err == nil && old.UUID != s.UUID {
-			return rpcerr.Refusedf("%s contains another machine of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it", f.folder, shell.Quote(f.name))
+			return rpcerr.Refusedf("%s contains another VM of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it", f.folder, shell.Quote(f.name))
 		}
 		for _, card := range s.Networks {
 			if _, err := f.m.NetworkFor(card.Name); err != nil {
-				return rpcerr.Refusedf("%s needs the network %s: %s", f.name, card.Name, plain(err))
+				return rpcerr.Refusedf("%s needs the network %s: %s", f.name, card.Name, errorMessage(err))
 			}
 		}
 		return nil
@@ -183,21 +185,21 @@ func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.Fr
 func (f *failover) discardOldCopy(folder string) (movedTo string, err error) {
 	var id string
 	if movedTo, err = f.m.ReplaceVia(f.volume, f.name, &id)(folder); err != nil && movedTo == "" {
-		f.say("Warning: the earlier copy of %s is deleted, because the trash of %s cannot take it: %v", f.name, f.volume, err)
+		f.reportStep("Warning: the earlier copy of %s is deleted, because the trash of %s cannot take it: %v", f.name, f.volume, err)
 		return "", nil
 	}
 	if err == nil && id != "" {
-		f.say("Moving the earlier copy of %s to the trash (%s)", f.name, id)
+		f.reportStep("Moving the earlier copy of %s to the trash (%s)", f.name, id)
 	}
 	return movedTo, err
 }
 
-// errChanged means that a machine has other settings or disks than when its copy began.
-var errChanged = errors.New("the machine was changed")
+// errChanged means that a VM's settings or disks have changed since the copy began.
+var errChanged = errors.New("the VM was changed")
 
-// handedOver copies a point while the machine still runs at the peer. Only then is the machine stopped
-// there, so that it is off only for what has changed since.
-func (f *failover) handedOver(ctx context.Context, p vm.FromPoint, first protection.Point) (last protection.Point, err error) {
+// copyWithHandOver copies a restore point while the VM still runs at the peer, and only then stops the VM there, so
+// that the downtime covers only the remaining changes.
+func (f *failover) copyWithHandOver(ctx context.Context, p vm.FromPoint, first protection.Point) (last protection.Point, err error) {
 	copyFirst := p.Write
 	p.Write = func(paths map[string]string) error {
 		if err := copyFirst(paths); err != nil {
@@ -206,11 +208,11 @@ func (f *failover) handedOver(ctx context.Context, p vm.FromPoint, first protect
 		if _, err := f.m.Claims.Commit(ctx); err != nil {
 			return err
 		}
-		f.say("Shutting %s down in %s, and copying what it has changed", f.name, f.peer.Name)
-		if last, err = f.ask(ctx, &sitepb.Request{Subject: &sitepb.Request_HandOver{HandOver: f.name}}); err != nil {
+		f.reportStep("Shutting %s down in %s, and copying what it has changed", f.name, f.peer.Name)
+		if last, err = f.requestPoint(ctx, &sitepb.Request{Subject: &sitepb.Request_HandOver{HandOver: f.name}}); err != nil {
 			return err
 		}
-		ctx = context.WithoutCancel(ctx) // it runs nowhere now
+		ctx = context.WithoutCancel(ctx) // the VM is now stopped at both sites
 		final, err := f.fromPoint(ctx, last, f.folder)
 		if err != nil || !p.SameMachine(final) || f.patch(ctx, first, last, paths) != nil {
 			return errChanged
@@ -224,12 +226,12 @@ func (f *failover) handedOver(ctx context.Context, p vm.FromPoint, first protect
 		}
 	}
 	if err != nil && last.ID != "" {
-		err = fmt.Errorf("%s is off in %s, and was not made here: %w; run the command again, here or there", f.name, f.peer.Name, err)
+		err = fmt.Errorf("%s is off in %s, and could not be created here: %w; run the command again, here or there", f.name, f.peer.Name, err)
 	}
 	return last, err
 }
 
-// takeOver makes this cluster the machine's primary, and starts it when the peer cannot be expected to run it.
+// takeOver makes this cluster the VM's primary, and starts the VM once the peer can no longer be running it.
 func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake, done *apipb.ReplicaUpdate) error {
 	if _, err := os.Stat(f.folder); err != nil {
 		return err
@@ -239,7 +241,7 @@ func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake, done *api
 	}
 	var unscheduled string
 	if f.m.DB.View(func(s *pb.State) { unscheduled = cluster.Unscheduled(s, f.name) }); unscheduled != "" {
-		f.say("Warning: no schedule backs %s up in this cluster. Add one with `clusterctl backup schedule`", f.name)
+		f.reportStep("Warning: no schedule backs %s up in this cluster. Add one with `clusterctl backup schedule`", f.name)
 	}
 	for said := false; take.Forced; said = true {
 		asked := time.Now()
@@ -254,12 +256,12 @@ func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake, done *api
 			break
 		}
 		if !said {
-			f.say("Waiting until %s has stopped %s, or has been silent for %v", f.peer.Name, f.name, silenceWaited)
+			f.reportStep("Waiting until %s has stopped %s, or has been silent for %v", f.peer.Name, f.name, silenceWaited)
 		}
 		select {
 		case <-f.m.Ctx.Done():
-			return errors.New("clusterd stops: run the command again")
-		case <-time.After(askEvery / 6):
+			return errors.New("clusterd is stopping: run the command again")
+		case <-time.After(pollInterval / 6):
 		}
 	}
 	return f.run(ctx, done, f.volume, !f.req.StayOff)

@@ -24,8 +24,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// making is a machine that is made of a point of its replica, for a caller who follows that.
-type making struct {
+// vmBuilder creates a VM from a restore point of its replica, and streams progress to the caller.
+type vmBuilder struct {
 	*Sites
 	m       *member.Member
 	replica *pb.Replica
@@ -37,8 +37,8 @@ type making struct {
 	said time.Time
 }
 
-func (h *Sites) making(ctx context.Context, machine string, out *connect.ServerStream[apipb.ReplicaUpdate]) (k *making, err error) {
-	k = &making{Sites: h, out: out}
+func (h *Sites) making(ctx context.Context, machine string, out *connect.ServerStream[apipb.ReplicaUpdate]) (k *vmBuilder, err error) {
+	k = &vmBuilder{Sites: h, out: out}
 	if k.m, err = h.current(ctx); err != nil {
 		return nil, err
 	}
@@ -49,14 +49,14 @@ func (h *Sites) making(ctx context.Context, machine string, out *connect.ServerS
 	return k, err
 }
 
-// say tells the caller what is done now. A caller who has left ends the context.
-func (k *making) say(format string, a ...any) {
+// reportStep reports the current step to the caller. A disconnect cancels the context.
+func (k *vmBuilder) reportStep(format string, a ...any) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	_ = k.out.Send(&apipb.ReplicaUpdate{Step: fmt.Sprintf(format, a...)})
 }
 
-func (k *making) progress(p protection.Progress) {
+func (k *vmBuilder) progress(p protection.Progress) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if time.Since(k.said) >= agent.ProgressInterval {
@@ -65,8 +65,8 @@ func (k *making) progress(p protection.Progress) {
 	}
 }
 
-// point returns the point with an id, or the newest one for an empty id.
-func (k *making) point(ctx context.Context, id string) (protection.Point, error) {
+// point returns the restore point with an ID, or the newest if id is empty.
+func (k *vmBuilder) point(ctx context.Context, id string) (protection.Point, error) {
 	name := k.replica.Machine
 	points, err := k.store.List(ctx, name)
 	switch i := slices.IndexFunc(points, func(p protection.Point) bool { return strings.EqualFold(p.ID, strings.TrimSpace(id)) }); {
@@ -75,15 +75,15 @@ func (k *making) point(ctx context.Context, id string) (protection.Point, error)
 	case len(points) == 0 && err != nil:
 		return protection.Point{}, err
 	case len(points) == 0:
-		return protection.Point{}, rpcerr.Refusedf("no point of %s has arrived from %s yet: see `clusterctl replica list`", name, k.peer.Name)
+		return protection.Point{}, rpcerr.Refusedf("no restore point of %s has arrived from %s yet: see `clusterctl replica list`", name, k.peer.Name)
 	case id != "":
-		return protection.Point{}, rpcerr.NotFoundf("%s has no point %q: see `clusterctl replica points %s`", name, id, shell.Quote(name))
+		return protection.Point{}, rpcerr.NotFoundf("%s has no restore point %q: see `clusterctl replica points %s`", name, id, shell.Quote(name))
 	}
 	return points[len(points)-1], nil
 }
 
-// fromPoint describes the machine that a point makes in a folder.
-func (k *making) fromPoint(ctx context.Context, point protection.Point, folder string) (vm.FromPoint, error) {
+// fromPoint describes the VM that restoring a restore point to a directory would create.
+func (k *vmBuilder) fromPoint(ctx context.Context, point protection.Point, folder string) (vm.FromPoint, error) {
 	progress := func(p protection.Progress) {
 		claim.Progress(ctx, p.Done, p.Total)
 		k.progress(p)
@@ -93,7 +93,7 @@ func (k *making) fromPoint(ctx context.Context, point protection.Point, folder s
 	p := vm.FromPoint{
 		Folder: folder, Files: files, Sizes: map[string]int64{},
 		Write: func(paths map[string]string) error {
-			k.say("Copying the point %s of %s", point.ID, point.Time.UTC().Format("2006-01-02 15:04:05 MST"))
+			k.reportStep("Copying the restore point %s of %s", point.ID, point.Time.UTC().Format("2006-01-02 15:04:05 MST"))
 			return k.store.Restore(ctx, which, paths)
 		},
 	}
@@ -103,8 +103,8 @@ func (k *making) fromPoint(ctx context.Context, point protection.Point, folder s
 	return p, err
 }
 
-// makeMachine makes the machine of a point. Its task can be cancelled until the disks are copied.
-func (k *making) makeMachine(ctx context.Context, p vm.FromPoint) error {
+// makeMachine creates a VM from a restore point. Its task can be cancelled until the disks are copied.
+func (k *vmBuilder) makeMachine(ctx context.Context, p vm.FromPoint) error {
 	write := p.Write
 	p.Write = func(paths map[string]string) error {
 		if err := write(paths); err != nil {
@@ -117,8 +117,8 @@ func (k *making) makeMachine(ctx context.Context, p vm.FromPoint) error {
 	return err
 }
 
-// patch changes the raw files that were restored from one point into those of a later one with the same disks.
-func (k *making) patch(ctx context.Context, from, to protection.Point, paths map[string]string) error {
+// patch updates raw files restored from one restore point to a later one with the same disks.
+func (k *vmBuilder) patch(ctx context.Context, from, to protection.Point, paths map[string]string) error {
 	o, err := k.store.Open(ctx, store.Reading{Machine: to.Machine, ID: to.ID}, from.ID)
 	if err != nil {
 		return err
@@ -149,26 +149,26 @@ func (k *making) patch(ctx context.Context, from, to protection.Point, paths map
 	return nil
 }
 
-// coded gives an error of a machine's folder its code.
-func coded(err error) error {
+// withRPCCode adds an RPC code to an error from a VM's directory.
+func withRPCCode(err error) error {
 	if errors.Is(err, vm.ErrExists) || errors.Is(err, vm.ErrSpec) || errors.Is(err, vm.ErrLocked) {
 		return rpcerr.Refusedf("%w", err)
 	}
 	return err
 }
 
-// run makes a machine highly available if it is not yet, starts it if it is to run, and tells the caller.
-func (k *making) run(ctx context.Context, done *apipb.ReplicaUpdate, volume string, start bool) error {
+// run makes a VM highly available if necessary, starts it if start is set, and sends the final update.
+func (k *vmBuilder) run(ctx context.Context, done *apipb.ReplicaUpdate, volume string, start bool) error {
 	name := done.Machine
 	if !k.m.Known(name) {
 		if _, err := k.machines.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume})); err != nil {
-			return rpcerr.Refusedf("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`", name, volume, plain(err), shell.Quote(name))
+			return rpcerr.Refusedf("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`", name, volume, errorMessage(err), shell.Quote(name))
 		}
 	}
 	if start {
-		k.say("Starting %s", name)
+		k.reportStep("Starting %s", name)
 		if _, err := k.machines.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true})); err != nil {
-			return rpcerr.Refusedf("%s is in this cluster now, but has not started: %s", name, plain(err))
+			return rpcerr.Refusedf("%s is in this cluster now, but has not started: %s", name, errorMessage(err))
 		}
 	}
 	var err error

@@ -36,7 +36,7 @@ func CheckName(ctx context.Context, m *member.Member, name, uuid string) error {
 		}
 		st, err := storeOf(ctx, m, p)
 		if err != nil {
-			return rpcerr.Refusedf("%s is the name of a replica from the cluster %s, which cannot be read now: %s", name, p.Name, plain(err))
+			return rpcerr.Refusedf("%s is the name of a replica from the cluster %s, which cannot be read now: %s", name, p.Name, errorMessage(err))
 		}
 		// No point has arrived yet after a failover, and an earlier version did not record the UUID of the copy that it removed.
 		known := cmp.Or(storedUUID(ctx, st, name), r.RemovedUuid)
@@ -44,6 +44,5 @@ func CheckName(ctx context.Context, m *member.Member, name, uuid string) error {
 			return nil
 		}
 	}
-	return rpcerr.Refusedf("the name %s is taken by the replica of a machine of the cluster %s: use another name, "+
-		"or end that replication with `clusterctl replica disable %s`", taken, p.Name, shell.Quote(taken))
+	return rpcerr.Refusedf("the name %s is taken by the replica of a VM of the cluster %s: use another name, or end that replication with `clusterctl replica disable %s`", taken, p.Name, shell.Quote(taken))
 }

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// A transfer is kept if it has carried less than slowLine bytes a second after measureLine. On a faster line it is cheaper to
-	// repeat it than to write everything twice.
+	// A transfer's data is kept if its rate is below slowLine bytes per second after measureLine. On a faster
+	// link, repeating the transfer is cheaper than writing everything twice.
 	slowLine    = 50 << 20
 	measureLine = 2 * time.Second
 	// partialReserve is the free space, in bytes, that kept data leaves on the volume besides what the point still needs.
@@ -111,7 +111,7 @@ func (p *partial) keeping(source protection.Source) protection.Source {
 		}
 		out := keptSnapshot{Snapshot: s}
 		for _, d := range s.Disks() {
-			// Of a disk that is sent by its changes no checksums are compared.
+			// Checksums are not compared for a disk that is sent incrementally.
 			if extents, changed, err := d.Extents(ctx); err == nil && !changed {
 				for _, e := range extents {
 					p.total += e.Length

@@ -24,10 +24,10 @@ import (
 	"quorate/protection/store"
 )
 
-// receive stores the point that a peer offers. after removes those that have expired by it.
+// receive stores the restore point that a peer offers. The returned function prunes expired restore points.
 func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn, p *pb.Peer, offer *sitepb.Offer) (point *pb.BackupPoint, after func(), err error) {
 	var theirs *pb.ReplicaStanding
-	m.DB.View(func(s *pb.State) { theirs = known(s, offer.Machine) })
+	m.DB.View(func(s *pb.State) { theirs = knownFields(s, offer.Machine) })
 	report := func(k *pb.ReplicaReceive) error {
 		k.Peer, k.Machine = p.Name, theirs
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaReceive{ReplicaReceive: k}})
@@ -36,7 +36,7 @@ func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn,
 	if err := report(&pb.ReplicaReceive{}); err != nil {
 		return nil, nil, err
 	}
-	release, err := h.use(ctx, theirs.Machine)
+	release, err := h.lockPoints(ctx, theirs.Machine)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -56,25 +56,24 @@ func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn,
 			if err := in.Committed(); err != nil {
 				return err
 			}
-			return report(&pb.ReplicaReceive{}) // the machine may have been failed over meanwhile
+			return report(&pb.ReplicaReceive{}) // the VM may have failed over meanwhile
 		}}, kept.keeping(in.Source))
 		kept.close(err == nil)
 		similar.close()
 	}
 	if errors.Is(err, store.ErrOtherMachine) {
-		err = fmt.Errorf("its replica in the other cluster is of an earlier machine named %s: rename this one, or delete that replica there with "+
-			"`clusterctl replica disable %s --force`", theirs.Machine, shell.Quote(theirs.Machine))
+		err = fmt.Errorf("its replica in the other cluster belongs to an earlier VM named %s: rename this one, or delete that replica there with `clusterctl replica disable %s --force`", theirs.Machine, shell.Quote(theirs.Machine))
 	}
 	if err != nil {
 		release()
-		_ = report(&pb.ReplicaReceive{Fault: plain(err)}) // the peer is told too
+		_ = report(&pb.ReplicaReceive{Fault: errorMessage(err)}) // the peer is told too
 		return nil, nil, err
 	}
 	point = backupjob.Summary(stored)
 	point.Note = ""
 	return point, func() {
 		defer release()
-		m.ReportJob("removing old points of the replica of "+theirs.Machine, theirs.Machine, prune(ctx, st, theirs))
+		m.ReportJob("removing old restore points of the replica of "+theirs.Machine, theirs.Machine, prune(ctx, st, theirs))
 	}, report(&pb.ReplicaReceive{Point: point, Off: stored.Consistency == protection.Off})
 }
 
@@ -92,7 +91,8 @@ func storedUUID(ctx context.Context, st *store.Store, machine string) (uuid stri
 	return uuid
 }
 
-// prune removes the points of a replica that have expired, unless they are being read. Damaged points expire by their age too.
+// prune removes a replica's expired restore points, unless they are being read. Damaged restore points expire
+// by age too.
 func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
 	points, err := st.Inventory(ctx, of.Machine)
 	if err != nil {
@@ -106,7 +106,8 @@ func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
 	for _, p := range points {
 		times = append(times, p.Time)
 	}
-	// Points expire by the newest one's time, which is from the peer's clock. One wrong clock must not make them all expire.
+	// Expiry is relative to the newest restore point, whose time comes from the peer's clock. A wrong clock
+	// must not expire all of them.
 	if last, now := len(times)-1, time.Now(); last >= 0 && times[last].After(now) {
 		times[last] = now
 	}
@@ -118,8 +119,8 @@ func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
 	return err
 }
 
-// similarDisks finds what this cluster has of a machine's disks, so that the line need not carry that: the
-// machine's own files if they are newer than its points, or else its newest point.
+// similarDisks finds local copies of a VM's disks, so that matching blocks need not be transferred: the VM's
+// own files if they are newer than its restore points, or else its newest restore point.
 type similarDisks struct {
 	ctx     context.Context
 	m       *member.Member
@@ -148,7 +149,7 @@ func (d *similarDisks) of(disk string) io.ReaderAt {
 
 func (d *similarDisks) open(disk string) (io.ReaderAt, io.Closer, error) {
 	if r, _, err := replicaOf(d.m, d.machine); err == nil && r.LocalNewest && d.m.Known(d.machine) {
-		// The peer learns the checksums of this file, so it must be one of the machine's folder.
+		// The peer learns the checksums of this file, so it must be inside the VM's directory.
 		root, err := os.OpenRoot(d.m.HomeOf(d.machine))
 		if err != nil {
 			return nil, nil, err

@@ -20,7 +20,7 @@ import (
 	"quorate/protection"
 )
 
-// How often a machine is replicated, and how long its points are kept, if nothing else is asked for.
+// The default replication interval, and the default retention of restore points.
 const (
 	defaultEvery = 5 * time.Minute
 	defaultKeep  = 24 * time.Hour
@@ -48,7 +48,7 @@ func replicaInfo(m *member.Member, machine string) *connect.Response[apipb.Repli
 	return connect.NewResponse(info)
 }
 
-// ReplicaEnable implements the service. The peer must answer, unless the machine is replicated already.
+// ReplicaEnable implements the service. The peer must be reachable, unless the VM is already replicated.
 func (h *Sites) ReplicaEnable(ctx context.Context, r *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
 	m, err := h.current(ctx)
 	if err != nil {
@@ -70,11 +70,11 @@ func (h *Sites) ReplicaEnable(ctx context.Context, r *connect.Request[apipb.Repl
 	if had == nil && m.Known(name) {
 		all, err := exchange(ctx, m, p.Name)
 		if err != nil {
-			return nil, rpcerr.Refusedf("%s cannot be replicated now: %s", name, plain(err))
+			return nil, rpcerr.Refusedf("%s cannot be replicated now: %s", name, errorMessage(err))
 		}
 		theirs := standingIn(all, name)
 		if theirs != nil && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY {
-			return nil, rpcerr.Refusedf("%s belongs to the cluster %s: to replicate this one instead, run `clusterctl replica disable %s` there and delete its machine", name, p.Name, shell.Quote(name))
+			return nil, rpcerr.Refusedf("%s belongs to the cluster %s: to replicate this one instead, run `clusterctl replica disable %s` there and delete its VM", name, p.Name, shell.Quote(name))
 		}
 		enable.Generation = theirs.GetGeneration()
 	}
@@ -84,7 +84,7 @@ func (h *Sites) ReplicaEnable(ctx context.Context, r *connect.Request[apipb.Repl
 	return replicaInfo(m, name), nil
 }
 
-// ReplicaDisable implements the service. It deletes the points that this cluster has of the machine.
+// ReplicaDisable implements the service. It deletes this cluster's restore points of the VM.
 func (h *Sites) ReplicaDisable(ctx context.Context, r *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
 	m, err := h.current(ctx)
 	if err != nil {
@@ -103,13 +103,13 @@ func (h *Sites) ReplicaDisable(ctx context.Context, r *connect.Request[apipb.Rep
 		return nil, err
 	}
 	if err := h.removePoints(ctx, m, p, name); err != nil {
-		return nil, rpcerr.Refusedf("%s is no longer replicated, but its points were not deleted from %s: %s", name, m.Folder(p.Volume, replicasFolder), plain(err))
+		return nil, rpcerr.Refusedf("%s is no longer replicated, but its restore points were not deleted from %s: %s", name, m.Folder(p.Volume, replicasFolder), errorMessage(err))
 	}
 	return info, nil
 }
 
 func (h *Sites) removePoints(ctx context.Context, m *member.Member, p *pb.Peer, machine string) error {
-	release, err := h.use(ctx, machine)
+	release, err := h.lockPoints(ctx, machine)
 	if err != nil {
 		return err
 	}

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// requestTimeout is how long a peer may take to say what it wants.
+	// requestTimeout limits how long a peer may take to send its request.
 	requestTimeout = 10 * time.Second
-	// longest limits what takes as long as a machine needs to stop, or a line to carry its disks.
-	longest = 30 * 24 * time.Hour
+	// transferTimeout is the timeout of operations that wait for a VM to stop or for its disks to be transferred.
+	transferTimeout = 30 * 24 * time.Hour
 )
 
 // peerWithID returns a copy of the peer that a connection is for, or of the invited one, which has no name.
@@ -50,7 +50,7 @@ func (h *Sites) PeerTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	}
 	p := peerWithID(m, hello.ServerName)
 	if p == nil {
-		return nil, errors.New("the other cluster is no peer, and has no open enrolment line")
+		return nil, errors.New("the other cluster is not a peer, and has no open enrolment line")
 	}
 	return sitelink.TLS(p)
 }
@@ -68,10 +68,10 @@ func (h *Sites) ServePeer(conn *tls.Conn) {
 	if err := c.Read(r, requestTimeout); err != nil {
 		return
 	}
-	a, after, err := h.answer(m, c, state, r)
+	a, after, err := h.handlePeerRequest(m, c, state, r)
 	if err != nil {
 		m.Log.Info("the request of a peer was refused", zap.Stringer("from", conn.RemoteAddr()), zap.Error(err))
-		a = &sitepb.Answer{Refusal: plain(err)}
+		a = &sitepb.Answer{Refusal: errorMessage(err)}
 	}
 	_ = c.Write(a) // the peer asks again
 	if after != nil {
@@ -79,8 +79,8 @@ func (h *Sites) ServePeer(conn *tls.Conn) {
 	}
 }
 
-// answer carries out the request of a peer. after is what is left to do when the peer has the answer; it may be nil.
-func (h *Sites) answer(m *member.Member, c *sitelink.Conn, state tls.ConnectionState, r *sitepb.Request) (a *sitepb.Answer, after func(), err error) {
+// handlePeerRequest executes a peer's request. after, if not nil, runs once the response has been sent.
+func (h *Sites) handlePeerRequest(m *member.Member, c *sitelink.Conn, state tls.ConnectionState, r *sitepb.Request) (a *sitepb.Answer, after func(), err error) {
 	ctx := m.Ctx
 	if err := m.Barrier(ctx); err != nil {
 		return nil, nil, err
@@ -101,11 +101,11 @@ func (h *Sites) answer(m *member.Member, c *sitelink.Conn, state tls.ConnectionS
 	case *sitepb.Request_Offer:
 		a.Point, after, err = h.receive(ctx, m, c, p, subject.Offer)
 	case *sitepb.Request_Sync:
-		if err = shared(m, p, subject.Sync); err == nil {
+		if err = checkReplicated(m, p, subject.Sync); err == nil {
 			a.Point, err = syncNow(ctx, m, subject.Sync)
 		}
 	case *sitepb.Request_HandOver:
-		if err = shared(m, p, subject.HandOver); err == nil {
+		if err = checkReplicated(m, p, subject.HandOver); err == nil {
 			a.Point, err = handOver(ctx, m, subject.HandOver)
 		}
 	default:
@@ -133,21 +133,21 @@ func join(ctx context.Context, m *member.Member, id string, key []byte, j *sitep
 	return a, err
 }
 
-// shared refuses a machine that is not replicated with a peer.
-func shared(m *member.Member, p *pb.Peer, machine string) error {
+// checkReplicated returns an error unless a VM is replicated with the peer.
+func checkReplicated(m *member.Member, p *pb.Peer, machine string) error {
 	if r, _, err := replicaOf(m, machine); err != nil || r.Peer != p.Name {
 		return fmt.Errorf("it does not replicate %.80q with your cluster", machine)
 	}
 	return nil
 }
 
-// syncNow sends a new point of a machine, and returns it when the peer has stored it.
+// syncNow sends a new restore point of a VM, and returns it when the peer has stored it.
 func syncNow(ctx context.Context, m *member.Member, machine string) (point *pb.BackupPoint, err error) {
 	res, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaDue{ReplicaDue: &pb.ReplicaDue{Machine: machine}}})
 	if err != nil {
 		return nil, err
 	}
-	err = m.Until(ctx, longest, machine+" is replicated", func(s *pb.State) (bool, error) {
+	err = m.Until(ctx, transferTimeout, machine+" is replicated", func(s *pb.State) (bool, error) {
 		switch r := s.Replicas[machine]; {
 		case !cluster.Sends(r):
 			return false, rpcerr.Refusedf("%s is no longer sent by %s", machine, s.Cluster.Name)
@@ -163,7 +163,8 @@ func syncNow(ctx context.Context, m *member.Member, machine string) (point *pb.B
 	return point, err
 }
 
-// handOver stops a machine, sends its last point, and gives it up. If that fails, it runs here again.
+// handOver stops a VM, sends its last restore point, and transfers ownership to the peer. On failure the VM
+// restarts here.
 func handOver(ctx context.Context, m *member.Member, machine string) (point *pb.BackupPoint, err error) {
 	leave := func(step *pb.ReplicaLeave) error {
 		step.Machine = machine
@@ -173,7 +174,7 @@ func handOver(ctx context.Context, m *member.Member, machine string) (point *pb.
 	if err := leave(&pb.ReplicaLeave{}); err != nil {
 		return nil, err
 	}
-	err = m.Until(ctx, longest, "the last point of "+machine+" is sent", func(s *pb.State) (bool, error) {
+	err = m.Until(ctx, transferTimeout, "the last restore point of "+machine+" is sent", func(s *pb.State) (bool, error) {
 		switch r := s.Replicas[machine]; {
 		case r.GetRole() != pb.ReplicaRole_REPLICA_ROLE_LEAVING:
 			return false, errors.New("somebody has cancelled the failover there")
@@ -185,7 +186,7 @@ func handOver(ctx context.Context, m *member.Member, machine string) (point *pb.
 		}
 	})
 	if err != nil {
-		return nil, errors.Join(err, leave(&pb.ReplicaLeave{Cancel: plain(err)}))
+		return nil, errors.Join(err, leave(&pb.ReplicaLeave{Cancel: errorMessage(err)}))
 	}
 	return point, leave(&pb.ReplicaLeave{Done: true})
 }

@@ -1,13 +1,13 @@
-// Package site is this cluster's side of the replication to other sites: it enrols peers, exchanges with
-// them how the replicated machines stand, stores the points that they send, and fails machines over.
+// Package site implements this cluster's side of VM replication to other sites: it enrols peer clusters,
+// exchanges replication status with them, stores the restore points that they send, and fails VMs over.
 //
-// cluster/api embeds its handlers, and cluster/node passes it the connections of peers. Points are sent by
-// cluster/backupjob, as backups to a target of another kind. Who may run a machine is decided in the
-// database (cluster/replica_role.go).
+// cluster/api embeds its handlers, and cluster/node passes it the connections of peers. cluster/backupjob
+// sends the restore points, as backups to a special target. The database decides which cluster may run a VM
+// (cluster/replica_role.go).
 //
-// Traps: any node may receive a point, because the points lie on a shared volume. The settings in a point
-// are those of another cluster, so a machine that is made of them gets only files that a request over the
-// network could give it.
+// Caveats: any node may receive a restore point, because they are stored on a shared volume. The settings in
+// a restore point come from another cluster, so the resulting VM may use only files that a remote API request
+// could give it.
 package site
 
 import (
@@ -42,17 +42,17 @@ type Sites struct {
 	machines Machines
 
 	mu sync.Mutex
-	// busy has, for each machine whose points are written or removed on this node, a channel that is
-	// closed when that has ended.
+	// busy has a channel for each VM whose restore points this node is writing or removing. It is closed when
+	// that work ends.
 	busy map[string]chan struct{}
 }
 
-// New makes the Sites of a node. joined returns its part in its cluster, or why it has none.
+// New returns the Sites of a node. joined returns the node's membership, or an error if it has none.
 func New(joined func() (*member.Member, error), machines Machines) *Sites {
 	return &Sites{member: joined, machines: machines, busy: map[string]chan struct{}{}}
 }
 
-// current returns this node's part in its cluster when its replica has all that is committed.
+// current returns this node's membership, once its replica is up to date.
 func (h *Sites) current(ctx context.Context) (*member.Member, error) {
 	m, err := h.member()
 	if err != nil {
@@ -61,8 +61,8 @@ func (h *Sites) current(ctx context.Context) (*member.Member, error) {
 	return m, m.Barrier(ctx)
 }
 
-// use waits until this node neither writes nor removes points of a machine, and keeps others from that.
-func (h *Sites) use(ctx context.Context, machine string) (release func(), err error) {
+// lockPoints takes the node-local lock for writing or removing a VM's restore points.
+func (h *Sites) lockPoints(ctx context.Context, machine string) (release func(), err error) {
 	for {
 		h.mu.Lock()
 		other := h.busy[machine]
@@ -88,8 +88,8 @@ func (h *Sites) use(ctx context.Context, machine string) (release func(), err er
 
 func invalid(err error) error { return connect.NewError(connect.CodeInvalidArgument, err) }
 
-// plain is the text of an error without the code of the API before it.
-func plain(err error) string {
+// errorMessage is the text of an error without the code of the API before it.
+func errorMessage(err error) string {
 	if coded := new(connect.Error); errors.As(err, &coded) {
 		return coded.Message()
 	}
@@ -117,7 +117,7 @@ func peerNamed(m *member.Member, name string) (p *pb.Peer, err error) {
 	return p, err
 }
 
-// replicaOf returns copies of the record of a replicated machine and of its peer.
+// replicaOf returns copies of the records of a replicated VM and of its peer.
 func replicaOf(m *member.Member, machine string) (r *pb.Replica, p *pb.Peer, err error) {
 	m.DB.View(func(s *pb.State) {
 		r = proto.CloneOf(s.Replicas[machine])
@@ -129,7 +129,8 @@ func replicaOf(m *member.Member, machine string) (r *pb.Replica, p *pb.Peer, err
 	return r, p, nil
 }
 
-// replicasFolder is the folder on a volume with the points of peers. No machine has such a name.
+// replicasFolder is the directory on a volume that holds the restore points from peers. It is not a valid VM
+// name.
 const replicasFolder = ".replicas"
 
 // storeOf returns the store with the points of a peer, and makes it if it does not exist.
@@ -155,7 +156,7 @@ func storeOf(ctx context.Context, m *member.Member, p *pb.Peer) (*store.Store, e
 	return st, st.Init(ctx)
 }
 
-// standings are those of the machines that this cluster replicates with a peer.
+// standings returns the replication status of the VMs that are replicated with a peer.
 func standings(m *member.Member, peer string) (out []*pb.ReplicaStanding) {
 	m.DB.View(func(s *pb.State) { out = cluster.Standings(s, peer) })
 	return out

@@ -17,8 +17,8 @@ import (
 	"quorate/resources/vm/changes"
 )
 
-// ReplicaTest implements the service. The machine that it makes is one like any other, with an identity
-// of its own, and the replication does not know it.
+// ReplicaTest implements the service. It creates an ordinary VM with its own identity, independent of the
+// replication.
 func (h *Sites) ReplicaTest(ctx context.Context, r *connect.Request[apipb.ReplicaTestRequest], out *connect.ServerStream[apipb.ReplicaUpdate]) error {
 	k, err := h.making(ctx, r.Msg.Machine, out)
 	if err != nil {
@@ -31,7 +31,7 @@ func (h *Sites) ReplicaTest(ctx context.Context, r *connect.Request[apipb.Replic
 	taken := false
 	k.m.DB.View(func(s *pb.State) { taken = s.Groups[name] != nil || s.Replicas[name] != nil })
 	if taken {
-		return rpcerr.Refusedf("there is already a machine %s: delete it with `clusterctl vm delete %s`, or choose another name with --as", name, shell.Quote(name))
+		return rpcerr.Refusedf("there is already a VM %s: delete it with `clusterctl vm delete %s`, or choose another name with --as", name, shell.Quote(name))
 	}
 	if network != "" {
 		if network, err = k.m.NetworkFor(network); err != nil {
@@ -49,20 +49,21 @@ func (h *Sites) ReplicaTest(ctx context.Context, r *connect.Request[apipb.Replic
 			return err
 		}
 		p.Renew = true
-		// The cards are changed before the machine appears, so that no crash leaves it on a real network.
+		// The NICs are changed before the VM is created, so that a crash cannot leave it on a production
+		// network.
 		if p, err = isolated(p, network); err != nil {
 			return err
 		}
 		return k.makeMachine(ctx, p)
 	})
 	if err != nil {
-		return coded(err)
+		return withRPCCode(err)
 	}
-	k.m.Moves.TellEvent(cluster.Info, "replica-tested", r.Msg.Machine, fmt.Sprintf("%s was made of the point %s of the replica of %s", name, point.ID, r.Msg.Machine))
+	k.m.Moves.TellEvent(cluster.Info, "replica-tested", r.Msg.Machine, fmt.Sprintf("%s was created from the restore point %s of the replica of %s", name, point.ID, r.Msg.Machine))
 	return k.run(ctx, &apipb.ReplicaUpdate{Machine: name, Point: pointInfo(point)}, k.peer.Volume, true)
 }
 
-// isolated connects the cards of a machine to a network, or removes them for an empty name.
+// isolated connects a VM's NICs to a network, or removes them if the name is empty.
 func isolated(p vm.FromPoint, network string) (vm.FromPoint, error) {
 	return p.WithSettings(func(s vm.Settings) (next vm.Settings, err error) {
 		next = s

@@ -16,21 +16,22 @@ import (
 )
 
 const (
-	// askEvery is how often the leader asks each peer how the machines stand there.
-	askEvery = 3 * time.Second
-	// askTimeout is how long a peer may take to answer that.
+	// pollInterval is how often the leader polls each peer for its replication status.
+	pollInterval = 3 * time.Second
+	// askTimeout limits one status poll.
 	askTimeout = 10 * time.Second
-	// silentAfter is how many questions in a row may fail until that is an event: an election there is none.
+	// silentAfter is the number of consecutive failed polls that causes an event. An election at the peer
+	// causes fewer.
 	silentAfter = 3
 )
 
-// Watch asks the peers how the replicated machines stand there, while this node leads, until ctx ends.
+// Watch polls the peers for their replication status while this node is the leader, until ctx is cancelled.
 func Watch(ctx context.Context, m *member.Member, leads func() bool) {
 	var asking agent.Lanes
 	var all sync.WaitGroup
-	var failed sync.Map // by peer: how many questions in a row
+	var failed sync.Map // by peer: consecutive failed polls
 	defer all.Wait()
-	tick := time.NewTicker(askEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -52,14 +53,14 @@ func Watch(ctx context.Context, m *member.Member, leads func() bool) {
 					return
 				}
 				if failed.Store(name, before.(int)+1); before.(int)+1 >= silentAfter {
-					_ = record(ctx, m, &pb.PeerHeard{Peer: name, Silent: plain(err)}) // the next question repeats it
+					_ = record(ctx, m, &pb.PeerHeard{Peer: name, Silent: errorMessage(err)}) // the next poll retries
 				}
 			})
 		}
 	}
 }
 
-// exchange tells a peer how the machines stand here, and records and returns how they stand there.
+// exchange sends this cluster's replication status to a peer, and records and returns the peer's.
 func exchange(ctx context.Context, m *member.Member, name string) ([]*pb.ReplicaStanding, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -78,8 +79,8 @@ func exchange(ctx context.Context, m *member.Member, name string) ([]*pb.Replica
 	return theirs, record(ctx, m, &pb.PeerHeard{Peer: name, Machines: theirs, Asked: true, Outage: p.Unconfirmed})
 }
 
-// record commits what was heard of a peer, if that changes anything. It keeps only what this cluster has
-// a record of, and only fields that it knows: the peer may have a later version.
+// record commits a peer's status if it has changed. It keeps only VMs and fields that this cluster knows,
+// because the peer may run a later version.
 func record(ctx context.Context, m *member.Member, heard *pb.PeerHeard) error {
 	news, theirs := false, heard.Machines
 	m.DB.View(func(s *pb.State) {
@@ -87,7 +88,7 @@ func record(ctx context.Context, m *member.Member, heard *pb.PeerHeard) error {
 		seen := map[string]bool{}
 		for _, st := range theirs {
 			if s.Replicas[st.Machine].GetPeer() == heard.Peer && !seen[st.Machine] {
-				heard.Machines, seen[st.Machine] = append(heard.Machines, known(s, st)), true
+				heard.Machines, seen[st.Machine] = append(heard.Machines, knownFields(s, st)), true
 			}
 		}
 		news = cluster.PeerNews(s, heard)
@@ -99,8 +100,9 @@ func record(ctx context.Context, m *member.Member, heard *pb.PeerHeard) error {
 	return err
 }
 
-// known is a standing without what this version or database does not know. An unknown role counts as one that owns the machine.
-func known(s *pb.State, st *pb.ReplicaStanding) *pb.ReplicaStanding {
+// knownFields returns a status without the fields that this version or database format does not support. An unknown
+// role is treated as primary.
+func knownFields(s *pb.State, st *pb.ReplicaStanding) *pb.ReplicaStanding {
 	out := &pb.ReplicaStanding{Machine: st.GetMachine(), Role: st.GetRole(), Generation: st.GetGeneration(), EveryMs: st.GetEveryMs(), KeepMs: st.GetKeepMs(), Running: st.GetRunning()}
 	out.Scheduled = st.GetScheduled() && cluster.FormatOf(s) >= cluster.IdentityFormat
 	if pb.ReplicaRole_name[int32(out.Role)] == "" {
@@ -109,7 +111,7 @@ func known(s *pb.State, st *pb.ReplicaStanding) *pb.ReplicaStanding {
 	return out
 }
 
-// standingIn returns that of a machine, or nil.
+// standingIn returns the status of a VM, or nil.
 func standingIn(all []*pb.ReplicaStanding, machine string) *pb.ReplicaStanding {
 	if i := slices.IndexFunc(all, func(st *pb.ReplicaStanding) bool { return st.Machine == machine }); i >= 0 {
 		return all[i]

@@ -1,11 +1,11 @@
-// Package sitelink connects two clusters that replicate machines to each other, and carries points
+// Package sitelink connects two clusters that replicate VMs to each other, and transfers restore points
 // between them.
 //
-// cluster/site and cluster/backupjob call it. The two clusters share no authority: each has a key of its
-// own for the other one, and knows the other's public key since their enrolment. The name of the server in
-// TLS says which pair of clusters a connection belongs to.
+// cluster/site and cluster/backupjob call it. The two clusters share no CA: each has its own key for the
+// other, and learned the other's public key at enrolment. The TLS server name identifies the pair of
+// clusters.
 //
-// Traps: the other cluster may have been broken into, so each message and each list has a limit.
+// Caveats: the other cluster may be compromised, so every message and list has a size limit.
 package sitelink
 
 import (
@@ -36,11 +36,12 @@ const ALPN = "quorate-site"
 const (
 	// dialTimeout is how long one address of the other cluster may take to answer.
 	dialTimeout = 5 * time.Second
-	// dialNext is after how long the next address is tried beside the ones before.
+	// dialNext is the delay before the next address is tried in parallel.
 	dialNext = 500 * time.Millisecond
 	// stall is how long a message may take, unless the caller waits for something that takes longer.
 	stall = 3 * time.Minute
-	// maxMessage is the size of the largest message, and maxMoment of the one with a machine's small files, in bytes.
+	// maxMessage is the size limit of a message in bytes, and maxMoment that of the message with a VM's small
+	// files.
 	maxMessage = 2 << 20
 	maxMoment  = 80 << 20
 )
@@ -110,15 +111,15 @@ type Conn struct {
 	stop func() bool
 }
 
-// NewConn takes a connection over. It ends with ctx.
+// NewConn wraps a connection, and closes it when ctx is cancelled.
 func NewConn(ctx context.Context, conn net.Conn) *Conn {
 	return &Conn{conn, bufio.NewReader(conn), context.AfterFunc(ctx, func() { _ = conn.Close() })}
 }
 
-// Close ends it.
+// Close closes the connection.
 func (c *Conn) Close() {
 	c.stop()
-	_ = c.conn.Close() // what counts was answered
+	_ = c.conn.Close() // everything important was acknowledged
 }
 
 // Dial connects to a node of a peer: the first one that answers, in the order of their addresses.
@@ -175,7 +176,8 @@ func (c *Conn) Write(m proto.Message) error {
 	return err
 }
 
-// Read receives a message within a time; 0: whenever it comes. TCP's keepalives notice a line that is cut.
+// Read receives a message within a timeout. With 0 it waits indefinitely, and TCP keepalives detect a broken
+// link.
 func (c *Conn) Read(m proto.Message, within time.Duration) error {
 	var deadline time.Time
 	if within > 0 {

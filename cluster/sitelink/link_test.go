@@ -91,8 +91,9 @@ func receive(ctx context.Context, c *Conn, had []byte) ([]byte, error) {
 	return out, in.Committed()
 }
 
-// TestDiskArrivesWhole: by its changes or by comparison, and the line carries only blocks that differ.
-func TestDiskArrivesWhole(t *testing.T) {
+// TestDiskArrivesIntact checks that a disk arrives intact, incrementally or by checksum comparison, and that
+// only differing blocks are sent.
+func TestDiskArrivesIntact(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		random := rand.NewChaCha8([32]byte{rapid.Byte().Draw(r, "seed")})
 		had := make([]byte, rapid.IntRange(1, 5000).Draw(r, "sectors")*512)
@@ -146,7 +147,8 @@ func TestTransferUnderALowLimitIsCancelled(t *testing.T) {
 	}
 }
 
-// TestPointThatIsNotConfirmedIsDiscarded: the machine may have run elsewhere while it was read.
+// TestPointThatIsNotConfirmedIsDiscarded checks that an unconfirmed restore point is discarded, because the
+// VM may have run elsewhere while it was read.
 func TestPointThatIsNotConfirmedIsDiscarded(t *testing.T) {
 	result := make(chan error, 1)
 	peer := listen(t, func(c *Conn) { _, err := receive(t.Context(), c, nil); result <- err })
@@ -164,7 +166,7 @@ func TestOnlyTheEnrolledKeysConnect(t *testing.T) {
 	peer := listen(t, func(c *Conn) { _ = c.Write(&sitepb.Answer{Name: "b"}) })
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil || closed.Close() != nil {
-		t.Fatal(err)
+		t.Fatalf("opening and closing a listener failed: %v", err)
 	}
 	peer.Addresses = []string{closed.Addr().String(), peer.Addresses[0]}
 	if a, err := Ask(t.Context(), peer, &sitepb.Request{}); err != nil || a.Name != "b" {
@@ -191,7 +193,7 @@ func TestLinesAsPeopleCopyThem(t *testing.T) {
 		}
 	})
 	if got, err := Addresses([]string{" b.example.com", "2001:db8::1", "[::1]"}); err != nil || strings.Join(got, " ") != "b.example.com:7400 [2001:db8::1]:7400 [::1]:7400" {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("Addresses = %v, %v, want three addresses with port 7400", got, err)
 	}
 	for _, bad := range []string{"", "b:0", "b:70000", "a,b", "https://b", "b\x1b[2J"} {
 		if _, err := Addresses([]string{bad}); err == nil {
@@ -211,7 +213,7 @@ func FuzzLine(f *testing.F) {
 	})
 }
 
-// replay is a connection on which something was said.
+// replay is a connection that replays recorded input.
 type replay struct {
 	net.Conn
 	io.Reader
@@ -223,7 +225,7 @@ func (replay) SetReadDeadline(time.Time) error  { return nil }
 func (replay) SetWriteDeadline(time.Time) error { return nil }
 func (replay) Close() error                     { return nil }
 
-// FuzzReceive: whatever a peer sends ends in an error or a disk.
+// FuzzReceive checks that any input from a peer yields an error or a disk.
 func FuzzReceive(f *testing.F) {
 	f.Add([]byte("\x06\x32\x04\x10\x80\x80\x08\x04\x0a\x02\x00\x02\x02\x08\x03\x00"))
 	f.Fuzz(func(t *testing.T, said []byte) {

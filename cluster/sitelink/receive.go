@@ -22,11 +22,11 @@ const (
 	sumsAhead = 32
 )
 
-// Receiving is the other end of a Sending, after its Offer.
+// Receiving is the receiving side of a Sending, after its Offer.
 type Receiving struct {
 	Conn *Conn
-	// Similar returns an earlier state of a disk that this side has, or nil. Blocks that it has are not sent.
-	// Its contents need not be right, nor stay the same.
+	// Similar returns a local earlier copy of a disk, or nil. Matching blocks are not sent. Its contents need
+	// not be correct or stable.
 	Similar func(disk string) io.ReaderAt
 }
 
@@ -59,10 +59,10 @@ func (r Receiving) Source(_ context.Context, base protection.Base) (protection.S
 	return s, nil
 }
 
-// Committed waits until the sender says that the point counts.
+// Committed waits until the sender commits the restore point.
 func (r Receiving) Committed() error {
 	if err := r.Conn.Read(&sitepb.Commit{}, stall); err != nil {
-		return fmt.Errorf("the sender has discarded the point: %w", err)
+		return fmt.Errorf("the sender has discarded the restore point: %w", err)
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ type disk struct {
 	done  <-chan struct{}
 	// coming has the chunks in the order in which they arrive, each with the data whose sums were sent.
 	coming chan part
-	// arrived is what is left of the last chunk.
+	// arrived is the unread rest of the last chunk.
 	arrived part
 }
 
@@ -118,7 +118,7 @@ func (d *disk) readExtents(most int) error {
 		for pair := range slices.Chunk(list.Blocks, 2) {
 			gap, length := pair[0], pair[1]
 			if gap > blocks-at || length == 0 || length > blocks-at-gap || gap == 0 && at > 0 || len(d.extents) >= most {
-				return errors.New("they touch, lie beyond its end, or are too many")
+				return errors.New("they are adjacent, extend beyond the end of the disk, or are too many")
 			}
 			from := int64(at+gap) * blockSize
 			at += gap + length
@@ -128,7 +128,7 @@ func (d *disk) readExtents(most int) error {
 	return nil
 }
 
-// announce sends the sums of what this side has for each chunk, some chunks ahead of those that arrive.
+// announce sends the checksums of the local data for each chunk, a few chunks ahead of the received data.
 func (d *disk) announce() {
 	defer close(d.coming)
 	var similar io.ReaderAt
@@ -201,7 +201,7 @@ func (d *disk) Read(ctx context.Context, b []byte, offset int64) (err error) {
 			}
 		}
 		if d.arrived.Offset != offset {
-			return fmt.Errorf("the byte %d is read, and %d arrives", offset, d.arrived.Offset)
+			return fmt.Errorf("reading at offset %d, but the data that arrives is at offset %d", offset, d.arrived.Offset)
 		}
 		n := copy(b, d.arrived.data)
 		b, offset, d.arrived.data, d.arrived.Offset = b[n:], offset+int64(n), d.arrived.data[n:], d.arrived.Offset+int64(n)

@@ -41,10 +41,10 @@ var (
 	})
 )
 
-// limiters has the limit of the line to each peer, by its id. All transfers of this process share it.
+// limiters holds the bandwidth limiter of each peer, by ID. All transfers of this process share it.
 var limiters sync.Map
 
-// limiterOf returns the limit of the line to a peer, or nil.
+// limiterOf returns the bandwidth limiter of a peer, or nil.
 func limiterOf(p *pb.Peer) *rate.Limiter {
 	if p.Bandwidth == 0 {
 		return nil
@@ -67,18 +67,18 @@ func chunks(extents []protection.Extent) iter.Seq[protection.Extent] {
 	}
 }
 
-// Sending is a point that goes to a peer.
+// Sending is the transfer of a restore point to a peer.
 type Sending struct {
 	Peer  *pb.Peer
 	Offer *sitepb.Offer
-	// Confirm is called when all was sent. Its error discards the point.
+	// Confirm is called after all data was sent. An error discards the restore point.
 	Confirm func(context.Context) error
-	// Progress is called for each chunk. Written is what went over the line.
+	// Progress is called for each chunk. Written is the number of bytes transmitted.
 	Progress func(protection.Progress)
 }
 
-// Send takes a snapshot when the peer is ready for it, sends what the peer lacks, and returns the point
-// that it has stored. Stored is what went over the line. The snapshot is closed before Send returns.
+// Send takes a snapshot when the peer is ready, sends the data that the peer lacks, and returns the stored
+// restore point. Stored is the number of bytes transmitted. The snapshot is closed before Send returns.
 func (s Sending) Send(ctx context.Context, source protection.Source) (*pb.BackupPoint, error) {
 	c, err := Dial(ctx, s.Peer)
 	if err != nil {
@@ -92,7 +92,7 @@ func (s Sending) send(ctx context.Context, c *Conn, source protection.Source) (p
 	if err := c.Write(&sitepb.Request{Subject: &sitepb.Request_Offer{Offer: s.Offer}}); err != nil {
 		return nil, err
 	}
-	first, err := c.answer(s.Peer.Name, 0) // it may be merging old points of this machine
+	first, err := c.answer(s.Peer.Name, 0) // the peer may be merging old restore points of this VM
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (s Sending) send(ctx context.Context, c *Conn, source protection.Source) (p
 		_ = snapshot.Close(closing, err == nil) // the caller removes what is left
 	}()
 	t := &sender{Sending: s, c: c, limit: limiterOf(s.Peer)}
-	if err := t.all(ctx, snapshot); err != nil {
+	if err := t.sendAll(ctx, snapshot); err != nil {
 		return nil, err
 	}
 	last, err := c.answer(s.Peer.Name, stall)
@@ -125,14 +125,14 @@ type sender struct {
 	progress protection.Progress
 }
 
-func (t *sender) all(ctx context.Context, snapshot protection.Snapshot) error {
+func (t *sender) sendAll(ctx context.Context, snapshot protection.Snapshot) error {
 	m, disks := snapshot.Moment(), snapshot.Disks()
 	moment := &sitepb.Moment{AtMs: m.Time.UnixMilli(), Consistency: string(m.Consistency), Warning: m.Warning, Mark: m.Mark, Files: m.Files}
 	for _, d := range disks {
 		moment.Disks = append(moment.Disks, &sitepb.Disk{Name: d.Name(), Size: d.Size()})
 	}
 	if err := t.c.Write(moment); err != nil {
-		return t.cut(err)
+		return t.explainConnError(err)
 	}
 	plans := make([]plan, len(disks))
 	for i, d := range disks {
@@ -149,18 +149,18 @@ func (t *sender) all(ctx context.Context, snapshot protection.Snapshot) error {
 	if err := t.Confirm(ctx); err != nil {
 		return err
 	}
-	return t.cut(t.c.Write(&sitepb.Commit{}))
+	return t.explainConnError(t.c.Write(&sitepb.Commit{}))
 }
 
-// cut explains an error of the connection.
-func (t *sender) cut(err error) error {
+// explainConnError explains an error of the connection.
+func (t *sender) explainConnError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s has ended the transfer, or the line is cut (its `clusterctl replica list` may say why): %w", t.Peer.Name, err)
+	return fmt.Errorf("%s has ended the transfer, or the link is down (its `clusterctl replica list` may say why): %w", t.Peer.Name, err)
 }
 
-// plan is what is sent of a disk: whole blocks, up to its end.
+// plan lists the extents of a disk to send, rounded to whole blocks.
 type plan struct {
 	extents []protection.Extent
 	changed bool
@@ -181,14 +181,14 @@ func (t *sender) plan(ctx context.Context, d protection.Disk) (p plan, err error
 		if len(list.Blocks) == 2*extentsAtOnce {
 			list.More = true
 			if err := t.c.Write(list); err != nil {
-				return p, t.cut(err)
+				return p, t.explainConnError(err)
 			}
 			list = &sitepb.Extents{Changed: changed}
 		}
 		list.Blocks = append(list.Blocks, uint64((e.Offset-last)/blockSize), uint64(blocksIn(e.Length)))
 		last, t.progress.Total = e.End(), t.progress.Total+e.Length
 	}
-	return p, t.cut(t.c.Write(list))
+	return p, t.explainConnError(t.c.Write(list))
 }
 
 func blocksIn(bytes int64) int64 { return (bytes + blockSize - 1) / blockSize }
@@ -199,7 +199,7 @@ func (t *sender) disk(ctx context.Context, d protection.Disk, p plan) error {
 		theirs := &sitepb.Sums{}
 		if !p.changed {
 			if err := t.c.Read(theirs, stall); err != nil {
-				return t.cut(err)
+				return t.explainConnError(err)
 			}
 		}
 		if err := d.Read(ctx, buf[:e.Length], e.Offset); err != nil {
@@ -223,7 +223,7 @@ func (t *sender) disk(ctx context.Context, d protection.Disk, p plan) error {
 			}
 		}
 		if err := t.c.Write(chunk); err != nil {
-			return t.cut(err)
+			return t.explainConnError(err)
 		}
 		t.progress.Done, t.progress.Written = t.progress.Done+e.Length, t.progress.Written+int64(len(chunk.Data))
 		t.Progress(t.progress)

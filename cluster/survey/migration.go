@@ -19,7 +19,7 @@ func MigrationFacts(ctx context.Context, qemu string, f *apipb.MigrationFactsRes
 	return errors.Join(cpuOf(f), freeMemory(f))
 }
 
-// cpuOf takes the processor from /proc/cpuinfo (proc_cpuinfo(5)).
+// cpuOf reads the CPU model from /proc/cpuinfo (proc_cpuinfo(5)).
 func cpuOf(f *apipb.MigrationFactsResponse) error {
 	return procfs.Fields("/proc/cpuinfo", ":", func(key, value string) bool {
 		n, _ := strconv.Atoi(value)
@@ -35,7 +35,7 @@ func cpuOf(f *apipb.MigrationFactsResponse) error {
 	})
 }
 
-// freeMemory takes what can be had without swapping from /proc/meminfo.
+// freeMemory reads the available memory from /proc/meminfo.
 func freeMemory(f *apipb.MigrationFactsResponse) error {
 	return procfs.Fields("/proc/meminfo", ":", func(key, value string) bool {
 		if key == "MemAvailable" {

@@ -12,20 +12,20 @@ import (
 
 // devices are the QEMU devices that VMs may have, with the VMs that need each.
 var devices = []struct{ name, use string }{
-	{"VGA", "every machine"},
-	{"isa-serial", "every machine"},
-	{"pcie-root-port", "every machine"},
-	{"virtio-rng-pci", "every machine"},
-	{"virtio-scsi-pci", "every machine"},
-	{"virtio-blk-pci", "machines with virtio disks"},
-	{"scsi-hd", "machines with SCSI disks"},
-	{"ide-hd", "machines with SATA disks"},
-	{"ide-cd", "machines with CD drives"},
-	{"scsi-cd", "machines with cloud-init data"},
-	{"virtio-net-pci", "machines with virtio NICs"},
-	{"e1000e", "machines with e1000e NICs"},
-	{"virtio-serial-pci", "machines with a guest agent"},
-	{"tpm-crb", "machines with a TPM"},
+	{"VGA", "every VM"},
+	{"isa-serial", "every VM"},
+	{"pcie-root-port", "every VM"},
+	{"virtio-rng-pci", "every VM"},
+	{"virtio-scsi-pci", "every VM"},
+	{"virtio-blk-pci", "VMs with virtio disks"},
+	{"scsi-hd", "VMs with SCSI disks"},
+	{"ide-hd", "VMs with SATA disks"},
+	{"ide-cd", "VMs with CD drives"},
+	{"scsi-cd", "VMs with cloud-init data"},
+	{"virtio-net-pci", "VMs with virtio NICs"},
+	{"e1000e", "VMs with e1000e NICs"},
+	{"virtio-serial-pci", "VMs with a guest agent"},
+	{"tpm-crb", "VMs with a TPM"},
 }
 
 // QEMU reports what the build of this node's QEMU lacks. program may be empty, as in vm.Options. It returns nil
@@ -53,7 +53,7 @@ func describeBuild(build qemucaps.Build) *apipb.QemuBuild {
 		out.Limits = append(out.Limits, "zstd, so migrations are not compressed")
 	}
 	if !build.SnapshotFilter {
-		out.Limits = append(out.Limits, "the copy-before-write filter, so a full volume briefly pauses a machine during its backup")
+		out.Limits = append(out.Limits, "the copy-before-write filter, so a full volume briefly pauses a VM during its backup")
 	}
 	return out
 }

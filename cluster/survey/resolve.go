@@ -17,8 +17,8 @@ const (
 	MaxHosts = 64
 	// hostsAtOnce limits the names that are resolved at the same time.
 	hostsAtOnce = 8
-	// resolveTimeout limits the wait for one name. resolv.conf(5) has 5 s for one server by default:
-	// whoever waits longer than that for a name takes it for unknown too.
+	// resolveTimeout limits the lookup of one name. It matches the default per-server timeout of
+	// resolv.conf(5).
 	resolveTimeout = 5 * time.Second
 )
 

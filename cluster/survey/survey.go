@@ -1,7 +1,8 @@
-// Package survey finds out what else a server must have for a cluster besides what it is: a source
-// of time, the addresses that it finds for the names of other servers, and installed programs.
+// Package survey checks a server's prerequisites for a cluster: a time source, name resolution of the other
+// servers, and installed programs.
 //
-// It is called by cluster/api, for validation. It changes nothing, except for the temporary directory of ProbeTPM.
+// It is called by cluster/api, for validation. It changes nothing, except for the temporary directory of
+// ProbeTPM.
 package survey
 
 import (
@@ -15,20 +16,20 @@ import (
 	"quorate/resources/vm"
 )
 
-// programs are those that nodes run, by the package of Debian that has them.
+// programs lists the programs that nodes run, with their Debian packages.
 var programs = []*apipb.Program{
-	{Name: "qemu-img", Use: "to create disks of machines", Package: "qemu-utils", Required: true},
+	{Name: "qemu-img", Use: "to create VM disks", Package: "qemu-utils", Required: true},
 	{Name: "mkfs.ext4", Use: "for disks of groups with ext4", Package: "e2fsprogs"},
 	{Name: "mkfs.xfs", Use: "for disks of groups with XFS", Package: "xfsprogs"},
 	{Name: "exportfs", Use: "for NFS shares of groups", Package: "nfs-kernel-server"},
-	{Name: "sshfs", Use: "to import machines over SSH", Package: "sshfs"},
+	{Name: "sshfs", Use: "to import VMs over SSH", Package: "sshfs"},
 }
 
 // hardware is what vm.Emulates can report, with the package that it needs.
 var hardware = []struct{ name, text, use, from string }{
-	{resources.HardwareUEFI, "UEFI firmware", "for machines with UEFI", "ovmf"},
-	{resources.HardwareSecureBoot, "Secure Boot firmware", "for machines with Secure Boot", "ovmf"},
-	{resources.HardwareTPM, "swtpm", "for machines with a TPM", "swtpm"},
+	{resources.HardwareUEFI, "UEFI firmware", "for VMs with UEFI", "ovmf"},
+	{resources.HardwareSecureBoot, "Secure Boot firmware", "for VMs with Secure Boot", "ovmf"},
+	{resources.HardwareTPM, "swtpm", "for VMs with a TPM", "swtpm"},
 }
 
 // agents is where the package resource-agents puts its agents.
@@ -49,7 +50,7 @@ func Programs() []*apipb.Program {
 	return append(out, &apipb.Program{Name: "OCF agents", Use: "for groups with agents of ocf:heartbeat", Package: "resource-agents", Installed: err == nil})
 }
 
-// Take answers a request of a validation.
+// Take runs the survey for a validation request.
 func Take(ctx context.Context, r *apipb.SurveyRequest) *apipb.SurveyResponse {
 	return &apipb.SurveyResponse{Time: Time(ctx), Hosts: Resolve(ctx, r.Hosts), Programs: Programs(), Bridges: bridges()}
 }

@@ -32,7 +32,7 @@ func TestTimeSource(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := Time(t.Context()); got.Synchronised != c.synced || !strings.Contains(got.Text, c.text) {
-			t.Errorf("%s: %v", c.out, got)
+			t.Errorf("Time with chronyc output %s = %v, want synchronised = %v and %q", c.out, got, c.synced, c.text)
 		}
 	}
 	for _, out := range []string{"", "506 Cannot talk to daemon", "a,b,c", "\"", "C0A80001"} {
@@ -46,7 +46,7 @@ func TestTimeSource(t *testing.T) {
 func TestKernelsClock(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	if got := Time(t.Context()); !strings.Contains(got.Text, "clock") || strings.Contains(got.Text, "chronyd") {
-		t.Errorf("%v", got)
+		t.Errorf("Time without chronyc = %v, want the kernel's status", got)
 	}
 }
 
@@ -82,6 +82,6 @@ func TestResolve(t *testing.T) {
 	}
 	got := Resolve(t.Context(), []string{"s2", "s1"})
 	if len(got) != 2 || got[0].Host != "s2" || got[0].Error != "no such host" || !slices.Equal(got[1].Addresses, []string{"192.168.0.10", "fd00::1"}) {
-		t.Errorf("%v", got)
+		t.Errorf("Resolve = %v, want an error for s2 and two addresses for s1", got)
 	}
 }

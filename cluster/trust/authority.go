@@ -16,7 +16,7 @@ type Authority struct {
 	key  *ecdsa.PrivateKey
 }
 
-// NewAuthority creates the authority of a new cluster.
+// NewAuthority creates the CA of a new cluster.
 func NewAuthority(clusterID string) (*Authority, error) {
 	key, err := newKey()
 	if err != nil {
@@ -41,18 +41,18 @@ func NewAuthority(clusterID string) (*Authority, error) {
 	return &Authority{cert: cert, key: key}, nil
 }
 
-// ParseAuthority reads an authority from its two PEM texts.
+// ParseAuthority parses a CA from its PEM certificate and key.
 func ParseAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 	cert, err := decodeCert(certPEM)
 	if err != nil {
-		return nil, fmt.Errorf("the authority's certificate: %w", err)
+		return nil, fmt.Errorf("the CA certificate: %w", err)
 	}
 	key, err := decodeKey(keyPEM)
 	if err != nil {
-		return nil, fmt.Errorf("the authority's key: %w", err)
+		return nil, fmt.Errorf("the CA key: %w", err)
 	}
 	if !key.PublicKey.Equal(cert.PublicKey) {
-		return nil, fmt.Errorf("the authority's key does not belong to its certificate")
+		return nil, fmt.Errorf("the CA key does not match its certificate")
 	}
 	return &Authority{cert: cert, key: key}, nil
 }

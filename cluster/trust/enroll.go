@@ -88,7 +88,7 @@ func LoadEnrollKey(path string) ([]byte, error) {
 	return key, nil
 }
 
-// Side is who makes a proof. A proof of one side is not valid as a proof of the other.
+// Side identifies the party that creates a proof. One side's proof is not valid for the other.
 type Side string
 
 // The two sides of an enrolment.

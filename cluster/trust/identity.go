@@ -20,9 +20,9 @@ const (
 	keyFile      = "node.key"
 	selfCertFile = "self.crt"
 	nodeCertFile = "node.crt"
-	// nextCertFile is the certificate that the node uses as soon as all nodes know its authority.
+	// nextCertFile is the certificate that the node uses as soon as all nodes trust its CA.
 	nextCertFile = "next.crt"
-	// caCertFile has the certificates of all valid authorities, one after the other.
+	// caCertFile holds the concatenated certificates of all trusted CAs.
 	caCertFile = "ca.crt"
 	// caKeyFile exists only on the few nodes that sign certificates.
 	caKeyFile     = "ca.key"
@@ -99,7 +99,7 @@ func createSelf(dir, name string) error {
 	return durable.Write(filepath.Join(dir, selfCertFile), encodeCert(der), 0o600)
 }
 
-// Fingerprint is that of the self-signed certificate.
+// Fingerprint returns the fingerprint of the self-signed certificate.
 func (s *Self) Fingerprint() string { return Fingerprint(s.cert.Certificate[0]) }
 
 // Request is a signing request (PKCS #10, DER) for the node's key.

@@ -126,7 +126,7 @@ func parseMaterial(b Bundle, keyText []byte) (*material, error) {
 	m := &material{pool: x509.NewCertPool(), gossip: b.GossipKey}
 	var err error
 	if m.authorities, err = decodeCerts(b.CACert); err != nil {
-		return nil, fmt.Errorf("the authorities' certificates: %w", err)
+		return nil, fmt.Errorf("the CA certificates: %w", err)
 	}
 	for _, c := range m.authorities {
 		m.pool.AddCert(c)
@@ -151,12 +151,11 @@ func parseMaterial(b Bundle, keyText []byte) (*material, error) {
 	return m, nil
 }
 
-// signerOf returns the authority to which a key belongs, or nil: the key of a replaced authority
-// signs nothing any more.
+// signerOf returns the CA that a key belongs to, or nil if that CA has been replaced.
 func signerOf(authorities []*x509.Certificate, keyPEM []byte) (*Authority, error) {
 	key, err := decodeKey(keyPEM)
 	if err != nil {
-		return nil, fmt.Errorf("the authority's key: %w", err)
+		return nil, fmt.Errorf("the CA key: %w", err)
 	}
 	for _, c := range authorities {
 		if key.PublicKey.Equal(c.PublicKey) {
@@ -169,10 +168,10 @@ func signerOf(authorities []*x509.Certificate, keyPEM []byte) (*Authority, error
 // Gossip is the key that encrypts gossip: 32 bytes, AES-256.
 func (id *Identity) Gossip() []byte { return id.current.Load().gossip }
 
-// Signer is the authority whose key this node has, or nil.
+// Signer returns the CA whose key this node holds, or nil.
 func (id *Identity) Signer() *Authority { return id.current.Load().signer }
 
-// Authorities are the certificates of the valid authorities, in DER.
+// Authorities returns the certificates of the trusted CAs, in DER.
 func (id *Identity) Authorities() (out [][]byte) {
 	for _, c := range id.current.Load().authorities {
 		out = append(out, c.Raw)
@@ -196,13 +195,12 @@ func (id *Identity) Next() []byte {
 	return c.Raw
 }
 
-// SetAuthorities stores the valid authorities, in DER. The one that signed the node's certificate
-// must be among them.
+// SetAuthorities stores the trusted CAs, in DER. They must include the CA that signed the node's certificate.
 func (id *Identity) SetAuthorities(certs [][]byte) error {
 	return id.replace(caCertFile, EncodeCertificates(certs...))
 }
 
-// SetSigner stores an authority's key with which the node signs certificates, or removes the present one.
+// SetSigner stores the CA key with which the node signs certificates, or removes it if a is nil.
 func (id *Identity) SetSigner(a *Authority) error {
 	if a == nil {
 		if err := os.Remove(filepath.Join(id.dir, caKeyFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -212,7 +210,7 @@ func (id *Identity) SetSigner(a *Authority) error {
 		return err
 	}
 	if !slices.ContainsFunc(id.current.Load().authorities, a.cert.Equal) {
-		return errors.New("the key belongs to an authority that is not valid")
+		return errors.New("the key belongs to a CA that is not trusted")
 	}
 	key, err := encodeKey(a.key)
 	if err != nil {
@@ -285,8 +283,8 @@ func (id *Identity) replace(name string, data []byte) error {
 	return err
 }
 
-// Admit sets the function that refuses certificates of former nodes and administrators, although
-// their authority is valid. It is called at each handshake, except for those of APIServerTLS.
+// Admit sets the function that rejects certificates of former nodes and administrators even though their CA
+// is trusted. It is called on each handshake, except for those of APIServerTLS.
 func (id *Identity) Admit(f func(*x509.Certificate) error) { id.admits.Store(&f) }
 
 // Admitted calls the function that was given to Admit.
@@ -297,7 +295,7 @@ func (id *Identity) Admitted(leaf *x509.Certificate) error {
 	return nil
 }
 
-// SignedBy returns which of several authorities has signed a certificate, or -1. All are in DER.
+// SignedBy returns the index of the CA that signed a certificate, or -1. All are in DER.
 func SignedBy(cert []byte, authorities [][]byte) int {
 	leaf, err := x509.ParseCertificate(cert)
 	if err != nil {
@@ -326,11 +324,11 @@ func RequestedKeyHash(csr []byte) ([]byte, error) {
 	return sum[:], nil
 }
 
-// HasSignerKey tells whether there is a key of an authority, even of one that is no longer valid.
+// HasSignerKey reports whether the node holds a CA key, even that of a retired CA.
 func (id *Identity) HasSignerKey() bool {
 	_, err := os.Stat(filepath.Join(id.dir, caKeyFile))
 	return err == nil
 }
 
-// KeyHash is that of the node's own certificate.
+// KeyHash returns the key hash of the node's own certificate.
 func (id *Identity) KeyHash() []byte { return KeyHash(id.current.Load().leaf) }

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// sign has an authority sign a new certificate for a node.
+// sign issues a new node certificate from a CA.
 func sign(t *testing.T, a *Authority, id *Identity) []byte {
 	t.Helper()
 	csr, err := id.Request()
@@ -23,9 +23,9 @@ func sign(t *testing.T, a *Authority, id *Identity) []byte {
 	return cert
 }
 
-// TestAuthorityIsReplacedUnderway has two nodes go from one authority to another, one step of
-// one node at a time: they talk all the time, by configurations that were made before.
-func TestAuthorityIsReplacedUnderway(t *testing.T) {
+// TestCAIsReplacedOnline moves two nodes to a new CA one step at a time, and checks that TLS
+// configurations created earlier keep working throughout.
+func TestCAIsReplacedOnline(t *testing.T) {
 	old, err := NewAuthority("c1")
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ func TestAuthorityIsReplacedUnderway(t *testing.T) {
 	talk := func(when string) {
 		t.Helper()
 		if se, ce := handshake(server, client); se != nil || ce != nil {
-			t.Fatalf("%s: %v, %v", when, se, ce)
+			t.Fatalf("%s: handshake failed: server %v, client %v", when, se, ce)
 		}
 	}
 	talk("before")
@@ -53,7 +53,7 @@ func TestAuthorityIsReplacedUnderway(t *testing.T) {
 	for _, name := range []string{"1 trusts both", "2 has another", "3 shows it", "4 old is gone"} {
 		for _, id := range nodes {
 			if err := steps[name](id); err != nil {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("step %q failed: %v", name, err)
 			}
 			talk(name)
 		}
@@ -104,11 +104,11 @@ func TestWhatWouldLockTheNodeOutIsNotStored(t *testing.T) {
 		t.Fatalf("what is stored is no identity any more: %v", err)
 	}
 	if se, ce := handshake(id.ServerTLS("p"), s2.ClientTLS(1, "p")); se != nil || ce != nil {
-		t.Fatalf("%v, %v", se, ce)
+		t.Fatalf("handshake failed: server %v, client %v", se, ce)
 	}
 }
 
-// TestNodeWithoutTheAuthoritysKey joins by its certificate alone, and by that talks to others.
+// TestNodeWithoutTheAuthoritysKey checks that a node can join and connect with only its certificate.
 func TestNodeWithoutTheAuthoritysKey(t *testing.T) {
 	a, err := NewAuthority("c1")
 	if err != nil {
@@ -134,7 +134,7 @@ func TestNodeWithoutTheAuthoritysKey(t *testing.T) {
 		t.Error("there is a key")
 	}
 	if se, ce := handshake(joined(t, a, "c1", "s1", 1).ServerTLS("p"), id.ClientTLS(1, "p")); se != nil || ce != nil {
-		t.Fatalf("%v, %v", se, ce)
+		t.Fatalf("handshake failed: server %v, client %v", se, ce)
 	}
 	if err := id.SetSigner(a); err != nil || id.Signer() == nil {
 		t.Fatalf("it does not take the key: %v", err)
@@ -144,9 +144,9 @@ func TestNodeWithoutTheAuthoritysKey(t *testing.T) {
 	}
 }
 
-// TestWhoCountsNoMoreIsRefused: by a good certificate, at each new connection, as client and
-// as server. At the API each request is judged, and not the connection.
-func TestWhoCountsNoMoreIsRefused(t *testing.T) {
+// TestRemovedNodeIsRefused checks that a removed node with a valid certificate is refused on each new
+// connection, as client and as server. The API checks each request instead.
+func TestRemovedNodeIsRefused(t *testing.T) {
 	a, err := NewAuthority("c1")
 	if err != nil {
 		t.Fatal(err)
@@ -160,13 +160,13 @@ func TestWhoCountsNoMoreIsRefused(t *testing.T) {
 		return errors.Join(se, ce), back, errors.Join(ae, ue)
 	}
 	if node, back, api := all(); node != nil || back != nil || api != nil {
-		t.Fatalf("%v, %v, %v", node, back, api)
+		t.Fatalf("handshakes before removal = %v, %v, %v, want no errors", node, back, api)
 	}
 	s1.Admit(func(*x509.Certificate) error { return errors.New("it was removed") })
 	node, back, api := all()
 	for who, err := range map[string]error{"as a client": node, "as a server": back} {
 		if err == nil || !strings.Contains(err.Error(), "it was removed") {
-			t.Errorf("%s: %v", who, err)
+			t.Errorf("handshake of a removed node %s = %v, want a refusal", who, err)
 		}
 	}
 	if api != nil {

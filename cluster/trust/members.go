@@ -22,9 +22,9 @@ var ErrRemoved = errors.New("it was removed from the cluster")
 // ErrUnknown means that a node is not a known member.
 var ErrUnknown = errors.New("it is not known on this node")
 
-// Admits refuses a node with a valid certificate that is no longer a member, or has another key
-// than the member: whoever has obtained the authority's key could sign such a certificate. A node
-// that is not known yet is admitted, because the list may be old: see Known.
+// Admits rejects a node with a valid certificate that is no longer a member, or whose key differs from the
+// member's, because anyone with the CA key could sign such a certificate. An unknown node is admitted,
+// because the list may be stale; see Known.
 func (m Members) Admits(node uint64, key []byte) error {
 	want, member := m.Keys[node]
 	switch {

@@ -19,7 +19,7 @@ func TestWhichNodesAreAdmitted(t *testing.T) {
 		"one that is not known yet":   {5, "any", true},
 	} {
 		if err := m.Admits(c.node, []byte(c.key)); (err == nil) != c.want {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Admits = %v, want admitted = %v", name, err, c.want)
 		}
 	}
 	if err := m.Admits(3, nil); !errors.Is(err, ErrRemoved) {

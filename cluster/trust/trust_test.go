@@ -39,8 +39,7 @@ func joined(t *testing.T, a *Authority, clusterID, name string, id uint64) *Iden
 	return ident
 }
 
-// handshake is over a connection with buffers: over a pipe a side that refuses
-// waits for ever for the other to listen.
+// handshake runs a TLS handshake over TCP. Over an unbuffered pipe, a side that refuses would block forever.
 func handshake(server, client *tls.Config) (serverErr, clientErr error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -141,7 +140,7 @@ func TestLine(t *testing.T) {
 	l := Line{Name: "s1", Address: "192.168.100.11:7400", Fingerprint: strings.Repeat("ab", 32), Secret: secret}
 	got, err := ParseLine(l.String())
 	if err != nil || got.String() != l.String() {
-		t.Fatalf("%v, %v", got, err)
+		t.Fatalf("ParseLine = %v, %v, want %v", got, err, l)
 	}
 	for _, bad := range []string{"", "s1", "quorate1,,,,", l.String()[:60], strings.Replace(l.String(), "quorate1", "quorate9", 1), l.String() + "AAAA"} {
 		if _, err := ParseLine(bad); err == nil {
@@ -191,8 +190,8 @@ func TestEnrollKeyFile(t *testing.T) {
 	}
 }
 
-// TestAdministratorsMayUseTheAPIAlone: not what nodes say to each other, not noded,
-// not another cluster, and nobody takes one for a node.
+// TestAdministratorsMayUseTheAPIAlone checks that an administrator's certificate is refused for internal
+// protocols, by noded and by other clusters, and never passes as a node's.
 func TestAdministratorsMayUseTheAPIAlone(t *testing.T) {
 	a, err := NewAuthority("c1")
 	if err != nil {

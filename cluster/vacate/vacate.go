@@ -1,8 +1,7 @@
-// Package vacate finds out what lies on a LUN and who is registered there, and makes it free for
-// this cluster.
+// Package vacate inspects a LUN's contents and registrations, and frees it for this cluster.
 //
-// It is called by cluster/api and cluster/member before a LUN becomes a witness, a volume or a group's
-// disk. What is another cluster's it removes only where it is told to.
+// It is called by cluster/api and cluster/member before a LUN becomes a witness, a volume or a group's disk.
+// It removes foreign data and reservations only when forced.
 package vacate
 
 import (
@@ -28,24 +27,23 @@ const (
 	// edge is how much of each end of a LUN is emptied, in bytes: volumes and partition
 	// tables keep copies of their labels within the last two MiB.
 	edge = 2 << 20
-	// attentionLimit is how often a command is repeated that a unit attention kept from
-	// being performed (SAM-5 5.14).
+	// attentionLimit limits the attempts of a command that fails with a unit attention (SAM-5 5.14).
 	attentionLimit = 8
-	// unreadable is what lies on a LUN that others have reserved for themselves alone.
+	// unreadable describes the contents of a LUN that another initiator has reserved for exclusive access.
 	unreadable = "data that others must not read"
 	// illegalRequest is the sense key of a command that a target does not know (SPC-4 4.5).
 	illegalRequest = 5
 )
 
-// Occupancy is what stands against the use of a LUN.
+// Occupancy describes what prevents the use of a LUN.
 type Occupancy struct {
-	// holds is what lies on the LUN, as a sentence takes it, or empty.
+	// holds is a phrase that describes the LUN's contents, or empty.
 	holds string
-	// former tells that it is a witness that this cluster no longer uses.
+	// former is true if the LUN is a former witness of this cluster.
 	former bool
-	// keys are registered on the LUN by whatever is not this cluster, each once.
+	// keys are the distinct registered keys that do not belong to this cluster.
 	keys []disk.Key
-	// reserved tells that anybody is registered there, or holds a reservation.
+	// reserved is true if the LUN has any registration or reservation.
 	reserved bool
 	// cluster is the identity of the cluster whose label the LUN bears, or empty.
 	cluster string
@@ -53,22 +51,22 @@ type Occupancy struct {
 	unguarded bool
 }
 
-// Content is what becomes of what lies on a LUN that a cluster takes.
+// Content selects how a LUN's existing contents are treated.
 type Content int
 
 const (
-	// LoseContent removes it.
+	// LoseContent erases the contents.
 	LoseContent Content = iota
-	// LeaveContent lets it be for now: it does not matter.
+	// LeaveContent ignores the contents.
 	LeaveContent
-	// UseContent keeps it: it must be a file system that a group can have.
+	// UseContent keeps the contents, which must be a file system that a group can use.
 	UseContent
 )
 
 // Free tells whether the LUN may be emptied and used without --force.
 func (o Occupancy) Free() bool { return (o.holds == "" || o.former) && len(o.keys) == 0 }
 
-// Guarded refuses a LUN on which the cluster could keep no node from writing.
+// Guarded returns an error if the LUN does not support fencing.
 func (o Occupancy) Guarded(lun disk.LUN) error {
 	if o.unguarded {
 		return fmt.Errorf("%s does not support persistent reservations (SPC-4 5.13), with which the cluster stops lost nodes from writing: choose a LUN of a SAN that supports them", lun.Info().URL)
@@ -76,7 +74,7 @@ func (o Occupancy) Guarded(lun disk.LUN) error {
 	return nil
 }
 
-// String names what lies on the LUN and who is registered.
+// String describes the LUN's contents and registrations.
 func (o Occupancy) String() string {
 	var parts []string
 	if o.holds != "" {
@@ -92,7 +90,7 @@ func (o Occupancy) String() string {
 	return strings.Join(parts, ", and ")
 }
 
-// keyOwner says whose a reservation key is, as far as the label on the LUN tells.
+// keyOwner describes the owner of a reservation key, as far as the LUN's label shows.
 func keyOwner(k disk.Key, clusterID string) string {
 	tag := uint64(k) >> 32
 	if clusterID != "" && (tag == uint64(cluster.KeyTag(clusterID)) || tag == uint64(witness.Key(clusterID, 0, 0))>>32) {
@@ -101,8 +99,8 @@ func keyOwner(k disk.Key, clusterID string) string {
 	return fmt.Sprintf("a server with the key %s", k)
 }
 
-// repeated carries a command out again that a unit attention kept from being performed.
-func repeated(do func() error) (err error) {
+// retryOnAttention retries a command that fails with a unit attention.
+func retryOnAttention(do func() error) (err error) {
 	for range attentionLimit {
 		var attention *disk.AttentionError
 		if err = do(); !errors.As(err, &attention) {
@@ -112,16 +110,16 @@ func repeated(do func() error) (err error) {
 	return err
 }
 
-// Look finds out what stands against the use of a LUN by a cluster; clusterID is
-// empty where that cluster does not exist yet.
+// Look finds out what prevents a cluster from using a LUN. clusterID is empty if the cluster does not exist
+// yet.
 func Look(ctx context.Context, lun disk.LUN, clusterID string) (Occupancy, error) {
 	var o Occupancy
 	var have disk.Reservations
-	err := repeated(func() (err error) { have, err = lun.Reservations(ctx); return err })
+	err := retryOnAttention(func() (err error) { have, err = lun.Reservations(ctx); return err })
 	var sense *disk.SenseError
 	switch {
 	case errors.Is(err, disk.ErrUnsupported), errors.As(err, &sense) && sense.Key == illegalRequest:
-		o.unguarded = true // and nobody can have made one
+		o.unguarded = true // so there can be no reservations
 	case err != nil:
 		return o, fmt.Errorf("read the reservations of %s: %w", lun.Info().URL, err)
 	}
@@ -131,7 +129,7 @@ func Look(ctx context.Context, lun disk.LUN, clusterID string) (Occupancy, error
 			o.keys = append(o.keys, k)
 		}
 	}
-	err = repeated(func() error { return o.look(ctx, lun, clusterID) })
+	err = retryOnAttention(func() error { return o.readContents(ctx, lun, clusterID) })
 	if errors.Is(err, disk.ErrConflict) { // exclusive access (SPC-4 5.13): reads are refused too
 		o.holds, err = unreadable, nil
 	}
@@ -144,8 +142,8 @@ func ownKey(k disk.Key, clusterID string) bool {
 	return tag == san.ProbeKeys>>32 || clusterID != "" && (tag == uint64(cluster.KeyTag(clusterID)) || tag == uint64(witness.Key(clusterID, 0, 0))>>32)
 }
 
-// look reads what lies on the LUN.
-func (o *Occupancy) look(ctx context.Context, lun disk.LUN, clusterID string) error {
+// readContents identifies the LUN's contents.
+func (o *Occupancy) readContents(ctx context.Context, lun disk.LUN, clusterID string) error {
 	former, foreign := witness.Free(ctx, lun, clusterID)
 	if foreign != nil && !errors.Is(foreign, witness.ErrForeign) {
 		return foreign
@@ -171,10 +169,9 @@ func (o *Occupancy) look(ctx context.Context, lun disk.LUN, clusterID string) er
 	return nil
 }
 
-// Empty makes a LUN free for this cluster. What is another's is refused, and with force
-// removed: registrations and reservation first, then what was under way when they were.
-// It returns what was removed, for the administrator, or nothing. A LUN that the cluster
-// cannot use all the same stays as it is.
+// Empty frees a LUN for this cluster. Foreign data and reservations are refused or, with force, removed:
+// first the registrations and the reservation, then any writes in flight. It returns a description of what
+// was removed. A LUN that the cluster could not use anyway is left unchanged.
 func Empty(ctx context.Context, lun disk.LUN, clusterID string, own disk.Key, force bool, c Content) (removed string, err error) {
 	o, err := Look(ctx, lun, clusterID)
 	if err == nil {
@@ -184,13 +181,13 @@ func Empty(ctx context.Context, lun disk.LUN, clusterID string, own disk.Key, fo
 		return "", err
 	}
 	if c == UseContent && o.holds != unreadable {
-		// The label of a volume that once was there may have outlived a format: noded goes by this.
+		// The label of a former volume may have survived formatting, so check the signature, as noded does.
 		var holds string
-		if err := repeated(func() (err error) { holds, err = disk.ReadSignature(ctx, lun); return err }); err != nil {
+		if err := retryOnAttention(func() (err error) { holds, err = disk.ReadSignature(ctx, lun); return err }); err != nil {
 			return "", err
 		}
 		if holds != disk.Ext && holds != disk.XFS {
-			return "", nil // noded refuses it, and says for what is on it
+			return "", nil // noded refuses the LUN, and reports its contents
 		}
 	}
 	if c != LoseContent {
@@ -214,19 +211,19 @@ func Empty(ctx context.Context, lun disk.LUN, clusterID string, own disk.Key, fo
 	zero := make([]byte, edge)
 	info := lun.Info()
 	end := info.Size / int64(info.BlockSize) * int64(info.BlockSize)
-	for _, at := range []int64{max(end-edge, 0), 0} { // the start last: it is what says that something is there
-		if err := repeated(func() error { return lun.WriteAt(ctx, zero[:min(edge, end)], at) }); err != nil {
+	for _, at := range []int64{max(end-edge, 0), 0} { // erase the start last, because it marks the LUN as in use
+		if err := retryOnAttention(func() error { return lun.WriteAt(ctx, zero[:min(edge, end)], at) }); err != nil {
 			return "", fmt.Errorf("erase %s: %w", info.URL, err)
 		}
 	}
-	return removed, repeated(func() error { return lun.Flush(ctx) })
+	return removed, retryOnAttention(func() error { return lun.Flush(ctx) })
 }
 
-// clearReservations removes every registration and the reservation (CLEAR, SPC-4
-// 5.13.11), and has the writes end that were under way (LOGICAL UNIT RESET, SAM-5 7.7).
+// clearReservations removes every registration and the reservation (CLEAR, SPC-4 5.13.11), and aborts writes
+// in flight (LOGICAL UNIT RESET, SAM-5 7.7).
 func clearReservations(ctx context.Context, lun disk.LUN, own disk.Key) error {
 	for _, r := range []disk.ReserveOut{{Action: disk.RegisterIgnore, ServiceKey: own}, {Action: disk.Clear, Key: own}} {
-		if err := repeated(func() error { return lun.Reserve(ctx, r) }); err != nil {
+		if err := retryOnAttention(func() error { return lun.Reserve(ctx, r) }); err != nil {
 			return err
 		}
 	}
@@ -234,7 +231,7 @@ func clearReservations(ctx context.Context, lun disk.LUN, own disk.Key) error {
 		return err
 	}
 	var have disk.Reservations
-	err := repeated(func() (err error) { have, err = lun.Reservations(ctx); return err })
+	err := retryOnAttention(func() (err error) { have, err = lun.Reservations(ctx); return err })
 	if err == nil && len(have.Keys) > 0 {
 		err = fmt.Errorf("key %s was registered again in the meantime: a server still uses the LUN; stop that server first", have.Keys[0])
 	}

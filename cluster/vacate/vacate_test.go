@@ -38,8 +38,8 @@ func usedBy(t *testing.T, clusterID string, asWitness bool) *disk.Memory {
 	return lun
 }
 
-// TestForceTakesTheLUNOfAClusterThatIsGone: without --force the refusal names the owner
-// and changes nothing; with it the LUN is empty and reserved by nobody.
+// TestForceTakesTheLUNOfAClusterThatIsGone checks that without --force the refusal names the owner and
+// changes nothing, and that with it the LUN ends up empty and unreserved.
 func TestForceTakesTheLUNOfAClusterThatIsGone(t *testing.T) {
 	own := witness.Key("new", 1, 0)
 	for name, asWitness := range map[string]bool{`the volume "Volume1" of cluster "old"`: false, "the witness of cluster old": true} {
@@ -73,8 +73,8 @@ func TestForceTakesTheLUNOfAClusterThatIsGone(t *testing.T) {
 	}
 }
 
-// TestOwnFormerWitnessIsUsedAgain takes no --force, and no other cluster's LUN does
-// without: one on which only a key is left is in use.
+// TestOwnFormerWitnessIsUsedAgain checks that the cluster's former witness needs no --force, but that a LUN
+// with a foreign key does.
 func TestOwnFormerWitnessIsUsedAgain(t *testing.T) {
 	own := witness.Key("c", 2, 0)
 	lun := usedBy(t, "c", true).Nexus("here")
@@ -82,7 +82,7 @@ func TestOwnFormerWitnessIsUsedAgain(t *testing.T) {
 		t.Fatalf("removed %q, %v", removed, err)
 	}
 	head := make([]byte, 4096)
-	if err := repeated(func() error { return lun.ReadAt(t.Context(), head, 0) }); err != nil || len(bytes.Trim(head, "\x00")) > 0 {
+	if err := retryOnAttention(func() error { return lun.ReadAt(t.Context(), head, 0) }); err != nil || len(bytes.Trim(head, "\x00")) > 0 {
 		t.Errorf("the label is still there: %v", err)
 	}
 	if err := lun.Reserve(t.Context(), disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: 77}); err != nil {
@@ -93,8 +93,7 @@ func TestOwnFormerWitnessIsUsedAgain(t *testing.T) {
 	}
 }
 
-// TestLeftByAValidation: a server that died in a validation holds the LUN, which the cluster takes
-// without --force.
+// TestLeftByAValidation checks that a LUN reserved by an interrupted validation needs no --force.
 func TestLeftByAValidation(t *testing.T) {
 	lun := disk.NewMemory(256<<20, 512)
 	dead, key := lun.Nexus("dead"), disk.Key(san.ProbeKeys|1)
@@ -115,8 +114,7 @@ func TestLeftByAValidation(t *testing.T) {
 	}
 }
 
-// TestDiskOfAGroupKeepsItsContent: the reservations of others go with --force, what lies
-// there stays.
+// TestDiskOfAGroupKeepsItsContent checks that --force removes foreign reservations but keeps the data.
 func TestDiskOfAGroupKeepsItsContent(t *testing.T) {
 	lun := usedBy(t, "old", false).Nexus("here")
 	if _, err := Empty(t.Context(), lun, "new", 1, false, LeaveContent); err == nil || !strings.Contains(err.Error(), "it is reserved by node 1 of cluster old") {
@@ -131,7 +129,8 @@ func TestDiskOfAGroupKeepsItsContent(t *testing.T) {
 	}
 }
 
-// TestUnreadReservationsAreNotNone: a path that fails says nothing of who uses the LUN.
+// TestUnreadReservationsAreNotNone checks that a failure to read reservations is not treated as their
+// absence.
 func TestUnreadReservationsAreNotNone(t *testing.T) {
 	lun := usedBy(t, "old", false).Nexus("here")
 	if err := lun.Close(); err != nil {
@@ -142,8 +141,8 @@ func TestUnreadReservationsAreNotNone(t *testing.T) {
 	}
 }
 
-// TestLUNThatCannotBeUsedIsLeftAlone: --force takes nothing from a LUN that is refused all the
-// same, be it for its target or for what a group would find there.
+// TestLUNThatCannotBeUsedIsLeftAlone checks that --force changes nothing on a LUN that is refused anyway,
+// because of its target or its contents.
 func TestLUNThatCannotBeUsedIsLeftAlone(t *testing.T) {
 	lun := usedBy(t, "old", false)
 	here := lun.Nexus("here")
@@ -153,7 +152,7 @@ func TestLUNThatCannotBeUsedIsLeftAlone(t *testing.T) {
 	if r, err := here.Reservations(t.Context()); err != nil || len(r.Keys) != 1 {
 		t.Errorf("the other cluster's nodes have %+v, %v", r, err)
 	}
-	// A file system that was made where a volume was is there to be used, and leaves some of its labels.
+	// A file system created over a former volume is usable, although some volume labels remain.
 	ext := make([]byte, 4096)
 	copy(ext[0x438:], "\x53\xef")
 	if err := lun.Nexus("of old").WriteAt(t.Context(), ext, 0); err != nil {

@@ -13,8 +13,8 @@ import (
 // same disk in a new process does not have it.
 var movedSuffix = regexp.MustCompile(`-m\d+`)
 
-// maxBitmapBits is how many bits of dirty bitmaps move with a machine. They are sent while it is
-// paused: at most 1 MiB, which takes 8 ms at 1 Gbit/s.
+// maxBitmapBits limits the dirty bitmaps that migrate with a VM. They are sent while it is paused: at most 1
+// MiB, which takes 8 ms at 1 Gbit/s.
 const maxBitmapBits = 8 << 20
 
 // bitmapAlias is BitmapMigrationNodeAlias of QEMU's qapi/migration.json.
@@ -24,9 +24,9 @@ type bitmapAlias struct {
 	Bitmaps []map[string]string `json:"bitmaps"`
 }
 
-// bitmapsToCarry returns the bitmaps of backups that move with a machine. The target needs no setting
-// for them, and drops them if it has no node of that name. A bitmap that stays behind only makes the
-// next backup read the whole disk.
+// bitmapsToCarry returns the backup bitmaps that migrate with a VM. The target needs no setting for them, and
+// drops them if it has no block node of that name. Without its bitmap, the next backup merely reads the whole
+// disk.
 func bitmapsToCarry(ctx context.Context, mon *qmp.Monitor) ([]bitmapAlias, error) {
 	nodes, err := mon.QueryTrackedNodes(ctx)
 	out, room := []bitmapAlias{}, int64(maxBitmapBits)
@@ -47,7 +47,7 @@ func bitmapsToCarry(ctx context.Context, mon *qmp.Monitor) ([]bitmapAlias, error
 
 // Limits of bitmapStall.
 const (
-	// stallTime is for how long little memory must have been left.
+	// stallTime is how long the remaining memory must stay small before a stall is assumed.
 	stallTime = 500 * time.Millisecond
 	// littleMemory is in bytes. It is more if the link carries more in littlePause.
 	littleMemory = 1 << 20

@@ -1,18 +1,16 @@
-// Package agent moves running machines: it executes what package migration decides. A Source
-// controls the QEMU that sends and a Server those that receive. Between them are one control
-// connection and one connection for each that QEMU makes, all to one port of the target node and
-// each with its own TLS.
+// Package agent migrates running VMs by executing the decisions of package migration. A Source controls the
+// sending QEMU, and a Server the receiving ones. They use one control connection, plus one for each
+// connection that QEMU opens, all to one port of the target node and each with its own TLS.
 //
-// The node's agent calls it. The agent knows who owns the machine, and starts the process that
-// receives it. This package never starts QEMU, chooses a target, opens a port or decides who owns a
-// machine.
+// The node's agent calls it. That agent knows who owns the VM, and starts the receiving process. This package
+// never starts QEMU, chooses a target, opens a port or decides ownership.
 //
-// Dial must return connections that are authenticated both ways, and Accept must get such
-// connections: whoever can connect to a Server can end and start machines on this node. The
-// tls.Config of both sides should set DynamicRecordSizingDisabled, since all records are large.
+// Dial must return mutually authenticated connections, and Accept must be given such connections: anyone who
+// can connect to a Server can stop and start VMs on this node. The tls.Config of both sides should set
+// DynamicRecordSizingDisabled, since all records are large.
 //
-// Traps: QEMU uses the first connection that arrives as its main channel, so connections are
-// forwarded strictly in order. A write that makes no progress breaks a stream, but a read without
-// data does not: QEMU may send nothing for a long time. Most importantly, if the context of a
-// Source's Run ends, both processes stay as they are, for Recover.
+// Caveats: QEMU uses the first connection that arrives as its main channel, so connections are forwarded
+// strictly in order. A stalled write breaks a stream, but an idle read does not, because QEMU may send
+// nothing for a long time. Most importantly, if the context of a Source's Run is cancelled, both processes
+// are left as they are, for Recover.
 package agent

@@ -17,9 +17,8 @@ import (
 // Limits of the control connection.
 const (
 	maxFrame = 256 << 10 // bytes
-	// pingEvery is how often each end sends a sign of life, and silence how long it may be silent.
-	// The target does its own work in other goroutines, so silence means that its node hangs or the
-	// network is interrupted.
+	// pingEvery is the heartbeat interval of each side, and silence the heartbeat timeout. The target works
+	// in other goroutines, so silence means that its node hangs or the network is down.
 	pingEvery = time.Second
 	silence   = 5 * time.Second
 	// writeTimeout is how long a frame may wait until it can be written.

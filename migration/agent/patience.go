@@ -8,18 +8,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unsent limits how much unsent data of a stream the kernel may buffer. Data that waits there when
-// the machine is paused makes the pause longer. If the limit is too low, the link is idle until
-// this process runs again.
+// unsent limits the unsent data of a stream that the kernel may buffer. Data buffered when the VM is paused
+// lengthens the pause. If the limit is too low, the link idles until this process is scheduled again.
 const unsent = 2 * relayBuffer
 
-// patient lets a stream stall for as long as the relay allows. TCP_USER_TIMEOUT, which detects the
-// loss of a node early, also limits how long the receive window may be full: a target that works
-// but reads nothing for a moment, because its QEMU has no processor time, would count as lost. The
-// control connection keeps its timeout, since it carries little data that is always read. This
-// function also limits what the kernel may buffer unsent. Connections other than TCP are not
-// changed.
-func patient(c net.Conn) error {
+// allowStalls lets a stream stall for as long as the relay allows. TCP_USER_TIMEOUT, which detects node failures
+// early, also limits how long the receive window may be full, so a healthy target whose QEMU briefly gets no
+// CPU time would be considered lost. The control connection keeps its timeout, since its little data is
+// always read. This function also limits the kernel's unsent data. Non-TCP connections are unchanged.
+func allowStalls(c net.Conn) error {
 	if t, ok := c.(interface{ NetConn() net.Conn }); ok {
 		c = t.NetConn()
 	}

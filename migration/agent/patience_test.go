@@ -39,7 +39,7 @@ func hasty(t *testing.T) (conn, end net.Conn) {
 func TestTargetThatReadsNothingForAMomentIsNotLost(t *testing.T) {
 	lost, _ := hasty(t)
 	kept, keptEnd := hasty(t)
-	if err := patient(kept); err != nil {
+	if err := allowStalls(kept); err != nil {
 		t.Fatal(err)
 	}
 	memory := make([]byte, 32<<20) // more than both ends' kernels take
@@ -85,7 +85,7 @@ func TestLittleWaitsInTheKernel(t *testing.T) {
 	}
 	usual, _ := hasty(t)
 	bounded, _ := hasty(t)
-	if err := patient(bounded); err != nil {
+	if err := allowStalls(bounded); err != nil {
 		t.Fatal(err)
 	}
 	if n, more := waits(bounded), waits(usual); n > unsent+relayBuffer || n >= more {

@@ -22,7 +22,7 @@ const (
 	probeBytes   = 8 << 20
 	maxProbe     = 64 << 20
 	probeTimeout = 5 * time.Second
-	// idleFor is the time over which idle processors are counted.
+	// idleFor is the sampling period for idle CPUs.
 	idleFor = 150 * time.Millisecond
 )
 
@@ -30,7 +30,7 @@ const (
 type Path struct {
 	// Rate is the speed of one encrypted connection, in bytes per second.
 	Rate int64
-	// IdleThere is how many of the target's processors were idle.
+	// IdleThere is the number of idle CPUs on the target.
 	IdleThere float64
 }
 
@@ -92,14 +92,14 @@ func probe(ctx context.Context, dial func(context.Context) (net.Conn, error), n 
 	return time.Since(began), answer.GetProbed().GetIdle(), nil
 }
 
-// probed receives what a source sends to measure the path. It counts idle processors before that,
-// because receiving keeps them busy.
-func (s *Server) probed(conn net.Conn, n uint32) error {
+// receiveProbe receives the data that a source sends to measure the path. It samples idle CPUs first, because
+// receiving keeps them busy.
+func (s *Server) receiveProbe(conn net.Conn, n uint32) error {
 	if n > maxProbe {
 		return fmt.Errorf("the probe has %d bytes; at most %d are allowed", n, maxProbe)
 	}
 	idle := 0.0
-	if n > firstBytes { // only the second one counts
+	if n > firstBytes { // only the second probe is measured
 		var err error
 		if idle, err = IdleProcessors(s.ctx); err != nil {
 			return err
@@ -124,7 +124,7 @@ func (s *Server) probed(conn net.Conn, n uint32) error {
 // statFile has the times that processors spent, in hundredths of a second (proc_stat(5)).
 const statFile = "/proc/stat"
 
-// IdleProcessors measures briefly how many of this host's processors are idle.
+// IdleProcessors briefly measures how many of this host's CPUs are idle.
 func IdleProcessors(ctx context.Context) (float64, error) {
 	idle, all, err := processorTime()
 	if err != nil {

@@ -16,13 +16,13 @@ import (
 // QEMU is the part of a machine's process that a migration needs. resources/vm's Machine implements it.
 // If an implementation also has Machine's methods ListenRelay and AwaitRelay, they set up the socket at RelayPath.
 type QEMU interface {
-	// Monitor is a connection to it, which belongs to its owner.
+	// Monitor returns the QMP connection. The caller must not close it.
 	Monitor(ctx context.Context) (*qmp.Monitor, error)
-	// Kill ends it and returns nil once it is gone.
+	// Kill kills the process, and returns nil once it has exited.
 	Kill(ctx context.Context) error
-	// Wait returns nil once it has ended, for whatever reason.
+	// Wait returns nil once the process has exited, for any reason.
 	Wait(ctx context.Context) error
-	// RelayPath is the path of the unix socket between it and the relay.
+	// RelayPath returns the path of the Unix socket between QEMU and the relay.
 	RelayPath() string
 }
 
@@ -56,19 +56,19 @@ func awaitRelay(ctx context.Context, q QEMU, mon *qmp.Monitor) error {
 	return mon.MigrateIncoming(ctx, "unix:"+q.RelayPath())
 }
 
-// Intervals of asking a QEMU for its state.
+// Intervals for polling QEMU.
 const (
-	lookEvery = 100 * time.Millisecond
-	// lookSoon is used for soonLooks requests when the end is near, because every millisecond
-	// counts while a machine is paused. Not earlier, because each request interrupts QEMU's work.
-	lookSoon  = 2 * time.Millisecond
-	soonLooks = 50
+	pollInterval = 100 * time.Millisecond
+	// fastPollInterval is the interval of the fastPolls polls near the end of a migration, when every millisecond
+	// adds to the VM's pause. It is not used earlier, because each poll interrupts QEMU.
+	fastPollInterval = 2 * time.Millisecond
+	fastPolls        = 50
 )
 
 // maxBandwidth replaces QEMU's own limit of 128 MiB per second, in bytes per second.
 const maxBandwidth = int64(1) << 40
 
-// throttleStep is by how much the throttling of a machine's processors increases at a time, in percent.
+// throttleStep is the increment of vCPU throttling, in percent.
 const throttleStep = 20
 
 // bandwidth converts a limit to QEMU's value; 0 means no limit.
@@ -108,7 +108,7 @@ type report struct {
 	info       qmp.MigrationInfo
 }
 
-// watcher asks a QEMU for its state again and again, and immediately after an event.
+// watcher polls QEMU's state periodically, and immediately after an event.
 type watcher struct {
 	q    QEMU
 	kick chan struct{} // capacity 1: ask now
@@ -122,8 +122,8 @@ type watcher struct {
 
 func newWatcher(q QEMU) *watcher { return &watcher{q: q, kick: make(chan struct{}, 1)} }
 
-// acted records a command to QEMU, and requests its state.
-func (w *watcher) acted() {
+// noteCommand records a command to QEMU, and requests its state.
+func (w *watcher) noteCommand() {
 	w.generation.Add(1)
 	w.nudge()
 }
@@ -156,8 +156,8 @@ func (w *watcher) run(ctx context.Context, tell func(report)) {
 			if !open {
 				events, on = nil, nil
 			}
-			if w.took(e) {
-				soon = soonLooks
+			if w.recordEvent(e) {
+				soon = fastPolls
 			}
 		case <-w.kick:
 		case <-timer.C:
@@ -171,22 +171,22 @@ func (w *watcher) run(ctx context.Context, tell func(report)) {
 			events = sub.C()
 		}
 		if err == nil {
-			if r, err := w.look(ctx, mon); err == nil {
+			if r, err := w.poll(ctx, mon); err == nil {
 				tell(r)
 			}
 		}
-		next := lookEvery
+		next := pollInterval
 		if soon > 0 {
 			soon--
-			next = lookSoon
+			next = fastPollInterval
 		}
 		timer.Reset(next)
 	}
 }
 
-// took records when the machine stopped or resumed. It returns true if QEMU's migration is complete
-// or almost complete.
-func (w *watcher) took(e qmp.Event) bool {
+// recordEvent records when the VM paused or resumed. It returns true if QEMU's migration is complete or almost
+// complete.
+func (w *watcher) recordEvent(e qmp.Event) bool {
 	switch e.Name {
 	case "STOP":
 		w.stopped.Store(e.At.UnixNano())
@@ -199,9 +199,9 @@ func (w *watcher) took(e qmp.Event) bool {
 	return false
 }
 
-// look asks for the state of QEMU's migration, and then for that of the machine. Because of this
-// order, a machine that is running after a failed transfer has resumed because of that failure.
-func (w *watcher) look(ctx context.Context, mon *qmp.Monitor) (report, error) {
+// poll queries the migration status and then the run state. Because of this order, a VM that is running after
+// a failed transfer has resumed because of that failure.
+func (w *watcher) poll(ctx context.Context, mon *qmp.Monitor) (report, error) {
 	r := report{generation: w.generation.Load()}
 	info, err := mon.QueryMigrate(ctx)
 	if err != nil {
@@ -255,7 +255,7 @@ func transferOf(s qmp.MigrationStatus) migration.Transfer {
 	return migration.TransferActive
 }
 
-// cont resumes a machine and returns whether it runs.
+// cont resumes a VM, and returns an error unless it is then running.
 func cont(ctx context.Context, q QEMU) error {
 	if m, is := q.(interface{ TakeTPM(context.Context) error }); is {
 		if err := m.TakeTPM(ctx); err != nil {
@@ -274,7 +274,7 @@ func cont(ctx context.Context, q QEMU) error {
 		return err
 	}
 	if !s.Running {
-		return errors.New("agent: QEMU accepted cont, but the machine is " + string(s.Status))
+		return errors.New("agent: QEMU accepted cont, but the VM is " + string(s.Status))
 	}
 	return nil
 }

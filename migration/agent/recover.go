@@ -12,10 +12,10 @@ import (
 // recoverEvery is how often Recover checks again while it must wait.
 const recoverEvery = 250 * time.Millisecond
 
-// announcements are what a machine's cards send after the machine came to a node: five within two seconds.
+// announcements configures the packets that a VM's NICs send after a migration: five within two seconds.
 var announcements = qmp.Announce{Initial: 50, Max: 550, Rounds: 5, Step: 100}
 
-// announce tells the switches where a machine is now.
+// announce notifies the network switches of a VM's new location.
 func announce(ctx context.Context, q QEMU) error {
 	mon, err := q.Monitor(ctx)
 	if err != nil {
@@ -49,7 +49,7 @@ func Recover(ctx context.Context, q QEMU, incoming bool, owner func(context.Cont
 		}
 		select {
 		case <-ctx.Done():
-			return migration.ActWait, fmt.Errorf("agent: cannot decide what to do with the machine's process: %w (%w)", context.Cause(ctx), err)
+			return migration.ActWait, fmt.Errorf("agent: cannot decide what to do with the VM's process: %w (%w)", context.Cause(ctx), err)
 		case <-time.After(recoverEvery):
 		}
 	}
@@ -69,7 +69,7 @@ func decide(ctx context.Context, w *watcher, q QEMU, incoming bool, owner func(c
 	if err != nil {
 		return migration.ActWait, err
 	}
-	r, err := w.look(ctx, mon)
+	r, err := w.poll(ctx, mon)
 	if err != nil {
 		return migration.ActWait, err
 	}

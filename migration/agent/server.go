@@ -23,8 +23,8 @@ var ErrServerClosed = errors.New("agent: the migration server was closed")
 
 // ServerConfig is what a Server needs from its node.
 type ServerConfig struct {
-	// Prepare creates the process that receives a machine: paused, with -incoming defer. It must
-	// refuse what this node may not run.
+	// Prepare starts the process that receives a VM: paused, with -incoming defer. It must refuse VMs that
+	// this node may not run.
 	Prepare func(ctx context.Context, o *migrationpb.Offer) (QEMU, error)
 	// Owner returns who owns the machine according to committed data, from the point of view of
 	// this node, for the migration id: OwnerSelf only if this migration's switch was committed.
@@ -40,7 +40,7 @@ type ServerConfig struct {
 	Log *zap.Logger
 }
 
-// Server receives machines. Several goroutines may call its methods.
+// Server receives migrating VMs. It is safe for concurrent use.
 type Server struct {
 	c      ServerConfig
 	ctx    context.Context
@@ -111,7 +111,7 @@ func (s *Server) Accept(conn net.Conn) {
 		}
 	case *migrationpb.Hello_Probe:
 		defer conn.Close()
-		if err := s.probed(conn, role.Probe.GetBytes()); err != nil {
+		if err := s.receiveProbe(conn, role.Probe.GetBytes()); err != nil {
 			s.c.Log.Warn("measuring a connection failed", zap.Error(err))
 			_ = writeFrame(conn, sayFailed(err.Error())) // it is closed in any case
 		}

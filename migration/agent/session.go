@@ -248,7 +248,7 @@ func (t *session) observe(ctx context.Context) {
 // letRun resumes the machine, and immediately returns whether it runs.
 func (t *session) letRun(ctx context.Context) error {
 	err := cont(ctx, t.qemu())
-	t.watch.acted()
+	t.watch.noteCommand()
 	if err != nil {
 		t.later = append(t.later, migration.ContinueFailed{Reason: err.Error()})
 		return err

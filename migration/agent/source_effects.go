@@ -28,7 +28,7 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 	case migration.PauseSource:
 		err = s.qmp(ctx, func(m *qmp.Monitor) error { return m.Stop(ctx) })
 		s.unpaused = err
-		s.watch.acted()
+		s.watch.noteCommand()
 	case migration.StartTransfer:
 		if s.unpaused != nil {
 			// If it ran during the copy, its memory would arrive corrupted.
@@ -37,7 +37,7 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 		}
 		err = s.start(ctx, e)
 		s.begun.Store(!definite(err))
-		s.watch.acted()
+		s.watch.noteCommand()
 		if definite(err) {
 			s.later = append(s.later, migration.TransferRefused{Reason: err.Error()})
 		}
@@ -58,10 +58,10 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 		s.note(e.Text)
 	case migration.ContinueTransfer:
 		err = s.qmp(ctx, func(m *qmp.Monitor) error { return m.MigrateContinue(ctx, qmp.MigrationPreSwitchover) })
-		s.watch.acted()
+		s.watch.noteCommand()
 	case migration.CloseRelay:
 		s.relay.close()
-		s.watch.acted()
+		s.watch.noteCommand()
 	case migration.KillTarget:
 		err = s.send(tellKill)
 	case migration.TellRun:
@@ -70,7 +70,7 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 		s.wg.Go(func() { s.propose(ctx) })
 	case migration.ResumeSource:
 		err = cont(ctx, s.c.Machine)
-		s.watch.acted()
+		s.watch.noteCommand()
 	case migration.KillSource:
 		err = s.c.Machine.Kill(ctx)
 	}
@@ -271,7 +271,7 @@ func (s *Source) open(ctx context.Context, index uint32) (net.Conn, error) {
 		err = errors.New(f.GetReason())
 	}
 	if err == nil {
-		err = errors.Join(conn.SetDeadline(time.Time{}), patient(conn))
+		err = errors.Join(conn.SetDeadline(time.Time{}), allowStalls(conn))
 	}
 	if err != nil {
 		_ = conn.Close() // err has the reason

@@ -21,9 +21,9 @@ import (
 
 // Server is a mail server on a port of its own on the loopback interface.
 type Server struct {
-	// User and Password are what it wants to know; without User it takes messages from everybody.
+	// User and Password are the required credentials. If User is empty, no authentication is required.
 	User, Password string
-	// TLS is offered by STARTTLS; nil: it is not.
+	// TLS, if not nil, is offered through STARTTLS.
 	TLS *tls.Config
 	// Got has the messages, with their headers.
 	Got chan string
