@@ -1,6 +1,6 @@
-// Package protection has what backups and replicas share: a snapshot of a machine's disks, and a
-// point, which is a snapshot that was stored.
+// Package protection defines the types that backups and replicas share: a snapshot of a VM's disks, and a
+// restore point, which is a stored snapshot.
 //
-// It is pure. protection/capture makes snapshots, protection/store keeps points, and
-// protection/export shows them to other programs. These know each other only by the types here.
+// It is pure. protection/capture takes snapshots, protection/store stores restore points, and
+// protection/export exposes them to other programs. They depend on each other only through these types.
 package protection

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// Consistency is what a guest knew of a snapshot.
+// Consistency describes how the guest was quiesced for a snapshot.
 type Consistency string
 
 // The kinds of consistency. With each of them, all disks are of the same moment.
@@ -18,7 +18,7 @@ const (
 	Crash Consistency = "crash"
 	// Frozen means that the guest's agent had flushed and frozen its file systems.
 	Frozen Consistency = "frozen"
-	// Off means that the machine did not run.
+	// Off means that the VM was not running.
 	Off Consistency = "off"
 )
 
@@ -35,17 +35,19 @@ const (
 	Compare Method = "compare"
 )
 
-// Point describes a stored snapshot of a machine. It is the file index.json of docs/backup-format.md.
+// Point describes a restore point: a stored snapshot of a VM. It is the file index.json of
+// docs/backup-format.md.
 type Point struct {
 	// Format is the version of the store's format.
 	Format int `json:"format"`
-	// Machine is the name of the folder with the machine's points, and ID that of the point's folder.
+	// Machine is the name of the directory with the VM's restore points, and ID is the name of this restore
+	// point's directory.
 	Machine string `json:"machine"`
 	ID      string `json:"id"`
 	// UUID identifies the VM, and Name is the name that it had. Old points have neither in their index.
 	UUID string `json:"uuid,omitempty"`
 	Name string `json:"name,omitempty"`
-	// Sequence orders the points of a machine, whatever the clocks of nodes said.
+	// Sequence orders the restore points of a VM, independently of the nodes' clocks.
 	Sequence int64 `json:"sequence"`
 	// Time is the moment of the snapshot.
 	Time        time.Time   `json:"time"`
@@ -97,7 +99,7 @@ func (p Point) Stored() (bytes int64) {
 	return bytes
 }
 
-// Incremental tells whether the point needs another one.
+// Incremental reports whether the restore point depends on another.
 func (p Point) Incremental() bool {
 	for _, d := range p.Disks {
 		if d.Parent != "" {
@@ -123,7 +125,7 @@ var pointID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 // CheckID returns an error if a point cannot have this ID.
 func CheckID(id string) error {
 	if !pointID.MatchString(id) {
-		return fmt.Errorf("%q cannot name a point: use up to 64 letters, digits, dots, dashes and underscores, and begin with a letter or digit", id)
+		return fmt.Errorf("%q cannot name a restore point: use up to 64 letters, digits, dots, dashes and underscores, and begin with a letter or digit", id)
 	}
 	return nil
 }
@@ -134,7 +136,7 @@ const maxName = 255
 // CheckMachine returns an error if the points of a machine cannot be stored under this name.
 func CheckMachine(name string) error {
 	if name == "" || len(name) > maxName || name[0] == '.' || !utf8.ValidString(name) || strings.ContainsRune(name, '/') || strings.ContainsFunc(name, unicode.IsControl) {
-		return fmt.Errorf("%q cannot name the backups of a machine: use up to %d bytes of text without a slash, and do not begin with a dot", name, maxName)
+		return fmt.Errorf("%q cannot name the backups of a VM: use up to %d bytes of text without a slash, and do not begin with a dot", name, maxName)
 	}
 	return nil
 }

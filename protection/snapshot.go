@@ -28,7 +28,7 @@ func AppendExtent(list []Extent, e Extent) []Extent {
 	return append(list, e)
 }
 
-// Base is the point on which a new one will be based. It is empty for a full point.
+// Base is the restore point on which an incremental backup is based. It is empty for a full backup.
 type Base struct {
 	// Mark is the point's Mark.
 	Mark string
@@ -67,8 +67,8 @@ type Disk interface {
 	Name() string
 	// Size is in bytes.
 	Size() int64
-	// Extents returns what must be read, in ascending order. With changed, all else is as in the
-	// Base. Without, all else is zero.
+	// Extents returns the ranges to read, in ascending order. If changed is true, the rest equals the Base;
+	// otherwise the rest is zero.
 	Extents(ctx context.Context) (list []Extent, changed bool, err error)
 	// Read fills b from an offset that is a multiple of BlockSize. What lies before that offset will
 	// not be read again.

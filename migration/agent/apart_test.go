@@ -21,21 +21,20 @@ import (
 	"quorate/resources/vm"
 )
 
-// apartEnv has what TestAgentApart goes by.
+// apartEnv is the environment variable with the configuration of TestAgentApart.
 const apartEnv = "QUORATE_AGENT_APART"
 
-// part is what an agent in a process of its own does: it receives on s2 or, where
-// HangsAt names a phase, sends from s1 and hangs there.
+// part configures an agent subprocess: it receives on s2 or, if HangsAt names a phase, sends from s1 and
+// hangs in that phase.
 type part struct {
 	Common  common
 	HangsAt string
 }
 
-// answer begins the line with what such a process has to say.
+// answer is the prefix of a subprocess's result line.
 const answer = "the agent says: "
 
-// TestAgentApart is no test of its own: it is the agent of a node in a process that
-// others hang and kill.
+// TestAgentApart is a helper, not a test: it runs an agent in a subprocess that other tests stop and kill.
 func TestAgentApart(t *testing.T) {
 	given := os.Getenv(apartEnv)
 	if given == "" {
@@ -61,7 +60,7 @@ func TestAgentApart(t *testing.T) {
 	fmt.Printf("%s%d %s\n", answer, r.Outcome, r.Reason)
 }
 
-// apart is such a process, seen by the test that has started it.
+// apart is a handle to an agent subprocess.
 type apart struct {
 	t       *testing.T
 	cmd     *exec.Cmd
@@ -117,8 +116,8 @@ func (a *apart) hangs() {
 	})
 }
 
-// end waits until the process has ended, as it was asked to or by itself. It returns what
-// that had to say yet: how each move to it ended, of which it may have heard of none.
+// end waits for the subprocess to exit, and returns its remaining output: the outcome of each incoming
+// migration, if any.
 func (a *apart) end(killed bool) (said []string) {
 	a.t.Helper()
 	_ = a.in.Close()
@@ -148,8 +147,8 @@ func (l *lab) sentApart(phase string) agent.Result {
 	return r
 }
 
-// leftover puts right what a node's agent that died has left there, as the next one does.
-// No move is under way any more.
+// leftover recovers the process that a dead agent left on a node, as a restarted agent would. No migration
+// may be in progress.
 func (l *lab) leftover(n *node) {
 	l.t.Helper()
 	m := l.found(n)

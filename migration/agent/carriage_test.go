@@ -14,8 +14,8 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestCarriages: a machine arrives whole over several streams, compressed, limited,
-// and by each after the other, so that nothing of the one before is left.
+// TestCarriages checks that a VM arrives intact with multiple streams, compression and a limit, and that no
+// option carries over to the next migration.
 func TestCarriages(t *testing.T) {
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
@@ -43,8 +43,8 @@ func TestCarriages(t *testing.T) {
 	}
 }
 
-// TestBandwidthLimit: a limited copy is carried no faster, and goes on when the limit
-// is lifted under way.
+// TestBandwidthLimit checks that a migration respects its bandwidth limit, and speeds up when the limit is
+// lifted.
 func TestBandwidthLimit(t *testing.T) {
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
@@ -67,7 +67,7 @@ func TestBandwidthLimit(t *testing.T) {
 	defer m.Close()
 	r := s.Run(t.Context())
 	if r.Outcome != migration.Moved {
-		t.Fatalf("%+v", r)
+		t.Fatalf("Run = %+v, want outcome Moved", r)
 	}
 	t.Logf("total %v, %d KiB", r.Total, r.Bytes>>10)
 	if full := time.Duration(float64(r.Bytes) / limit * float64(time.Second)); r.Total < 2*time.Second || r.Total > full {
@@ -83,10 +83,10 @@ func TestMeasure(t *testing.T) {
 	}
 	p, err := agent.Measure(t.Context(), dial)
 	if err != nil || p.Rate < 1<<20 || p.IdleThere < 0 {
-		t.Fatalf("%+v, %v", p, err)
+		t.Fatalf("Measure = %+v, %v, want at least 1 MiB/s", p, err)
 	}
 	t.Logf("%d MiB/s, %.1f processors idle", p.Rate>>20, p.IdleThere)
-	// A path that lets nothing through is found out, and in time.
+	// A path that drops everything is detected within the timeout.
 	hole, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -15,8 +15,7 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// wire counts the connections of one migration and what goes over its streams,
-// and does something once a number of bytes has gone.
+// wire counts a migration's connections and bytes, and calls a function after a given number of bytes.
 type wire struct {
 	dial  func(context.Context) (net.Conn, error)
 	after int64
@@ -49,7 +48,7 @@ func (c *counted) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// at lets something happen once so many bytes went over.
+// at returns an option that calls do after the given number of bytes.
 func at(bytes int64, do func()) func(*agent.SourceConfig) {
 	return func(c *agent.SourceConfig) {
 		w := &wire{dial: c.Dial, after: bytes, do: do}
@@ -57,7 +56,7 @@ func at(bytes int64, do func()) func(*agent.SourceConfig) {
 	}
 }
 
-// answering gives the switch an answer of its own.
+// answering returns an option that replaces the ownership switch.
 func answering(f func(context.Context) (migration.Answer, error)) func(*agent.SourceConfig) {
 	return func(c *agent.SourceConfig) { c.Switch = f }
 }
@@ -69,13 +68,13 @@ func refused(context.Context) (migration.Answer, error) {
 // halfWay is a number of bytes of the about 100 MB that a move carries.
 const halfWay = 40 << 20
 
-// fault is something that goes wrong with a move from s1, or where it ended.
+// fault is a failure scenario for a migration.
 type fault struct {
 	name string
 	do   func(t *testing.T, l *lab)
 }
 
-// in lets a part of a test complain for itself.
+// in runs a subtest with the lab's failures reported to it.
 func (l *lab) in(t *testing.T, do func(*testing.T, *lab)) {
 	whole := l.t
 	l.t = t
@@ -83,7 +82,7 @@ func (l *lab) in(t *testing.T, do func(*testing.T, *lab)) {
 	do(t, l)
 }
 
-// stayed waits until the machine runs on s1 alone.
+// stayed waits until the VM runs only on s1.
 func (l *lab) stayed(want migration.TargetOutcome) {
 	l.t.Helper()
 	l.ended(l.s2, want)
@@ -91,9 +90,8 @@ func (l *lab) stayed(want migration.TargetOutcome) {
 	l.gone(l.s2)
 }
 
-// TestFaults breaks every part at every stage, one after the other, with one
-// running machine. It always begins on s1 and ends with the machine on exactly
-// one node.
+// TestFaults injects faults into each component at each stage, with one running VM. Each case starts on s1
+// and must end with the VM on exactly one node.
 func TestFaults(t *testing.T) {
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
@@ -135,7 +133,7 @@ func faultRelayCutWhileCopying(t *testing.T, l *lab) {
 	defer m.Close()
 	r := s.Run(ctx)
 	if r.Outcome != migration.Stayed {
-		t.Fatalf("%+v", r)
+		t.Fatalf("Run with a cut relay = %+v, want outcome Stayed", r)
 	}
 	t.Logf("%+v", r)
 	l.stayed(migration.TargetEnded)
@@ -171,7 +169,7 @@ func faultCancelledWhileCopying(t *testing.T, l *lab) {
 	s = src
 	close(ready)
 	if r := s.Run(ctx); r.Outcome != migration.Stayed || r.Reason != "cancelled: the operator" {
-		t.Fatalf("%+v", r)
+		t.Fatalf("cancelled Run = %+v, want outcome Stayed with the operator's reason", r)
 	}
 	l.stayed(migration.TargetEnded)
 }
@@ -252,7 +250,7 @@ func faultUnknownThenCommitted(t *testing.T, l *lab) {
 	l.gone(l.s1)
 }
 
-// TestDeathsAfterTheSwitch ends parts when ownership has passed or may have.
+// TestDeathsAfterTheSwitch kills components after ownership has passed or may have passed.
 func TestDeathsAfterTheSwitch(t *testing.T) {
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
@@ -294,14 +292,14 @@ func faultTheSourceSAgentDiesWithTheSwitchOnItsWay(t *testing.T, l *lab) {
 		return migration.AnswerUnknown, ctx.Err()
 	}))
 	if r := s.Run(own); r.Outcome != migration.OutcomeNone {
-		t.Fatalf("%+v", r)
+		t.Fatalf("Run of a dying agent = %+v, want OutcomeNone", r)
 	}
 	// The target hears nothing more, and finds in the database that it is
 	// the owner; what is left of the source is ended.
 	l.ended(l.s1, migration.TargetRuns)
 	action, err := agent.Recover(ctx, m, m.Incoming(), func(context.Context) (migration.Owner, error) { return l.ownerFor(l.s2), nil })
 	if err != nil || action != migration.ActKill {
-		t.Errorf("%v, %v", action, err)
+		t.Errorf("Recover = %v, %v, want ActKill", action, err)
 	}
 	l.runs(l.s1, 5)
 	l.gone(l.s2)
@@ -316,14 +314,14 @@ func faultTheSourceSAgentDiesAndTheSwitchWasNeverMade(t *testing.T, l *lab) {
 	}))
 	defer m.Close()
 	if r := s.Run(own); r.Outcome != migration.OutcomeNone {
-		t.Fatalf("%+v", r)
+		t.Fatalf("Run of a dying agent = %+v, want OutcomeNone", r)
 	}
 	if st, err := m.Status(ctx); err != nil || st.Status != qmp.RunStatePostMigrate {
 		t.Fatalf("the source is %+v, %v", st, err)
 	}
 	action, err := agent.Recover(ctx, m, m.Incoming(), func(context.Context) (migration.Owner, error) { return l.ownerFor(l.s1), nil })
 	if err != nil || action != migration.ActResume {
-		t.Errorf("%v, %v", action, err)
+		t.Errorf("Recover = %v, %v, want ActResume", action, err)
 	}
 	l.runs(l.s1, 5)
 	_ = m.Close()
@@ -342,7 +340,7 @@ func faultTargetKilledAfterTheCommit(t *testing.T, l *lab) {
 	l.start(l.s2) // from its disk
 }
 
-// TestTargetThatCannot ends before anything was sent.
+// TestTargetThatCannot checks that a migration to an unsuitable target fails before any data is sent.
 func TestTargetThatCannot(t *testing.T) {
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)

@@ -43,7 +43,7 @@ func TestFramesTakeNotOneByteMore(t *testing.T) {
 	s.WriteString("QEMU's")
 	var got migrationpb.Hello
 	if err := readFrame(s, time.Second, &got); err != nil || !proto.Equal(hello, &got) {
-		t.Fatalf("%v, %v", &got, err)
+		t.Fatalf("readFrame = %v, %v, want %v", &got, err, hello)
 	}
 	if rest := s.String(); rest != "QEMU's" {
 		t.Errorf("left %q", rest)

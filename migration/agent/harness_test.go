@@ -59,7 +59,7 @@ func (q *targetQEMU) Kill(ctx context.Context) error {
 	return q.Machine.Kill(ctx)
 }
 
-// lab is two nodes, a machine on what both can reach, and the database.
+// lab holds two nodes, a VM on shared storage, and a fake database.
 type lab struct {
 	t        *testing.T
 	settings vm.Settings
@@ -71,17 +71,17 @@ type lab struct {
 	hangNext bool // the next target hangs when it is to be killed
 }
 
-// common is what all processes of a lab know.
+// common is the configuration that all processes of a lab share.
 type common struct {
-	// Root is what both nodes can reach: the machine's folder, and the database,
-	// which is a file with its owner's name.
+	// Root is the shared storage. It holds the VM's directory, and the fake database: a file with the owner's
+	// name.
 	Root string
 	// Dirs are where the nodes keep what runs, Addrs where they listen.
 	Dirs, Addrs [2]string
 	Cert, Key   []byte
 }
 
-// machine is the name of the one that moves.
+// machine is the name of the migrating VM.
 const machine = "sql01"
 
 func (c common) folder() string { return filepath.Join(c.Root, machine) }
@@ -258,16 +258,16 @@ func (l *lab) start(n *node) {
 	l.runs(n, 10)
 }
 
-// What can be committed of a migration, once.
+// The possible outcomes of a migration, of which only one can be committed.
 const (
 	switched = "switched"
 	ended    = "ended"
 )
 
-// decide commits what becomes of a migration; false if something else was before.
+// decide commits a migration's outcome. It returns false if another outcome was committed first.
 func (l *lab) decide(id, what string) bool {
 	if err := os.Symlink(what, filepath.Join(l.common.Root, id)); err != nil && !errors.Is(err, os.ErrExist) {
-		l.t.Error(err)
+		l.t.Errorf("recording the outcome of %s failed: %v", id, err)
 	}
 	return l.decision(id) == what
 }
@@ -339,7 +339,7 @@ func (l *lab) move(from *node, want migration.Outcome, edit func(*agent.SourceCo
 	return r
 }
 
-// console is what the machine said on both nodes.
+// console returns the VM's console output on the given nodes.
 func (l *lab) console(nodes ...*node) guest.Console {
 	l.t.Helper()
 	var all []guest.Console
@@ -361,8 +361,8 @@ func (l *lab) console(nodes ...*node) guest.Console {
 	return guest.Merge(all...)
 }
 
-// runs waits until the machine has counted n further on a node, and looks that
-// the other one does not run it.
+// runs waits until the guest's counter has advanced by n on a node, and checks that the other node does not
+// run the VM.
 func (l *lab) runs(on *node, n uint64) {
 	l.t.Helper()
 	from := l.console(on).Last()
@@ -383,7 +383,7 @@ func (l *lab) found(on *node) (m *vm.Machine) {
 	until(l.t, "it is known whether a process is on "+on.name, func() bool {
 		var err error
 		if m, err = on.host.Lookup(l.t.Context(), machine); err != nil && !errors.Is(err, vm.ErrBusy) {
-			l.t.Fatal(err)
+			l.t.Fatalf("looking up the VM on %s failed: %v", on.name, err)
 		}
 		return err == nil
 	})
@@ -439,7 +439,7 @@ func (l *lab) nothingLost(on *node) guest.Console {
 	return c
 }
 
-// explain logs what there is to know of a machine that does not count.
+// explain logs diagnostics for a guest whose counter has stopped.
 func (l *lab) explain(on *node) {
 	text, err := os.ReadFile(on.host.ConsoleLog(machine))
 	l.t.Logf("the console on %s ends with %q, %v", on.name, text[max(0, len(text)-3000):], err)

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// held is what this process holds, and must not hold more of after each move.
+// held counts this process's resources, which must not grow with each migration.
 type held struct {
 	files, goroutines int
 	heap              int      // bytes
@@ -24,8 +24,7 @@ func (h held) String() string {
 	return fmt.Sprintf("%d files, %d goroutines, %d KiB of heap, %d processes, in the run folders %v", h.files, h.goroutines, h.heap>>10, h.children, h.left)
 }
 
-// slack is how much more than before may be held by chance: connections that are being
-// closed, and what the collector has not given back.
+// slack is the tolerated growth, for connections that are closing and memory that is not collected yet.
 var slack = held{files: 4, goroutines: 8, heap: 16 << 20}
 
 // held counts once the machine runs on one node and nothing moves.

@@ -11,8 +11,8 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestMachineMovesWithWhatIsInItsDrive now, not with what it was started with: a medium that
-// was ejected may be gone, and the other end has the drive all the same.
+// TestMachineMovesWithWhatIsInItsDrive checks that a VM migrates with its current ISO image, even if an
+// ejected image is gone, and that the target still has the drive.
 func TestMachineMovesWithWhatIsInItsDrive(t *testing.T) {
 	l := newLab(t, guest.Options{})
 	first, second := filepath.Join(t.TempDir(), "first.iso"), filepath.Join(t.TempDir(), "second.iso")
@@ -61,7 +61,7 @@ func TestMachineMovesWithWhatIsInItsDrive(t *testing.T) {
 	}
 }
 
-// inDrive has a machine have a medium in its drive, and gives the settings that say so.
+// inDrive puts an ISO image into a VM's drive, and returns the matching settings.
 func (l *lab) inDrive(m *vm.Machine, medium string) vm.Settings {
 	l.t.Helper()
 	s, err := m.Now(l.t.Context())

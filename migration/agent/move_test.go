@@ -37,9 +37,9 @@ func TestThereAndBackTenTimes(t *testing.T) {
 	}
 }
 
-// TestManyMoves moves a busy machine back and forth, by all ways to carry memory, as
-// often as -moves says (`make soak-moves`: 200 times). At the end its writes are all
-// there, and nothing is left of the moves: no descriptor, memory, goroutine, process or file.
+// TestManyMoves migrates a busy VM back and forth with all transfer options, as often as -moves says (`make
+// soak-moves`: 200 times). It checks that no write is lost, and that no descriptor, memory, goroutine,
+// process or file leaks.
 func TestManyMoves(t *testing.T) {
 	if *manyMoves == 0 {
 		skip.OnRequest(t, "-moves says how often")

@@ -12,8 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hasty is a connection on which the kernel waits for a fifth of a second, and its other
-// end.
+// hasty returns a connection with a TCP user timeout of 200 ms, and its peer.
 func hasty(t *testing.T) (conn, end net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -60,8 +59,8 @@ func TestTargetThatReadsNothingForAMomentIsNotLost(t *testing.T) {
 	}
 }
 
-// TestLittleWaitsInTheKernel: what the kernel holds back would be sent while the machine
-// is paused.
+// TestLittleWaitsInTheKernel checks that little data is buffered in the kernel, because it would lengthen the
+// VM's pause.
 func TestLittleWaitsInTheKernel(t *testing.T) {
 	waits := func(c net.Conn) int {
 		if err := c.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {

@@ -9,9 +9,8 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestPauseIsWhatTheGuestShows has a guest tick each millisecond and stamps what
-// arrives from it outside. Nobody who watches the guest may see it stand still for
-// longer than the pause that is told.
+// TestPauseIsWhatTheGuestShows timestamps a guest's millisecond ticks from outside, and checks that the
+// observed pause is no longer than the reported one.
 func TestPauseIsWhatTheGuestShows(t *testing.T) {
 	// What a tick waits on a busy machine until its thread and its reader run.
 	const tolerance = 250 * time.Millisecond

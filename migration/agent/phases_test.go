@@ -19,7 +19,7 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// phase is a moment of a move at which something can be done to it.
+// phase is a moment in a migration at which a fault can be injected.
 type phase struct {
 	name string
 	at   func(l *lab, c *agent.SourceConfig, do func())
@@ -84,8 +84,8 @@ func settling(_ *lab, c *agent.SourceConfig, do func()) {
 	c.Progress = reaching(migration.PhaseSettle, do)
 }
 
-// trying moves the machine until something was done to it: a copy can settle between two
-// looks at QEMU.
+// trying repeats a migration until the fault was injected, because a phase can pass between two polls of
+// QEMU.
 func (l *lab) trying(p phase, edit func(*agent.SourceConfig), do func(), run func(*agent.Source, *vm.Machine) agent.Result) agent.Result {
 	l.t.Helper()
 	for range 10 {
@@ -105,8 +105,8 @@ func (l *lab) trying(p phase, edit func(*agent.SourceConfig), do func(), run fun
 	return agent.Result{}
 }
 
-// hang is for how long what hangs does: longer than the two ends wait for each other,
-// and than a complete target keeps a machine of a silent source.
+// hang is the duration of injected hangs. It exceeds the heartbeat timeout, and the time for which a fully
+// loaded target waits for a silent source.
 const hang = 10 * time.Second
 
 // hung lets that time pass.
@@ -117,7 +117,7 @@ func (l *lab) hung() {
 	}
 }
 
-// moving is a move under way, with all that can be done to it.
+// moving is a migration in progress, with handles for injecting faults.
 type moving struct {
 	source *agent.Source
 	pid    int                // of the source's QEMU
@@ -171,21 +171,20 @@ func (m *moving) hangQEMU() {
 	time.AfterFunc(hang, func() { _ = syscall.Kill(m.pid, syscall.SIGCONT) }) // it may have been ended
 }
 
-// breakage is what can be done to a move.
+// breakage is a fault that can be injected into a migration.
 type breakage struct {
 	name string
 	do   func(m *moving)
-	// ends: the machine's process is killed, and it may have to start anew. Nothing else
-	// may cost it its memory.
+	// ends means that QEMU is killed, so the VM may have to restart. No other fault may lose its memory.
 	ends bool
-	// apart: the target's agent is a process of its own, and is done for afterwards
-	// (killed), or is woken.
+	// apart means that the target's agent is a subprocess. killed means that it is killed instead of being
+	// resumed.
 	apart, killed bool
 	// sender: it is the source's agent that hangs.
 	sender bool
 	// fills: the target's disk is filled, and has room again afterwards.
 	fills bool
-	// often are the phases at which it is done without -moves too; all where it is nil.
+	// often lists the phases that are tested even without -moves; nil means all.
 	often []string
 }
 
@@ -201,8 +200,8 @@ var breakages = []breakage{
 	{name: "target's disk full", do: (*moving).fill, fills: true, often: []string{"prepare", "copy"}},
 }
 
-// TestEveryPhase does to a move, at each phase, what TestFaults does at some. The
-// machine runs on in one place, and only where its process was killed it starts anew.
+// TestEveryPhase injects the faults of TestFaults in every phase. The VM must keep running on one node, and
+// restart only if its process was killed.
 func TestEveryPhase(t *testing.T) {
 	if testing.Short() {
 		skip.OnRequest(t, "-short: it takes two minutes where processors are taken")
@@ -236,8 +235,8 @@ func TestEveryPhase(t *testing.T) {
 	}
 }
 
-// broken begins a move from s1, does something to it, and sees what becomes of it. In
-// the end the machine runs on s1; it returns whether it had to start anew.
+// broken starts a migration from s1, injects a fault and checks the outcome. Afterwards the VM runs on s1. It
+// returns whether the VM had to restart.
 func (l *lab) broken(b breakage, p phase) (anew bool) {
 	l.t.Helper()
 	if b.sender {
@@ -310,7 +309,7 @@ func (l *lab) breakHere(b breakage, p phase) {
 	l.leftover(l.s2)
 }
 
-// littleRoom puts what a node keeps on a small disk; false where that is not allowed.
+// littleRoom puts a node's files on a small disk. It returns false if mounting is not permitted.
 func (l *lab) littleRoom(n *node) bool {
 	l.t.Helper()
 	dir := filepath.Dir(filepath.Dir(n.host.ConsoleLog(machine)))
@@ -332,12 +331,12 @@ func (l *lab) littleRoom(n *node) bool {
 	return true
 }
 
-// tidy looks that nothing is left of the machine on a node but what tells about it.
+// tidy checks that only the VM's logs are left on a node.
 func (l *lab) tidy(n *node) {
 	l.t.Helper()
 	files, err := os.ReadDir(filepath.Dir(n.host.ConsoleLog(machine)))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		l.t.Fatal(err)
+		l.t.Fatalf("listing the VM's files on %s failed: %v", n.name, err)
 	}
 	for _, f := range files {
 		if !slices.Contains([]string{"console.log", "lock", "qemu.log"}, f.Name()) {

@@ -30,7 +30,7 @@ func TestMachineMovesWithTheDisksThatItHas(t *testing.T) {
 		}
 		out, err := changes.Run(t.Context(), on.host, l.common.folder(), m, c.what, func(_, _ vm.Settings) error { return nil })
 		if err != nil || len(out.Waits) != 0 {
-			t.Fatalf("%+v: %+v, %v", c.what, out, err)
+			t.Fatalf("change %+v = %+v, %v, want it applied immediately", c.what, out, err)
 		}
 		text, err := l.hasDisks(m, c.disks).Encode()
 		if err != nil {

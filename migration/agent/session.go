@@ -62,7 +62,7 @@ func (t *session) tell(in migration.TargetInput) {
 	}
 }
 
-// run receives the machine. TargetNone means that the context ended first.
+// run receives the VM. TargetNone means that the context was cancelled first.
 func (t *session) run(ctx context.Context) (migration.TargetOutcome, string) {
 	ctx, cancel := context.WithCancel(ctx)
 	stop := make(chan struct{})
@@ -162,17 +162,17 @@ func (t *session) carryOut(ctx context.Context, e migration.TargetEffect) error 
 			return q.Kill(ctx)
 		}
 	case migration.Continue:
-		return t.letRun(ctx)
+		return t.resumeVM(ctx)
 	case migration.Announce:
 		return announce(ctx, t.qemu())
 	case migration.AskOwner:
-		t.wg.Go(func() { t.ask(ctx) })
+		t.wg.Go(func() { t.queryOwner(ctx) })
 	case migration.Renounce:
 		t.wg.Go(func() {
 			if err := t.c.Renounce(ctx, t.id, t.offer); err != nil {
 				t.log.Warn("cannot end the migration in the database", zap.Error(err))
 			}
-			t.ask(ctx)
+			t.queryOwner(ctx)
 		})
 	case migration.TargetFinished:
 		t.outcome, t.reason = e.Outcome, e.Reason
@@ -221,7 +221,7 @@ func (t *session) setUp(ctx context.Context, mon *qmp.Monitor) error {
 			t.carriage = c
 			return nil
 		}
-		t.log.Warn("QEMU does not support this way of transfer", zap.Stringer("carriage", c), zap.Error(err))
+		t.log.Warn("QEMU does not support these transfer options", zap.Stringer("carriage", c), zap.Error(err))
 	}
 	return err
 }
@@ -245,8 +245,8 @@ func (t *session) observe(ctx context.Context) {
 	})
 }
 
-// letRun resumes the machine, and immediately returns whether it runs.
-func (t *session) letRun(ctx context.Context) error {
+// resumeVM resumes the VM, and queues the result as the next input.
+func (t *session) resumeVM(ctx context.Context) error {
 	err := cont(ctx, t.qemu())
 	t.watch.noteCommand()
 	if err != nil {
@@ -257,11 +257,11 @@ func (t *session) letRun(ctx context.Context) error {
 	return nil
 }
 
-// ask asks the database who owns the machine.
-func (t *session) ask(ctx context.Context) {
+// queryOwner asks the database who owns the machine.
+func (t *session) queryOwner(ctx context.Context) {
 	owner, err := t.c.Owner(ctx, t.id, t.offer)
 	if err != nil {
-		t.log.Warn("the owner of the machine is unknown", zap.Error(err))
+		t.log.Warn("the owner of the VM is unknown", zap.Error(err))
 		owner = migration.OwnerUnknown
 	}
 	t.tell(migration.OwnerIs{Owner: owner})
@@ -271,13 +271,13 @@ func (t *session) ask(ctx context.Context) {
 func (t *session) dialQEMU() (net.Conn, error) {
 	q := t.qemu()
 	if q == nil {
-		return nil, errors.New("the machine's process is not ready yet")
+		return nil, errors.New("the VM's process is not ready yet")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), stalled)
 	defer cancel()
 	conn, err := socket.Dial(ctx, q.RelayPath())
 	if err != nil {
-		return nil, fmt.Errorf("cannot connect to the machine's process: %w", err)
+		return nil, fmt.Errorf("cannot connect to the VM's process: %w", err)
 	}
 	return conn, nil
 }

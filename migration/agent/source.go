@@ -40,8 +40,8 @@ type SourceConfig struct {
 	Progress func(migration.Progress)
 	// Options are the limits of the migration.
 	Options migration.SourceOptions
-	// Carriage is how to transfer the machine's memory. If the target does not support it, a
-	// simpler way is used.
+	// Carriage holds the options for transferring the VM's memory. If the target does not support them,
+	// simpler options are used.
 	Carriage migration.Carriage
 	// Note is called with messages about remedies and the way of transfer; may be nil.
 	Note func(text string)
@@ -77,8 +77,8 @@ type Result struct {
 	Reason string
 	// Total is the time from beginning to end, without waiting for its turn.
 	Total time.Duration
-	// Pause is how long the machine was paused: from QEMU's STOP on the source until the source was
-	// told that it runs again; 0 if it never did.
+	// Pause is how long the VM was paused: from QEMU's STOP on the source until the source learned that it
+	// runs again; 0 if it never did.
 	Pause time.Duration
 	// QEMUPause is the part of it that QEMU reports.
 	QEMUPause time.Duration
@@ -92,7 +92,7 @@ type Result struct {
 	Phases map[migration.Phase]time.Duration
 }
 
-// Source controls one migration on the node that the machine leaves.
+// Source controls one migration on the source node.
 type Source struct {
 	c      SourceConfig
 	log    *zap.Logger
@@ -112,7 +112,7 @@ type Source struct {
 
 	begun    atomic.Bool // QEMU has started this migration
 	bitmaps  bitmapStall
-	unpaused error // why the machine, which was to be paused first, may run
+	unpaused error // the error of pausing a VM that must be paused during the copy
 	result   Result
 	began    time.Time
 	ready    time.Time // since when it has been waiting for its turn
@@ -140,8 +140,7 @@ func NewSource(c SourceConfig) (*Source, error) {
 	return s, nil
 }
 
-// Cancel requests the end of the migration; the machine stays where it is. It has no effect once
-// ownership may have passed.
+// Cancel aborts the migration, leaving the VM on the source. It has no effect once ownership may have passed.
 func (s *Source) Cancel(reason string) { s.tell(migration.Cancel{Reason: reason}) }
 
 // LimitBandwidth changes the bandwidth limit, in bytes per second; 0: no limit.
@@ -155,9 +154,9 @@ func (s *Source) tell(in migration.SourceInput) {
 	}
 }
 
-// Run moves the machine and returns when the migration has ended, with or without success. If the
-// context ends first, the outcome is OutcomeNone: the connections are closed, both processes stay
-// as they are, and Recover decides what to do.
+// Run migrates the VM and returns when the migration has ended, with or without success. If the context is
+// cancelled first, the outcome is OutcomeNone: the connections are closed, both processes are left as they
+// are, and Recover decides what to do.
 func (s *Source) Run(ctx context.Context) Result {
 	ctx, cancel := context.WithCancel(ctx)
 	s.began = time.Now()
@@ -215,7 +214,7 @@ func (s *Source) loop(ctx context.Context) {
 			s.later = append(s.later, migration.Begin{PauseFirst: s.pauseFirst(ctx)})
 		}
 		if !started && time.Since(s.began) > qmp.DefaultTimeout {
-			s.result.Outcome, s.result.Reason = migration.StayedUnseen, "the machine's QEMU on the source does not answer; the migration did not start"
+			s.result.Outcome, s.result.Reason = migration.StayedUnseen, "the VM's QEMU on the source does not answer; the migration did not start"
 			return
 		}
 	}
@@ -232,7 +231,7 @@ func (s *Source) pauseFirst(ctx context.Context) bool {
 	}
 	kvm, err := mon.QueryKVM(ctx)
 	if err != nil || mon.Version().LosesChanges(kvm) {
-		s.log.Warn("the machine is paused while its memory is copied, because a QEMU before 9.0 loses changes without KVM; use KVM or a newer QEMU to avoid the pause",
+		s.log.Warn("the VM is paused while its memory is copied, because a QEMU before 9.0 loses changes without KVM; use KVM or a newer QEMU to avoid the pause",
 			zap.Stringer("qemu", mon.Version()), zap.Error(err))
 		return true
 	}

@@ -32,13 +32,13 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 	case migration.StartTransfer:
 		if s.unpaused != nil {
 			// If it ran during the copy, its memory would arrive corrupted.
-			s.later = append(s.later, migration.TransferRefused{Reason: "the machine could not be paused: " + s.unpaused.Error()})
+			s.later = append(s.later, migration.TransferRefused{Reason: "the VM could not be paused: " + s.unpaused.Error()})
 			return
 		}
 		err = s.start(ctx, e)
-		s.begun.Store(!definite(err))
+		s.begun.Store(!definitelyNotExecuted(err))
 		s.watch.noteCommand()
-		if definite(err) {
+		if definitelyNotExecuted(err) {
 			s.later = append(s.later, migration.TransferRefused{Reason: err.Error()})
 		}
 	case migration.SetPauseLimit:
@@ -79,8 +79,8 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 	}
 }
 
-// definite tells whether QEMU will certainly not execute a command: it refused, or never got it.
-func definite(err error) bool {
+// definitelyNotExecuted tells whether QEMU will certainly not execute a command: it refused, or never got it.
+func definitelyNotExecuted(err error) bool {
 	return err != nil && !errors.Is(err, qmp.ErrTimeout) && !errors.Is(err, qmp.ErrClosed)
 }
 
@@ -125,7 +125,7 @@ func (s *Source) connect(ctx context.Context) {
 			s.hangUp()
 			return
 		}
-		if in := said(&m); in != nil {
+		if in := inputFromTarget(&m); in != nil {
 			s.tell(in)
 		}
 	}
@@ -142,8 +142,8 @@ func (s *Source) await(ctx context.Context) {
 	s.tell(migration.ItsTurn{})
 }
 
-// said converts a message of the target to an input.
-func said(m *migrationpb.ToSource) migration.SourceInput {
+// inputFromTarget converts a message of the target to an input.
+func inputFromTarget(m *migrationpb.ToSource) migration.SourceInput {
 	switch b := m.GetBody().(type) {
 	case *migrationpb.ToSource_Ready:
 		c, err := carriageIn(b.Ready.GetCarriage())

@@ -11,9 +11,8 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestTurn has a move wait for its turn with its target prepared, and go on, be given up, or
-// lose either process meanwhile. What it waits for others is not its own time, and nothing
-// is left where it stays.
+// TestTurn checks a queued migration with a prepared target as it proceeds, is cancelled, or loses either
+// process. Queue time is not part of its duration, and a failure leaves nothing behind.
 func TestTurn(t *testing.T) {
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
@@ -33,7 +32,7 @@ func TestTurn(t *testing.T) {
 			})
 			defer m.Close()
 			if r := src.Run(t.Context()); r.Outcome != migration.Stayed {
-				t.Errorf("%+v", r)
+				t.Errorf("Run = %+v, want outcome Stayed", r)
 			}
 			l.stayed(migration.TargetEnded)
 		}},

@@ -23,11 +23,11 @@ const (
 	snapshotPrefix = "backup-snapshot-"
 )
 
-func note(ctx context.Context, q *qmp.Monitor, name string) error {
+func addMarkerNode(ctx context.Context, q *qmp.Monitor, name string) error {
 	return q.BlockdevAdd(ctx, map[string]any{"driver": "null-co", "node-name": name, "read-only": true})
 }
 
-func noted(ctx context.Context, q *qmp.Monitor, name string) (bool, error) {
+func hasMarkerNode(ctx context.Context, q *qmp.Monitor, name string) (bool, error) {
 	nodes, err := q.QueryBlockNodes(ctx)
 	return slices.ContainsFunc(nodes, func(n qmp.BlockNode) bool { return n.Name == name }), err
 }
@@ -68,7 +68,7 @@ func resume(ctx context.Context, q *qmp.Monitor) error {
 }
 
 func resumeIfPaused(ctx context.Context, q *qmp.Monitor) error {
-	if paused, err := noted(ctx, q, pausedNote); err != nil || !paused {
+	if paused, err := hasMarkerNode(ctx, q, pausedNote); err != nil || !paused {
 		return err
 	}
 	status, err := q.QueryStatus(ctx)
@@ -87,7 +87,7 @@ func removeSnapshot(ctx context.Context, m Machine) error {
 	if err != nil {
 		return err
 	}
-	begun, err := noted(ctx, q, begunNote)
+	begun, err := hasMarkerNode(ctx, q, begunNote)
 	if err == nil && begun {
 		if err = resumeIfPaused(ctx, q); err == nil {
 			err = removeNodes(ctx, q)

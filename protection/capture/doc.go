@@ -1,16 +1,16 @@
-// Package capture takes snapshots of all disks of a machine, for protection/store.
+// Package capture takes snapshots of all disks of a VM, for protection/store.
 //
-// For a running machine it puts QEMU's copy-before-write filter on each disk, and reads the snapshot
-// by NBD over a socket that it hands to QEMU. QEMU copies what the guest overwrites to a scratch file
-// in the machine's folder, and never waits for the reader. If QEMU forbids that filter, backup jobs
-// do the same (job.go). A machine that is off is read through a QEMU of its own.
+// For a running VM it puts QEMU's copy-before-write filter on each disk, and reads the snapshot by NBD over a
+// socket that it passes to QEMU. QEMU copies blocks that the guest overwrites to a scratch file in the VM's
+// directory, and never waits for the reader. If QEMU forbids that filter, backup jobs do the same (job.go). A
+// stopped VM is read through a separate QEMU.
 //
-// clusterd calls it, for one job of a machine at a time. It keeps nothing in memory that Clean needs:
-// what must be undone is noted in QEMU, as block nodes, before it is done.
+// clusterd calls it, for one job per VM at a time. Clean needs no in-memory state: each step that must be
+// undone is first recorded in QEMU as a block node.
 //
-// A dirty bitmap is named after the moment at which it began, and records until it is removed. So it
-// is never wrong: it is there, or the disk is offered whole.
+// A dirty bitmap is named after the moment at which it began, and records until it is removed. So it is never
+// wrong: either it exists, or the whole disk is read.
 //
-// Traps: while a snapshot exists, query-block shows the filters instead of the disks' nodes, and a
-// migration fails. The guest agent's port serves one client, so nobody else may be connected.
+// Caveats: while a snapshot exists, query-block shows the filters instead of the disks' nodes, and a
+// migration fails. The guest agent's port serves one client, so no other client may be connected.
 package capture

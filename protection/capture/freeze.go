@@ -22,7 +22,7 @@ const (
 )
 
 // ErrFrozen means that a guest may still be frozen, because its agent does not answer.
-var ErrFrozen = errors.New("the guest's file systems may still be frozen: check its guest agent, or restart the machine")
+var ErrFrozen = errors.New("the guest's file systems may still be frozen: check its guest agent, or restart the VM")
 
 // freezer talks to a guest's agent.
 type freezer struct {
@@ -88,7 +88,7 @@ func (f *freezer) freeze(ctx context.Context) error {
 		f.warn(err)
 		return context.Cause(ctx)
 	}
-	if f.asked, err = noted(ctx, f.q, frozenNote); err != nil {
+	if f.asked, err = hasMarkerNode(ctx, f.q, frozenNote); err != nil {
 		return err
 	}
 	if already {
@@ -96,7 +96,7 @@ func (f *freezer) freeze(ctx context.Context) error {
 		return nil
 	}
 	if !f.asked {
-		if err := note(ctx, f.q, frozenNote); err != nil {
+		if err := addMarkerNode(ctx, f.q, frozenNote); err != nil {
 			return err
 		}
 	}
@@ -119,7 +119,7 @@ func (f *freezer) warn(err error) {
 }
 
 func (f *freezer) thawIfFrozen(ctx context.Context) (err error) {
-	if f.asked, err = noted(ctx, f.q, frozenNote); err != nil {
+	if f.asked, err = hasMarkerNode(ctx, f.q, frozenNote); err != nil {
 		return err
 	}
 	if f.asked && !f.hasAgent(ctx) { // it may start again, and then still knows that it has frozen

@@ -108,7 +108,7 @@ func cancelJobs(ctx context.Context, q *qmp.Monitor) error {
 
 // resumeAfterJobs resumes a VM that a job may have paused. If its own disk has failed, it pauses again.
 func resumeAfterJobs(ctx context.Context, q *qmp.Monitor) error {
-	if had, err := noted(ctx, q, jobsNote); err != nil || !had {
+	if had, err := hasMarkerNode(ctx, q, jobsNote); err != nil || !had {
 		return err
 	}
 	status, err := q.QueryStatus(ctx)

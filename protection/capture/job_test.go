@@ -29,7 +29,7 @@ func TestBackupFailsIfAJobEnds(t *testing.T) {
 			l.scribble()
 		}))
 		if err == nil || !strings.Contains(err.Error(), "job of QEMU has ended") {
-			t.Errorf("%s: %v", method, err)
+			t.Errorf("%s backup with an ended job = %v, want an error about the job", method, err)
 		}
 		l.equal(l.backUp(l.source(), method), l.now())
 	}

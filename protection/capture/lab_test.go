@@ -35,7 +35,7 @@ func run(t *testing.T, command ...string) string {
 	t.Helper()
 	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, out)
+		t.Fatalf("running %s failed: %v\n%s", strings.Join(command, " "), err, out)
 	}
 	return string(out)
 }
@@ -198,7 +198,7 @@ func (l *lab) io(disk int, format string, args ...any) {
 	var said string
 	line := fmt.Sprintf("qemu-io -d %s %q", device, fmt.Sprintf(format, args...))
 	if must(l.t, l.monitor().Execute(l.t.Context(), "human-monitor-command", map[string]string{"command-line": line}, &said)); said != "" {
-		l.t.Fatalf("%s: %s", line, said)
+		l.t.Fatalf("%s printed %q, want no output", line, said)
 	}
 }
 

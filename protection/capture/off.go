@@ -35,10 +35,10 @@ type OffDisk struct {
 }
 
 // ErrInUse means that a machine that should be off has a disk open, or has written to it.
-var ErrInUse = errors.New("the machine was started, or another program writes to its disk")
+var ErrInUse = errors.New("the VM was started, or another program writes to its disk")
 
-// The users as which images are read have no accounts, and are above those of machines and their
-// TPMs (resources/vm). Each snapshot draws one, so that two hardly ever have the same.
+// Images are read under UIDs without accounts, above those of VMs and their TPMs (resources/vm). Each
+// snapshot picks one at random, so collisions are rare.
 const (
 	firstReader = 2_100_200_000
 	readerCount = 1 << 24
@@ -67,7 +67,7 @@ func OffBy(program string, disks []OffDisk, files map[string][]byte) protection.
 		if err := s.open(ctx, disks); err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandsTimeout)
 			defer cancel()
-			return nil, errors.Join(fmt.Errorf("cannot read the disks of the machine: %w", err), s.Close(ctx, false))
+			return nil, errors.Join(fmt.Errorf("cannot read the disks of the VM: %w", err), s.Close(ctx, false))
 		}
 		return s, nil
 	}
@@ -103,8 +103,8 @@ func (s *off) open(ctx context.Context, disks []OffDisk) error {
 			d.raw = of.Layers[0].File
 		}
 		var check func(error) error
-		_, err := patiently(ctx, func() (_ *os.File, err error) {
-			check, err = untouched(of.Layers[len(of.Layers)-1].File)
+		_, err := withVolumeTimeout(ctx, func() (_ *os.File, err error) {
+			check, err = unmodifiedCheck(of.Layers[len(of.Layers)-1].File)
 			return nil, err
 		})
 		for n, l := range of.Layers {
@@ -122,8 +122,8 @@ func (s *off) open(ctx context.Context, disks []OffDisk) error {
 	return export(ctx, s.q, s.disks)
 }
 
-// untouched returns a check that nobody has written to a file since now, or may do so.
-func untouched(f *os.File) (check func(error) error, err error) {
+// unmodifiedCheck returns a check that nobody has written to a file since now, or may do so.
+func unmodifiedCheck(f *os.File) (check func(error) error, err error) {
 	before, err := f.Stat()
 	if err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ func TestMachineThatIsOff(t *testing.T) {
 	must(t, l.m.Quit(t.Context()))
 	p := l.backUp(l.off(), protection.Compare)
 	if l.equal(p, moment); p.Consistency != protection.Off || len(p.Files) != 1 || p.Stored() > 3<<20 {
-		t.Errorf("%+v", p)
+		t.Errorf("restore point = %+v, want consistency Off, one file and at most 3 MiB", p)
 	}
 	for what, meanwhile := range map[string]func(){
 		"runs": l.start,

@@ -69,7 +69,7 @@ func Running(m Machine, o Options) protection.Source {
 		if err := s.take(ctx, base); err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandsTimeout)
 			defer cancel()
-			return nil, errors.Join(fmt.Errorf("cannot take a snapshot of the machine: %w", err), s.Close(ctx, false))
+			return nil, errors.Join(fmt.Errorf("cannot take a snapshot of the VM: %w", err), s.Close(ctx, false))
 		}
 		go s.guardSpace()
 		return s, nil
@@ -122,18 +122,18 @@ func (s *running) take(ctx context.Context, base protection.Base) error {
 	return export(ctx, q, s.disks)
 }
 
-// prepare does all that the guest need not wait for.
+// prepare does the setup that does not require pausing the guest.
 func (s *running) prepare(ctx context.Context, q *qmp.Monitor, base protection.Base) error {
 	nodes, err := q.QueryTrackedNodes(ctx)
 	if err != nil {
 		return err
 	}
-	if err := note(ctx, q, begunNote); err != nil {
+	if err := addMarkerNode(ctx, q, begunNote); err != nil {
 		return err
 	}
 	allowed, err := allowsFilter(ctx, q)
 	if s.usesJobs = !allowed; err == nil && s.usesJobs {
-		err = note(ctx, q, jobsNote)
+		err = addMarkerNode(ctx, q, jobsNote)
 	}
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func (s *running) atOneMoment(ctx context.Context, q *qmp.Monitor, base protecti
 			return err
 		}
 	}
-	// Once it has begun, it is finished: that is the quickest way to let the guest go on.
+	// Once started, run to completion: that is the fastest way to resume the guest.
 	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandsTimeout)
 	defer cancel()
 	if err := s.filter(finish, q, status.Running, bitmapName(s.o.Series, base.Mark)); err != nil {
@@ -232,7 +232,7 @@ func (s *running) filter(ctx context.Context, q *qmp.Monitor, runs bool, since s
 		}
 	}
 	if runs {
-		if err := note(ctx, q, pausedNote); err != nil {
+		if err := addMarkerNode(ctx, q, pausedNote); err != nil {
 			return err
 		}
 		if err := q.Stop(ctx); err != nil {
@@ -296,7 +296,7 @@ func (s *running) explain(err error) error {
 	case errors.As(err, &refusal):
 		return fmt.Errorf("the snapshot is broken: check that the volume of %s answers and has free space: %w", s.machine.Folder(), err)
 	}
-	return fmt.Errorf("cannot read from the machine's QEMU: %w", err)
+	return fmt.Errorf("cannot read from the VM's QEMU: %w", err)
 }
 
 var errClosed = errors.New("the snapshot was closed")

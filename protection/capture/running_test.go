@@ -53,7 +53,7 @@ func pointHasItsMoment(t *testing.T, restricted bool) {
 		return capture.Running(l.machine(), o)(ctx, base)
 	}
 	if _, err := l.write(broken); !errors.Is(err, os.ErrPermission) {
-		t.Fatal(err)
+		t.Fatalf("backup with unreadable files = %v, want ErrPermission", err)
 	}
 	check(l.source(), protection.Bitmap)
 	if n := l.bitmaps(); n != len(l.settings.Disks) {
@@ -161,7 +161,7 @@ func bitmapsFollowStorageMovesAndNotCheckpoints(t *testing.T, restricted bool) {
 	run(t, "qemu-img", "compare", "-U", "-F", "raw", overlay, filepath.Join(l.restore(p), l.settings.Disks[0].Path))
 }
 
-// dying is a machine as a clusterd sees it that dies after a number of commands to QEMU.
+// dying is a VM as seen by a clusterd that dies after a number of QMP commands.
 type dying struct {
 	*vm.Machine
 	q    *qmp.Monitor

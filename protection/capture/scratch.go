@@ -36,15 +36,15 @@ const (
 )
 
 // ErrNoSpace means that a snapshot was ended to leave the guest the rest of its volume.
-var ErrNoSpace = errors.New("the machine's volume is almost full, and a backup needs space there for what the guest overwrites meanwhile")
+var ErrNoSpace = errors.New("the VM's volume is almost full, and a backup needs space there for the blocks that the guest overwrites meanwhile")
 
 func scratchPath(folder string, i int) string {
 	return filepath.Join(folder, fmt.Sprint(scratchFile, i))
 }
 
-// patiently waits for an access to a volume, which may hang, until ctx ends or for commandsTimeout.
+// withVolumeTimeout waits for an access to a volume, which may hang, until ctx ends or for commandsTimeout.
 // A file that is opened after that is closed.
-func patiently(ctx context.Context, do func() (*os.File, error)) (*os.File, error) {
+func withVolumeTimeout(ctx context.Context, do func() (*os.File, error)) (*os.File, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandsTimeout)
 	defer cancel()
 	var f *os.File
@@ -62,7 +62,7 @@ func patiently(ctx context.Context, do func() (*os.File, error)) (*os.File, erro
 	case err := <-done:
 		return f, err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("the machine's volume does not answer: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("the VM's volume does not answer: %w", context.Cause(ctx))
 	}
 }
 
@@ -71,7 +71,7 @@ func addScratch(ctx context.Context, q *qmp.Monitor, folder string, i int, size 
 	if size <= 0 || size > protection.MaxDiskSize {
 		return fmt.Errorf("QEMU reports a disk of %d bytes; a backup takes between 512 bytes and 64 TiB", size)
 	}
-	f, err := patiently(ctx, func() (*os.File, error) {
+	f, err := withVolumeTimeout(ctx, func() (*os.File, error) {
 		f, err := os.OpenFile(scratchPath(folder, i), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 		if err != nil {
 			return nil, err
@@ -157,7 +157,7 @@ func closeScratch(ctx context.Context, q *qmp.Monitor) error {
 
 // CleanFolder removes what an interrupted snapshot has left in the folder of a machine that is off.
 func CleanFolder(ctx context.Context, folder string) error {
-	_, err := patiently(ctx, func() (*os.File, error) {
+	_, err := withVolumeTimeout(ctx, func() (*os.File, error) {
 		entries, err := os.ReadDir(folder)
 		for _, e := range entries {
 			if strings.HasPrefix(e.Name(), scratchFile) && ctx.Err() == nil { // later it may be that of a new snapshot
@@ -196,8 +196,8 @@ func (s *running) guardSpace() {
 // endIfHarmful ends a snapshot that harms the guest, and reports whether it did.
 func (s *running) endIfHarmful() bool {
 	switch folder := s.machine.Folder(); {
-	case s.crowds():
-		s.end(fmt.Errorf("%w: make room for %s", ErrNoSpace, folder))
+	case s.scratchFillsVolume():
+		s.end(fmt.Errorf("%w: free up space for %s", ErrNoSpace, folder))
 	case s.pausedByJob():
 		s.end(fmt.Errorf("a write of the guest failed during the snapshot: check that the volume of %s answers and has free space", folder))
 	default:
@@ -206,8 +206,8 @@ func (s *running) endIfHarmful() bool {
 	return true
 }
 
-// crowds tells whether the scratch files take more than they leave of a volume that is almost full.
-func (s *running) crowds() bool {
+// scratchFillsVolume reports whether the volume is almost full and the scratch files are larger than its free space.
+func (s *running) scratchFillsVolume() bool {
 	folder := s.machine.Folder()
 	var volume unix.Statfs_t
 	if unix.Statfs(folder, &volume) != nil {

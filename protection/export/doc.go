@@ -1,10 +1,10 @@
-// Package export shows the disks of a point to other programs, for reading only: by NBD, with the
-// blocks that have changed since other points, and as files in a folder.
+// Package export exposes the disks of a restore point read-only to other programs: over NBD, with the blocks
+// changed since other restore points, and as files in a directory.
 //
-// Whoever has opened a point with protection/store calls it. The NBD server is our own because those
-// for Go have no block status.
+// Callers open the restore point with protection/store. The NBD server is our own because the existing ones
+// for Go lack block status.
 //
-// Traps: it authenticates nobody, so its listener must be one that only trusted users reach.
+// Caveats: there is no authentication, so only trusted users may be able to reach the listener.
 package export
 
 import (

@@ -36,7 +36,7 @@ func run(t *testing.T, command ...string) string {
 	}
 	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, out)
+		t.Fatalf("running %s failed: %v\n%s", strings.Join(command, " "), err, out)
 	}
 	return string(out)
 }
@@ -99,7 +99,7 @@ func TestNBD(t *testing.T) {
 	}
 	for name, want := range map[string]string{"disk1": "Input/output error", "disk2": "not available"} {
 		if out, err := exec.Command("qemu-img", "convert", "-f", "raw", url(name), raw).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
-			t.Errorf("%s: %v: %s", name, err, out)
+			t.Errorf("converting %s = %v: %s, want a failure with %q", name, err, out, want)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func TestSingleFileIsTakenOut(t *testing.T) {
 		if _, noLoop := os.Stat("/dev/loop-control"); noLoop != nil {
 			t.Skip("there are no loop devices")
 		}
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("mounting the exported disk failed: %v: %s", err, out)
 	}
 	defer run(t, "umount", inside)
 	if got := run(t, "cat", filepath.Join(inside, "отчёт.txt")); got != "the figures" {

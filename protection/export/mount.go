@@ -22,7 +22,7 @@ func Mount(folder string, images []protection.Image) (unmount func() error, err 
 	if entries, err := os.ReadDir(folder); err != nil {
 		return nil, err
 	} else if len(entries) > 0 {
-		return nil, fmt.Errorf("%s is not empty: use an empty folder", folder)
+		return nil, fmt.Errorf("%s is not empty: use an empty directory", folder)
 	}
 	root := &fs.Inode{}
 	server, err := fs.Mount(folder, root, &fs.Options{

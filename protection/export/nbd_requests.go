@@ -48,7 +48,7 @@ func (c *client) serve() error {
 		case command == cmdDisconnect:
 			return nil
 		case command == cmdWrite || command == cmdTrim || command == cmdZero:
-			c.refuse(cookie, errPermission, "a point cannot be changed")
+			c.refuse(cookie, errPermission, "a restore point is read-only")
 		case offset < 0 || length == 0 || offset > c.image.Size-length:
 			c.refuse(cookie, errInvalid, "the range is not within the disk")
 		case command == cmdRead && length <= maxRead:

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// Keep says which points of a machine stay: the Last ones, and the newest of each of the latest so many
-// hours, days, weeks, months and years that have a point. Times without a point do not count, so nothing is
-// lost while backups fail. The zero value keeps all.
+// Keep is a retention policy. It keeps the Last restore points, and the newest of each of the given number of
+// most recent hours, days, weeks, months and years that have one. Periods without a restore point are not
+// counted, so nothing is lost while backups fail. The zero value keeps all.
 type Keep struct{ Last, Hours, Days, Weeks, Months, Years int }
 
 // maxKept limits each number of a Keep.
@@ -82,12 +82,12 @@ func ParseKeep(text string) (Keep, error) {
 		})
 		// A number without a unit before another number may be a fraction, or have lost its unit.
 		if i < 0 || m[2] == "" && m[0] == m[1]+" " {
-			return Keep{}, fmt.Errorf("%q does not say which points stay: write it as in 7d,4w,12m, with h for hours, d for days, w for weeks, m for months and y for years", text)
+			return Keep{}, fmt.Errorf("%q is not a retention policy: write it as in 7d,4w,12m, with h for hours, d for days, w for weeks, m for months and y for years", text)
 		}
 		n, err := strconv.Atoi(m[1])
 		switch {
 		case err != nil || n < 1 || n > maxKept:
-			return Keep{}, fmt.Errorf("%q has the number %s: each is from 1 to %d, and `all` keeps every point", text, m[1], maxKept)
+			return Keep{}, fmt.Errorf("%q has the number %s: each is from 1 to %d, and `all` keeps every restore point", text, m[1], maxKept)
 		case *rules[i].count != 0:
 			return Keep{}, fmt.Errorf("%q has two numbers with the same unit: leave one out", text)
 		}

@@ -1,8 +1,8 @@
-// Package schedule says when backups are due, and which points stay. It reads what people type for
-// --every, --window and --keep. It is pure: times and time zones come in as arguments.
+// Package schedule decides when backups are due, and which restore points are kept. It parses the values of
+// --every, --window and --keep. It is pure: times and time zones are passed as arguments.
 //
-// A schedule divides time into slots, in each of which one backup is to begin. Days are those of the
-// calendar in the schedule's time zone, so a window stays at its time of day when clocks change.
+// A schedule divides time into slots, with one backup starting in each. Days are calendar days in the
+// schedule's time zone, so a window keeps its time of day across daylight saving changes.
 package schedule
 
 import (
@@ -170,8 +170,8 @@ func (p Plan) Judge(now, done time.Time) (Verdict, Slot) {
 	return Due, s
 }
 
-// Recent returns the time from which on a machine must have a point: the beginning of the latest slot whose
-// backup has had its time, which is until the next slot begins. It is false while there is no such slot.
+// Recent returns the oldest acceptable time of a VM's latest restore point: the start of the slot before the
+// current one. It returns false while there is no such slot.
 func (p Plan) Recent(now time.Time) (time.Time, bool) {
 	s, there, _ := p.Around(now)
 	if there {

@@ -22,7 +22,7 @@ func TestAddressesAsPeopleWriteThem(t *testing.T) {
 	}
 	for _, text := range []string{"", "nas:/srv", "nfs:///srv", "smb://nas/srv", "nfs://nas/srv?soft", "nfs://me@nas/srv", "nfs://nas:port/srv"} {
 		if _, err := share.Parse(text); err == nil || !strings.Contains(err.Error(), "nfs://SERVER/PATH") {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("Parse(%q) = %v, want an error that shows the syntax", text, err)
 		}
 	}
 }
@@ -36,6 +36,6 @@ func TestServerThatIsAway(t *testing.T) {
 	s, _ := share.Parse("nfs://" + l.Addr().String() + "/backups")
 	l.Close()
 	if err := s.Mount(t.Context(), t.TempDir()); err == nil || !strings.Contains(err.Error(), "cannot reach the server of "+s.String()) {
-		t.Error(err)
+		t.Errorf("Mount from a closed port = %v, want an error that the server is unreachable", err)
 	}
 }

@@ -39,11 +39,11 @@ func filesOf(p protection.Point) []string {
 // transferTime is how long one file may take. An Archive has timeouts of its own for a line that hangs.
 const transferTime = 30 * 24 * time.Hour
 
-// Archive copies the points of a machine that an archive does not have yet, with all that they need,
-// and returns their IDs. A point is there once its index is, which comes last. It is copied once, as
-// it is then: later merges do not reach the archive, and nothing there is removed.
+// Archive copies a VM's restore points that the archive lacks, with their parents, and returns their IDs. The
+// index is copied last and marks a restore point as complete. Each is copied once: later merges do not reach
+// the archive, and nothing there is removed.
 func (s *Store) Archive(ctx context.Context, machine string, to Archive) ([]string, error) {
-	return withinMachine(ctx, s, machine, Pace{}, func(j *job, d dir) (copied []string, err error) {
+	return runInVMDir(ctx, s, machine, Pace{}, func(j *job, d dir) (copied []string, err error) {
 		lock, err := d.lock(lockFile, os.O_CREATE) // no merge may change a point meanwhile
 		if err != nil {
 			return nil, err
@@ -123,7 +123,7 @@ func (d dir) needed(j *job, p protection.Point) (all []protection.Point, err err
 		}
 		images, err := c.images(p.ID, disk.File)
 		if err == nil && len(images) != len(links) {
-			err = fmt.Errorf("the removal of a point on which %s is based was interrupted, and must be finished first", p.ID)
+			err = fmt.Errorf("the removal of a restore point on which %s is based was interrupted, and must be finished first", p.ID)
 		}
 		if _ = c.Close(); err != nil {
 			return nil, err
@@ -162,7 +162,7 @@ func (s *Store) Fetch(ctx context.Context, machine, id string, from Archive) err
 	if err := errors.Join(protection.CheckMachine(machine), protection.CheckID(id)); err != nil {
 		return err
 	}
-	_, err := watch(ctx, s, Pace{}, func(j *job) (none, error) {
+	_, err := runJob(ctx, s, Pace{}, func(j *job) (none, error) {
 		there, err := from.Indexes(j.ctx, machine)
 		if err != nil {
 			return none{}, err
@@ -206,7 +206,7 @@ func (f *fetch) get(id, folder, file string) error {
 func (f *fetch) point(id string, wanted bool) error {
 	if _, err := f.dir.index(id); !errors.Is(err, ErrNotFound) {
 		if gone, _ := f.dir.removed(id); err == nil && wanted && gone {
-			err = fmt.Errorf("%w: %s is here as the parent of another point: use an empty target", ErrExists, id)
+			err = fmt.Errorf("%w: %s is here as the parent of another restore point: use an empty target", ErrExists, id)
 		}
 		return err
 	}

@@ -74,7 +74,7 @@ func TestArchive(t *testing.T) {
 	broken := &breaking{Archive: s3}
 	broken.left.Store(2)
 	if _, err := g.Archive(t.Context(), name, broken); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatal(err)
+		t.Fatalf("Archive over a broken link = %v, want ErrDeadlineExceeded", err)
 	}
 	if err := newTarget(t).Fetch(t.Context(), name, "a", s3); !errors.Is(err, store.ErrNotFound) {
 		t.Errorf("half a point: %v", err)

@@ -23,7 +23,7 @@ const (
 	maxEncryptedChain = 14
 )
 
-var errLongChain = fmt.Errorf("its chain has more than %d points, or a loop", maxChain)
+var errLongChain = fmt.Errorf("its chain has more than %d restore points, or a loop", maxChain)
 
 // chains opens the files that disks of points need, and keeps them open.
 type chains struct {
@@ -68,14 +68,14 @@ func (c *chains) links(p protection.Point, disk protection.PointDisk) ([]link, e
 	for at := disk; at.Parent != ""; {
 		parent, err := c.dir.index(at.Parent)
 		if errors.Is(err, ErrNotFound) {
-			err = fmt.Errorf("%w: %s needs the point %s, which is missing", ErrDamaged, p.ID, at.Parent)
+			err = fmt.Errorf("%w: %s needs the restore point %s, which is missing", ErrDamaged, p.ID, at.Parent)
 		}
 		if err != nil {
 			return nil, err
 		}
 		var has bool
 		if at, has = parent.Disk(disk.Name); !has || at.File != disk.File || parent.Key != p.Key {
-			return nil, fmt.Errorf("%w: %s needs the disk %q of the point %s, which has no such disk", ErrDamaged, p.ID, disk.Name, parent.ID)
+			return nil, fmt.Errorf("%w: %s needs the disk %q of the restore point %s, which has no such disk", ErrDamaged, p.ID, disk.Name, parent.ID)
 		}
 		if all = append(all, link{parent, at}); len(all) > maxChain {
 			return nil, damaged(p.ID, errLongChain)
@@ -154,7 +154,7 @@ func (c *chains) images(id, file string) (all []layer, err error) {
 		}
 		id = strings.TrimPrefix(path.Dir(l.Backing), "../")
 		if protection.CheckID(id) != nil || l.Backing != backingName(id, file) {
-			return nil, damaged(l.name, fmt.Errorf("its backing file %q is not that of a point", l.Backing))
+			return nil, damaged(l.name, fmt.Errorf("its backing file %q does not belong to a restore point", l.Backing))
 		}
 	}
 	return nil, damaged(all[0].name, errLongChain)

@@ -97,7 +97,7 @@ func markDependents(all []entry) {
 			}
 		}
 		if cause[e.ID] != "" {
-			e.Damage = fmt.Sprintf("%v: it needs the point %s", ErrDamaged, cause[e.ID])
+			e.Damage = fmt.Sprintf("%v: it needs the restore point %s", ErrDamaged, cause[e.ID])
 		}
 	}
 }

@@ -20,7 +20,7 @@ const (
 	dirMode  = 0o700
 )
 
-// Beginnings of the names of what is no point. No ID begins with a dot.
+// Name prefixes of directories that are not restore points. No ID begins with a dot.
 const (
 	unfinishedPrefix = ".unfinished-"
 	trashPrefix      = ".trash-"

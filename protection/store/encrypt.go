@@ -27,7 +27,7 @@ const (
 	sumsKeyFile = "sums.key"
 )
 
-// encryption is to whom new points are encrypted; the zero value means not at all.
+// encryption holds the recipients of new restore points. The zero value means no encryption.
 type encryption struct {
 	recipients []age.Recipient
 	// sumsKey follows from the public keys, which the nodes know and the target does not.

@@ -87,10 +87,10 @@ func TestEncryptedChainsEndAndFreeTheirSpace(t *testing.T) {
 func TestPrivateKeyIsRefusedAndNotShown(t *testing.T) {
 	key, _ := age.GenerateX25519Identity()
 	if err := store.CheckRecipients([]string{key.String()}); err == nil || strings.Contains(strings.ToUpper(err.Error()), key.String()[20:30]) {
-		t.Error(err)
+		t.Errorf("CheckRecipients with a private key = %v, want an error that does not show the key", err)
 	}
 	if err := store.CheckRecipients([]string{"age1wrong"}); err == nil || !strings.Contains(err.Error(), "age1wrong") {
-		t.Error(err)
+		t.Errorf("CheckRecipients with an invalid key = %v, want an error that names it", err)
 	}
 }
 
@@ -113,7 +113,7 @@ func TestManualRestoresWithoutQuorate(t *testing.T) {
 	sh := exec.Command("sh", "-ec", string(script[1]))
 	sh.Dir, sh.Env = work, append(os.Environ(), "FROM="+g.path(), "POINT=d")
 	if out, err := sh.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("the manual's restore script failed: %v: %s", err, out)
 	}
 	equal(t, filepath.Join(work, "disk0.raw"), g.points["d"][0])
 	if text, _ := os.ReadFile(filepath.Join(work, setting)); string(text) != "secret settings of d" {

@@ -152,7 +152,7 @@ func (d dir) inDirectory(name string, do func(dir) error) error {
 // Inventory returns the points in some directories, or in all: those of each directory together, the oldest first. Unlike
 // List, it includes damaged points. If a directory cannot be read, it returns the others and the error.
 func (s *Store) Inventory(ctx context.Context, directories ...string) ([]Listed, error) {
-	return within(ctx, s, Pace{}, func(j *job, target dir) (all []Listed, err error) {
+	return runInTarget(ctx, s, Pace{}, func(j *job, target dir) (all []Listed, err error) {
 		if len(directories) == 0 {
 			if directories, err = target.folders(); err != nil {
 				return nil, err
@@ -178,7 +178,7 @@ func (s *Store) Locate(ctx context.Context, vm Identity) (string, error) {
 	if err := protection.CheckMachine(vm.Name); err != nil {
 		return "", err
 	}
-	return within(ctx, s, Pace{}, func(j *job, target dir) (string, error) {
+	return runInTarget(ctx, s, Pace{}, func(j *job, target dir) (string, error) {
 		name, err := target.findDirectory(j, vm)
 		if err != nil {
 			return "", err
@@ -205,7 +205,7 @@ func (s *Store) Locate(ctx context.Context, vm Identity) (string, error) {
 
 // Rename records that a VM has a new name. It does nothing if the target has no directory for the VM.
 func (s *Store) Rename(ctx context.Context, vm Identity, name string) error {
-	_, err := within(ctx, s, Pace{}, func(j *job, target dir) (none, error) {
+	_, err := runInTarget(ctx, s, Pace{}, func(j *job, target dir) (none, error) {
 		directory, err := target.findDirectory(j, vm)
 		if err == nil && directory != "" {
 			vm.Name = name

@@ -35,8 +35,8 @@ var diskFile = regexp.MustCompile(`^disk\d{1,4}$`)
 // damaged marks an error of a file that should be there.
 func damaged(name string, err error) error { return fmt.Errorf("%w: %s: %w", ErrDamaged, name, err) }
 
-// index reads the index of a point, also of a removed one. The names of its folders count, so that
-// people may rename that of a machine.
+// index reads the index of a restore point, even a removed one. The directory names override the names in the
+// index, so that users may rename a VM's directory.
 func (d dir) index(id string) (p protection.Point, err error) {
 	name := path.Join(id, indexFile)
 	text, err := d.read(name, maxIndex)
@@ -168,9 +168,9 @@ func (s *Store) openMachine(name string) (dir, error) {
 	return d, err
 }
 
-// withinMachine is watch for work in the folder of a machine that keeps nothing open.
-func withinMachine[T any](ctx context.Context, s *Store, machine string, pace Pace, do func(*job, dir) (T, error)) (T, error) {
-	return watch(ctx, s, pace, func(j *job) (zero T, err error) {
+// runInVMDir is watch for work in the folder of a machine that keeps nothing open.
+func runInVMDir[T any](ctx context.Context, s *Store, machine string, pace Pace, do func(*job, dir) (T, error)) (T, error) {
+	return runJob(ctx, s, pace, func(j *job) (zero T, err error) {
 		d, err := s.openMachine(machine)
 		if err != nil {
 			return zero, err
@@ -182,7 +182,7 @@ func withinMachine[T any](ctx context.Context, s *Store, machine string, pace Pa
 
 // Machines returns the names of the machines that have points, sorted.
 func (s *Store) Machines(ctx context.Context) ([]string, error) {
-	return within(ctx, s, Pace{}, func(j *job, target dir) (names []string, err error) {
+	return runInTarget(ctx, s, Pace{}, func(j *job, target dir) (names []string, err error) {
 		folders, err := target.folders()
 		if err != nil {
 			return nil, err
@@ -207,7 +207,7 @@ func (s *Store) Machines(ctx context.Context) ([]string, error) {
 // List returns the points of a machine, the oldest first. If the index of a point is damaged, it
 // returns the others and ErrDamaged.
 func (s *Store) List(ctx context.Context, machine string) ([]protection.Point, error) {
-	all, err := withinMachine(ctx, s, machine, Pace{}, func(j *job, d dir) ([]entry, error) { return d.entries(j) })
+	all, err := runInVMDir(ctx, s, machine, Pace{}, func(j *job, d dir) ([]entry, error) { return d.entries(j) })
 	if errors.Is(err, ErrNotFound) {
 		return nil, nil
 	}
@@ -229,5 +229,5 @@ func (s *Store) Point(ctx context.Context, machine, id string) (protection.Point
 	if err := protection.CheckID(id); err != nil {
 		return protection.Point{}, err
 	}
-	return withinMachine(ctx, s, machine, Pace{}, func(_ *job, d dir) (protection.Point, error) { return d.point(id) })
+	return runInVMDir(ctx, s, machine, Pace{}, func(_ *job, d dir) (protection.Point, error) { return d.point(id) })
 }

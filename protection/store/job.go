@@ -18,7 +18,7 @@ const maxAbandoned = 16
 const grace = 250 * time.Millisecond
 
 // errSourceStalled is ErrStalled for the other end.
-var errSourceStalled = errors.New("the machine's disks do not answer")
+var errSourceStalled = errors.New("the VM's disks do not answer")
 
 type none = struct{}
 
@@ -33,7 +33,7 @@ type job struct {
 	active atomic.Int64
 	// atSource is set while it waits for a machine's disk.
 	atSource atomic.Bool
-	// paid is when what was read so far is within the rate. One goroutine reads at a time.
+	// paid is the time at which the data read so far is within the rate limit. One goroutine reads at a time.
 	paid time.Time
 
 	mu struct {
@@ -43,9 +43,9 @@ type job struct {
 	}
 }
 
-// watch runs do, and waits until it returns, ctx ends, or it stalls. A result that comes after that
+// runJob runs do, and waits until it returns, ctx ends, or it stalls. A result that comes after that
 // goes to late, which may be nil.
-func watch[T any](ctx context.Context, s *Store, pace Pace, do func(*job) (T, error), late func(T)) (zero T, err error) {
+func runJob[T any](ctx context.Context, s *Store, pace Pace, do func(*job) (T, error), late func(T)) (zero T, err error) {
 	if n := s.abandoned.Load(); n >= maxAbandoned {
 		return zero, fmt.Errorf("%w: %d earlier requests still wait for %s", ErrStalled, n, s.o.Dir)
 	}
@@ -95,9 +95,9 @@ func watch[T any](ctx context.Context, s *Store, pace Pace, do func(*job) (T, er
 	}
 }
 
-// within is watch for work that needs the open target, and keeps nothing open.
-func within[T any](ctx context.Context, s *Store, pace Pace, do func(*job, dir) (T, error)) (T, error) {
-	return watch(ctx, s, pace, func(j *job) (zero T, err error) {
+// runInTarget is watch for work that needs the open target, and keeps nothing open.
+func runInTarget[T any](ctx context.Context, s *Store, pace Pace, do func(*job, dir) (T, error)) (T, error) {
+	return runJob(ctx, s, pace, func(j *job) (zero T, err error) {
 		d, err := s.open()
 		if err != nil {
 			return zero, err

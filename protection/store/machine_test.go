@@ -175,7 +175,7 @@ func run(t *testing.T, command ...string) string {
 	t.Helper()
 	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, out)
+		t.Fatalf("running %s failed: %v\n%s", strings.Join(command, " "), err, out)
 	}
 	return string(out)
 }

@@ -31,7 +31,7 @@ func (s *Store) Identify(ctx context.Context) (id string, created bool, err erro
 		id      string
 		created bool
 	}
-	r, err := watch(ctx, s, Pace{}, func(j *job) (result, error) {
+	r, err := runJob(ctx, s, Pace{}, func(j *job) (result, error) {
 		root, err := os.OpenRoot(s.o.Dir)
 		if err != nil {
 			return result{}, fmt.Errorf("the directory of a backup target must exist: %w", err)
@@ -54,7 +54,7 @@ func (s *Store) Identify(ctx context.Context) (id string, created bool, err erro
 
 // Unmark undoes an Identify that has created the marker.
 func (s *Store) Unmark(ctx context.Context) error {
-	_, err := within(ctx, s, Pace{}, func(_ *job, d dir) (none, error) {
+	_, err := runInTarget(ctx, s, Pace{}, func(_ *job, d dir) (none, error) {
 		return none{}, errors.Join(d.Remove(markerFile), d.sync("."))
 	})
 	return err

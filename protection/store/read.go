@@ -137,7 +137,7 @@ func (p *reader) files() (map[string][]byte, error) {
 
 // Files returns the small files of a point.
 func (s *Store) Files(ctx context.Context, r Reading) (map[string][]byte, error) {
-	return withinMachine(ctx, s, r.Machine, Pace{}, func(j *job, d dir) (map[string][]byte, error) {
+	return runInVMDir(ctx, s, r.Machine, Pace{}, func(j *job, d dir) (map[string][]byte, error) {
 		p, err := openPoint(j, d, r, func(string) bool { return false })
 		if err != nil {
 			return nil, err
@@ -151,7 +151,7 @@ func (s *Store) Files(ctx context.Context, r Reading) (map[string][]byte, error)
 // of each disk that is wanted. It checks each block. After an error it removes the files, but a
 // crash leaves them incomplete.
 func (s *Store) Restore(ctx context.Context, r Reading, paths map[string]string) error {
-	_, err := withinMachine(ctx, s, r.Machine, r.Pace, func(j *job, d dir) (none, error) {
+	_, err := runInVMDir(ctx, s, r.Machine, r.Pace, func(j *job, d dir) (none, error) {
 		p, err := openPoint(j, d, r, func(name string) bool { return paths[name] != "" })
 		if err != nil {
 			return none{}, err
@@ -159,7 +159,7 @@ func (s *Store) Restore(ctx context.Context, r Reading, paths map[string]string)
 		defer p.Close()
 		for name := range paths {
 			if _, has := p.point.Disk(name); !has {
-				return none{}, fmt.Errorf("the point %s of %s has no disk %q", r.ID, r.Machine, name)
+				return none{}, fmt.Errorf("the restore point %s of %s has no disk %q", r.ID, r.Machine, name)
 			}
 		}
 		return none{}, p.restore(paths)
@@ -243,7 +243,7 @@ func (o *Opened) Close() error { return o.files.Close() }
 
 // Open opens a point, with what differs from other points, by their IDs.
 func (s *Store) Open(ctx context.Context, r Reading, since ...string) (*Opened, error) {
-	return watch(ctx, s, Pace{}, func(j *job) (*Opened, error) {
+	return runJob(ctx, s, Pace{}, func(j *job) (*Opened, error) {
 		d, err := s.openMachine(r.Machine)
 		if err != nil {
 			return nil, err

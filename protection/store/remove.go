@@ -53,7 +53,7 @@ func (s *Store) RemovePoints(ctx context.Context, machine string, ids ...string)
 	if s.o.AppendOnly && len(ids) > 0 {
 		return Removal{Refused: fmt.Errorf("%w: the target %s is append-only", ErrHeld, s.o.Dir)}, nil
 	}
-	r, err := withinMachine(ctx, s, machine, Pace{}, func(j *job, d dir) (r Removal, failed error) {
+	r, err := runInVMDir(ctx, s, machine, Pace{}, func(j *job, d dir) (r Removal, failed error) {
 		lock, err := d.lock(lockFile, os.O_CREATE)
 		if err != nil {
 			return r, err
@@ -178,9 +178,9 @@ func (d dir) release(j *job, all []entry, p entry) (why, err error) {
 		case e.damage != nil:
 			return fmt.Errorf("%s may need it, until that is repaired or removed (%w)", e.ID, e.damage), nil
 		case e.Key != "":
-			return errors.New("later encrypted points need it, until all of them up to the next full one are removed"), nil
+			return errors.New("later encrypted restore points need it, until all of them up to the next full one are removed"), nil
 		case e.removed, p.damage != nil:
-			return errors.New("later points need some of its blocks, until they are removed too"), nil
+			return errors.New("later restore points need some of its blocks, until they are removed too"), nil
 		case held(e.Point):
 			return fmt.Errorf("%s needs some of its blocks, and is held", e.ID), nil
 		default:

@@ -160,7 +160,7 @@ func TestOneNodeRemovesAtATime(t *testing.T) {
 	var other error
 	g.OnStep(func() { other = store.New(store.Options{Dir: g.dir}).Remove(t.Context(), name, "b") })
 	if must(t, g.Remove(t.Context(), name, "a")); !errors.Is(other, store.ErrBusy) {
-		t.Error(other)
+		t.Errorf("concurrent Remove = %v, want ErrBusy", other)
 	}
 }
 

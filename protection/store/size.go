@@ -6,7 +6,7 @@ import (
 
 // DataSize returns how many bytes Restore writes for all disks of a point. It reads only their checksums.
 func (s *Store) DataSize(ctx context.Context, r Reading) (int64, error) {
-	return withinMachine(ctx, s, r.Machine, r.Pace, func(j *job, d dir) (total int64, err error) {
+	return runInVMDir(ctx, s, r.Machine, r.Pace, func(j *job, d dir) (total int64, err error) {
 		p, err := openPoint(j, d, r, allDisks)
 		if err != nil {
 			return 0, err

@@ -1,13 +1,12 @@
-// Package store keeps the points of machines in a directory (docs/backup-format.md): it writes,
-// lists, verifies, restores and removes them. The images are plain qcow2, so qemu-img alone can
-// restore them.
+// Package store keeps the restore points of VMs in a directory (docs/backup-format.md): it writes, lists,
+// verifies, restores and removes them. The images are plain qcow2, so qemu-img alone can restore them.
 //
-// clusterd calls it, on any number of nodes at once. It knows a machine only as a protection.Source,
-// and decides nothing about when points are made or removed.
+// clusterd calls it, on any number of nodes at once. It sees a VM only as a protection.Source, and does not
+// decide when restore points are created or removed.
 //
-// Traps: a directory on a share can hang for ever. So each call works in a goroutine of its own, and
-// returns without it if its context ends. That goroutine may still finish the step that it was in:
-// a point may appear, whole, after Write has failed.
+// Caveats: a directory on a share can hang forever. So each call runs in its own goroutine, which it abandons
+// if its context ends. That goroutine may still finish its current step: a complete restore point may appear
+// after Write has failed.
 package store
 
 import (
@@ -26,25 +25,25 @@ var (
 	// ErrNoStore means that Init was not called for the directory, or that its share is not mounted.
 	ErrNoStore = errors.New("the directory is not a backup target")
 	// ErrNotFound means that a point was never written, or was removed.
-	ErrNotFound = errors.New("there is no such point")
+	ErrNotFound = errors.New("there is no such restore point")
 	// ErrExists means that a point with that ID was written before.
-	ErrExists = errors.New("the point exists already")
+	ErrExists = errors.New("the restore point exists already")
 	// ErrDamaged means that a file is missing, or differs from what was written.
-	ErrDamaged = errors.New("the point is damaged")
+	ErrDamaged = errors.New("the restore point is damaged")
 	// ErrHeld means that a point is held for a time, or that the target is append-only.
-	ErrHeld = errors.New("the point must be kept")
+	ErrHeld = errors.New("the restore point must be kept")
 	// ErrNeedsKey means that no private key was given, or the wrong one.
-	ErrNeedsKey = errors.New("the point is encrypted, and needs its private key")
+	ErrNeedsKey = errors.New("the restore point is encrypted, and needs its private key")
 	// ErrStalled means that a call made no progress for Options.Stall.
 	ErrStalled = errors.New("the backup target does not answer")
-	// ErrBusy means that another Remove for the machine is under way.
-	ErrBusy = errors.New("another node is removing points of the machine")
+	// ErrBusy means that another Remove for the VM is in progress.
+	ErrBusy = errors.New("another node is removing restore points of the VM")
 	// ErrInUse means that a point was not removed because a restore, verification or export reads it.
-	ErrInUse = errors.New("the point is being read")
+	ErrInUse = errors.New("the restore point is being read")
 	// ErrOtherMachine means that a snapshot or an existing point is not of the VM with Request.UUID.
-	ErrOtherMachine = errors.New("it is another machine with the same name")
+	ErrOtherMachine = errors.New("it is another VM with the same name")
 	// ErrSuperseded means that a later Write or Remove for the machine has discarded a Write.
-	ErrSuperseded = errors.New("another job for the machine has discarded the unfinished point")
+	ErrSuperseded = errors.New("another job for the VM has discarded the unfinished restore point")
 )
 
 // format is the version of docs/backup-format.md.
@@ -91,7 +90,7 @@ type Pace struct {
 
 // Space returns the free and the total space of the target, in bytes.
 func (s *Store) Space(ctx context.Context) (free, total int64, err error) {
-	st, err := within(ctx, s, Pace{}, func(_ *job, d dir) (st unix.Statfs_t, err error) {
+	st, err := runInTarget(ctx, s, Pace{}, func(_ *job, d dir) (st unix.Statfs_t, err error) {
 		err = unix.Statfs(d.Name(), &st)
 		return st, err
 	})

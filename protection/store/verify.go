@@ -20,7 +20,7 @@ func (s *Store) Verify(ctx context.Context, r Reading) error {
 	if err := protection.CheckID(r.ID); err != nil {
 		return err
 	}
-	_, err := withinMachine(ctx, s, r.Machine, r.Pace, func(j *job, d dir) (none, error) {
+	_, err := runInVMDir(ctx, s, r.Machine, r.Pace, func(j *job, d dir) (none, error) {
 		point, err := d.point(r.ID)
 		if err != nil {
 			return none{}, err

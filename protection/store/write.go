@@ -48,18 +48,18 @@ type Request struct {
 // closeTimeout is how long a snapshot may take to end.
 const closeTimeout = time.Minute
 
-// Write stores a point, whole or not at all. It is based on the machine's newest point, as far as
-// that is usable. The snapshot is taken only when the target has answered, and is closed before
-// Write returns, even if the target hangs.
+// Write stores a restore point atomically. It is based on the VM's newest restore point, as far as that is
+// usable. The snapshot is taken only after the target has responded, and is closed before Write returns, even
+// if the target hangs.
 //
-// With ErrExists it returns the existing point. If only closing the snapshot failed, it returns the
-// new point and the error. Of two Writes for one machine, the one that began earlier fails.
+// With ErrExists it returns the existing restore point. If only closing the snapshot failed, it returns the
+// new restore point and the error. Of two concurrent Writes for one VM, the earlier fails.
 func (s *Store) Write(ctx context.Context, r Request, source protection.Source) (protection.Point, error) {
 	encrypt, err := newEncryption(r.Recipients)
 	if err := errors.Join(protection.CheckMachine(r.Machine), protection.CheckID(r.ID), err); err != nil {
 		return protection.Point{}, err
 	}
-	d, err := watch(ctx, s, Pace{}, func(j *job) (*draft, error) { return s.begin(j, r, encrypt) }, (*draft).close)
+	d, err := runJob(ctx, s, Pace{}, func(j *job) (*draft, error) { return s.begin(j, r, encrypt) }, (*draft).close)
 	if err != nil {
 		return s.existing(ctx, r, err)
 	}
@@ -68,7 +68,7 @@ func (s *Store) Write(ctx context.Context, r Request, source protection.Source) 
 		go d.close() // the target may hang by now
 		return protection.Point{}, err
 	}
-	point, err := watch(ctx, s, r.Pace, func(j *job) (protection.Point, error) {
+	point, err := runJob(ctx, s, r.Pace, func(j *job) (protection.Point, error) {
 		defer d.close()
 		d.job = j
 		return d.write(snapshot, r.BeforePublish)
@@ -77,7 +77,7 @@ func (s *Store) Write(ctx context.Context, r Request, source protection.Source) 
 	defer cancel()
 	closeErr := snapshot.Close(closing, err == nil)
 	if closeErr != nil {
-		closeErr = fmt.Errorf("the snapshot was not removed from the machine: %w", closeErr)
+		closeErr = fmt.Errorf("the snapshot was not removed from the VM: %w", closeErr)
 	}
 	if err != nil {
 		point, err = s.existing(ctx, r, err)
@@ -88,9 +88,9 @@ func (s *Store) Write(ctx context.Context, r Request, source protection.Source) 
 // existing adds the point to ErrExists.
 func (s *Store) existing(ctx context.Context, r Request, err error) (p protection.Point, _ error) {
 	if errors.Is(err, ErrExists) {
-		p, _ = withinMachine(ctx, s, r.Machine, Pace{}, func(_ *job, d dir) (protection.Point, error) { return d.index(r.ID) })
+		p, _ = runInVMDir(ctx, s, r.Machine, Pace{}, func(_ *job, d dir) (protection.Point, error) { return d.index(r.ID) })
 		if r.UUID != "" && p.UUID != "" && p.UUID != r.UUID {
-			return protection.Point{}, fmt.Errorf("%w: %s has its point %s", ErrOtherMachine, r.Machine, r.ID)
+			return protection.Point{}, fmt.Errorf("%w: %s has its restore point %s", ErrOtherMachine, r.Machine, r.ID)
 		}
 	}
 	return p, err
@@ -107,8 +107,8 @@ type draft struct {
 	known map[string]sums
 }
 
-// begin creates the folder before it chooses the parent. Remove hides a point before it discards
-// such folders. So no point is published whose parent Remove took for unused.
+// begin creates the directory before it chooses the parent, and Remove hides a restore point before it
+// discards such directories. So no restore point is published whose parent Remove considered unused.
 func (s *Store) begin(j *job, r Request, encrypt encryption) (*draft, error) {
 	machine, err := s.createMachine(r.Machine)
 	if err != nil {
@@ -285,7 +285,7 @@ func (d *draft) writeSmallFiles(files map[string][]byte) error {
 	d.point.Files = slices.Sorted(maps.Keys(files))
 	for _, name := range d.point.Files {
 		if !fs.ValidPath(name) || name == "." {
-			return fmt.Errorf("%q cannot name a file of a point: use a relative path", name)
+			return fmt.Errorf("%q cannot name a file of a restore point: use a relative path", name)
 		}
 		if err := w.WriteHeader(&tar.Header{Name: name, Size: int64(len(files[name])), Mode: fileMode, ModTime: d.point.Time}); err != nil {
 			return err
@@ -298,7 +298,7 @@ func (d *draft) writeSmallFiles(files map[string][]byte) error {
 		return err
 	}
 	if archive.Len() > maxSmallFiles {
-		return fmt.Errorf("the small files of a point have %d bytes; at most %d are allowed", archive.Len(), maxSmallFiles)
+		return fmt.Errorf("the small files of a restore point have %d bytes; at most %d are allowed", archive.Len(), maxSmallFiles)
 	}
 	if d.point.Key == "" {
 		_, err := d.writeWhole(smallFiles, archive.Bytes())

@@ -43,7 +43,7 @@ func (d *draft) plan(disks []protection.Disk) (plans []diskPlan, err error) {
 	}
 	for _, disk := range disks {
 		if slices.ContainsFunc(plans, func(p diskPlan) bool { return p.Name == disk.Name() }) {
-			return nil, fmt.Errorf("the machine has two disks named %q", disk.Name())
+			return nil, fmt.Errorf("the VM has two disks named %q", disk.Name())
 		}
 		p, err := d.planDisk(disk)
 		if err != nil {
@@ -77,7 +77,7 @@ func (d *draft) planDisk(disk protection.Disk) (diskPlan, error) {
 	}
 	if changed {
 		if p.known == nil || p.Size != before.Size {
-			return p, errors.New("only its changes were offered, but there is no point on which they are based")
+			return p, errors.New("only its changes were offered, but there is no restore point on which they are based")
 		}
 		p.Method = protection.Bitmap
 	}

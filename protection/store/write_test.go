@@ -223,7 +223,7 @@ func TestBadNamesAndTargetsAreRefused(t *testing.T) {
 	g := newTarget(t)
 	for _, r := range []store.Request{{Machine: "..", ID: "a"}, {Machine: "a/b", ID: "a"}, {ID: "a"}, {Machine: "a", ID: "../a"}, {Machine: "a", ID: "12:00"}, {Machine: "a"}} {
 		if _, err := g.Write(t.Context(), r, g.source("a")); err == nil || !strings.Contains(err.Error(), "cannot name") {
-			t.Errorf("%+v: %v", r, err)
+			t.Errorf("Write(%+v) = %v, want an invalid name error", r, err)
 		}
 	}
 	unmounted := t.TempDir()
@@ -232,7 +232,7 @@ func TestBadNamesAndTargetsAreRefused(t *testing.T) {
 		t.Errorf("%v; it wrote %v and took %d snapshots", err, left, g.marks)
 	}
 	if _, err := g.Point(t.Context(), name, "never"); !errors.Is(err, store.ErrNotFound) {
-		t.Error(err)
+		t.Errorf("Point with an unknown ID = %v, want ErrNotFound", err)
 	}
 }
 

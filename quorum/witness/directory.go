@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// ErrUnshared means that a directory is on a file system that machines of several nodes cannot
-// share: it is local to one node, or a node that does not answer keeps its locks permanently, or a
-// cache returns data that another node has overwritten.
+// ErrUnshared means that VMs of several nodes cannot share a directory's file system: it is local to one
+// node, an unresponsive node keeps its locks forever, or a cache returns data that another node has
+// overwritten.
 var ErrUnshared = errors.New("this file system cannot be shared by the nodes")
 
 // Shared refuses a directory with ErrUnshared unless it is on NFSv4, GFS2, OCFS2 or CephFS, mounted
@@ -48,7 +48,7 @@ func (m mountPoint) shares() error {
 	case m.Has("ro"):
 		return refuse("it is mounted read-only")
 	case m.Type == "nfs4", m.Type == "nfs" && strings.HasPrefix(m.Options["vers"], "4"):
-		return m.mountedRight(refuse)
+		return m.checkNFSOptions(refuse)
 	case m.Type == "nfs":
 		return refuse("NFS version %s has no leases: its server permanently keeps the lock of a failed node; mount it with vers=4.1 or later", m.Options["vers"])
 	case m.Type == "gfs2" && m.Options["lockproto"] == "lock_nolock":

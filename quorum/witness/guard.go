@@ -73,7 +73,7 @@ func (m mountPoint) guards() error {
 	}
 	switch {
 	case m.Type == "nfs4", m.Type == "nfs" && strings.HasPrefix(m.Options["vers"], "4"):
-		return m.mountedRight(refuse)
+		return m.checkNFSOptions(refuse)
 	case m.Type == "nfs":
 		return refuse("NFS version %s has no leases: its server permanently keeps the lock of a failed host and accepts its late writes; mount it with vers=4.1 or later", m.Options["vers"])
 	case m.Type == "fuse.quorate":
@@ -88,8 +88,8 @@ func (m mountPoint) guards() error {
 	return refuse("%s is local to one node; use an NFSv4 export that all nodes mount", m.Type)
 }
 
-// mountedRight checks the options of an NFSv4 mount.
-func (m mountPoint) mountedRight(refuse func(string, ...any) error) error {
+// checkNFSOptions checks the options of an NFSv4 mount.
+func (m mountPoint) checkNFSOptions(refuse func(string, ...any) error) error {
 	local := m.Options["local_lock"]
 	switch {
 	case m.Has("ro"):

@@ -8,8 +8,7 @@ import (
 	"quorate/internal/mounttable"
 )
 
-// TestOnlyAFileSystemThatGuardsAWitnessIsTaken: each that cannot is refused with its
-// reason, by what the kernel says of its mounts.
+// TestOnlyAFileSystemThatGuardsAWitnessIsTaken checks that each unsuitable mount is refused with its reason.
 func TestOnlyAFileSystemThatGuardsAWitnessIsTaken(t *testing.T) {
 	const good = "rw,relatime,vers=4.2,rsize=1048576,hard,proto=tcp,timeo=600,local_lock=none,addr=10.0.0.1"
 	for _, c := range []struct{ kind, options, why string }{
@@ -34,9 +33,9 @@ func TestOnlyAFileSystemThatGuardsAWitnessIsTaken(t *testing.T) {
 		m := mountWith(c.kind, c.options)
 		switch err := m.guards(); {
 		case c.why == "" && err != nil:
-			t.Errorf("%s %s: %v", c.kind, c.options, err)
+			t.Errorf("guards(%s, %s) = %v, want nil", c.kind, c.options, err)
 		case c.why != "" && (!errors.Is(err, ErrUnguarded) || !strings.Contains(err.Error(), c.why)):
-			t.Errorf("%s %s: %v", c.kind, c.options, err)
+			t.Errorf("guards(%s, %s) = %v, want ErrUnguarded with %q", c.kind, c.options, err, c.why)
 		}
 	}
 }
@@ -56,7 +55,8 @@ func TestLocalDirectoryIsRefused(t *testing.T) {
 	}
 }
 
-// TestOnlyAFileSystemThatNodesCanShareIsTaken: each other is refused by name.
+// TestOnlyAFileSystemThatNodesCanShareIsTaken checks that each file system that nodes cannot share is refused
+// by name.
 func TestOnlyAFileSystemThatNodesCanShareIsTaken(t *testing.T) {
 	const nfs = "rw,relatime,vers=4.2,hard,proto=tcp,local_lock=none,addr=10.0.0.1"
 	for _, c := range []struct{ kind, options, why string }{
@@ -78,9 +78,9 @@ func TestOnlyAFileSystemThatNodesCanShareIsTaken(t *testing.T) {
 		m := mountWith(c.kind, c.options)
 		switch err := m.shares(); {
 		case c.why == "" && err != nil:
-			t.Errorf("%s %s: %v", c.kind, c.options, err)
+			t.Errorf("shares(%s, %s) = %v, want nil", c.kind, c.options, err)
 		case c.why != "" && (!errors.Is(err, ErrUnshared) || !strings.Contains(err.Error(), c.why)):
-			t.Errorf("%s %s: %v", c.kind, c.options, err)
+			t.Errorf("shares(%s, %s) = %v, want ErrUnshared with %q", c.kind, c.options, err, c.why)
 		}
 	}
 	if _, err := Shared(t.TempDir()); !errors.Is(err, ErrUnshared) {

@@ -78,7 +78,7 @@ const (
 	maxRetry = 2 * time.Second
 )
 
-// Host monitors the witness's place, and hosts the voter when it is its turn.
+// Host monitors the witness's location, and runs the voter when it is this node's turn.
 type Host struct {
 	opt    Options
 	cancel context.CancelFunc
@@ -163,7 +163,7 @@ func (h *Host) Run(ctx context.Context) {
 		if err := h.session(ctx, &patience); err != nil && ctx.Err() == nil {
 			h.set("unreachable", err.Error(), quorum.Beat{})
 		}
-		// What fails immediately again and again is tried less often.
+		// Back off after repeated immediate failures.
 		if wait = min(2*wait, maxRetry); h.since(began) > maxRetry {
 			wait = h.pace().every
 		}
@@ -173,8 +173,8 @@ func (h *Host) Run(ctx context.Context) {
 
 func (h *Host) since(t time.Time) time.Duration { return h.opt.Clock.Now().Sub(t) }
 
-// rest sleeps until the next heartbeat or read is due, Every after the previous one was due.
-func (h *Host) rest(ctx context.Context, last time.Time, wake <-chan struct{}) time.Time {
+// sleepUntilDue sleeps until the next heartbeat or read is due, Every after the previous one was due.
+func (h *Host) sleepUntilDue(ctx context.Context, last time.Time, wake <-chan struct{}) time.Time {
 	now := h.opt.Clock.Now()
 	due := last.Add(h.pace().every)
 	if due.Before(now) {
@@ -226,13 +226,13 @@ func (h *Host) session(ctx context.Context, patience *time.Duration) error {
 		if end := arbiter.WindowEnd().Add(-h.pace().every); end.Before(due) && began.Before(arbiter.WindowEnd()) {
 			due = end // the next read is the first that can prove the silence
 		}
-		if due = h.rest(ctx, due, nil); ctx.Err() != nil {
+		if due = h.sleepUntilDue(ctx, due, nil); ctx.Err() != nil {
 			return nil
 		}
 	}
 }
 
-// host takes the place and keeps it until something ends that.
+// host takes over the witness, and keeps it until it is lost or released.
 func (h *Host) host(ctx context.Context, place Place, seen quorum.Beat, d quorum.Decision, patience time.Duration) error {
 	began := h.opt.Clock.Now()
 	tenure, err := take(ctx, place, h.opt, seen, d)
@@ -259,7 +259,7 @@ func (h *Host) host(ctx context.Context, place Place, seen quorum.Beat, d quorum
 	due := h.opt.Clock.Now()
 	others := due // since when another node has been the leader
 	for {
-		due = h.rest(ctx, due, inst.Done())
+		due = h.sleepUntilDue(ctx, due, inst.Done())
 		select {
 		case <-inst.Done():
 			return fmt.Errorf("the witness's voter ended: %w", inst.Err())
@@ -314,7 +314,7 @@ func take(ctx context.Context, place Place, opt Options, seen quorum.Beat, d quo
 		return nil, err
 	}
 	if old { // from here on no node of an earlier incarnation takes it back
-		if err := retried(func() error { return held.WriteHead(ctx, encodeLabel(opt.ClusterID, opt.Incarnation), labelOffset) }); err != nil {
+		if err := retryOnAttention(func() error { return held.WriteHead(ctx, encodeLabel(opt.ClusterID, opt.Incarnation), labelOffset) }); err != nil {
 			return nil, fmt.Errorf("write a new label: %w", err)
 		}
 	}

@@ -123,7 +123,7 @@ func TestSilentHostIsFencedAndCannotSpeak(t *testing.T) {
 			t.Fatalf("taken over after %v", took)
 		}
 		if !second.Challenged || second.Generation != 2 {
-			t.Fatalf("%+v", second.Hosted)
+			t.Fatalf("takeover = %+v, want a challenged takeover in generation 2", second.Hosted)
 		}
 		r.broken[1].Store(false)
 		if err := first.Confirm(context.Background()); err == nil {
@@ -135,8 +135,8 @@ func TestSilentHostIsFencedAndCannotSpeak(t *testing.T) {
 	})
 }
 
-// TestForcedSideTakesTheWitnessFromALivingHost: of two incarnations the later one
-// has it at once, and the earlier one never again.
+// TestForcedSideTakesTheWitnessFromALivingHost checks that the later incarnation takes the witness
+// immediately, and that the earlier one never gets it back.
 func TestForcedSideTakesTheWitnessFromALivingHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
@@ -161,9 +161,8 @@ func TestForcedSideTakesTheWitnessFromALivingHost(t *testing.T) {
 	})
 }
 
-// TestEarlierWitnessNeverTakesThePlace: a node that has not heard that another voter
-// lives on the LUN leaves it alone, be it free. It would begin a log of its own over
-// that of the later one, which may be one of two that are left of three.
+// TestEarlierWitnessNeverTakesThePlace checks that a node that does not know the LUN's newer voter leaves it
+// alone even when it is free. Otherwise it would overwrite a log that quorum may depend on.
 func TestEarlierWitnessNeverTakesThePlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
@@ -188,14 +187,13 @@ func TestEarlierWitnessNeverTakesThePlace(t *testing.T) {
 		forced := r.node(1)
 		defer forced.Stop()
 		if third := <-r.voters; third.Journal.Owner != first.Journal.Owner {
-			t.Fatalf("%+v", third.Hosted)
+			t.Fatalf("voter after force = %+v, want log owner %s", third.Hosted, first.Journal.Owner)
 		}
 	})
 }
 
-// TestLogOfAnotherIncarnationIsLeft: where quorum is forced on two nodes, each on its
-// own copy, both have a witness of the same number. The later one takes the place, and
-// begins with a log of its own, wherever a takeover of before stood still.
+// TestLogOfAnotherIncarnationIsLeft checks that if quorum is forced on two nodes whose witnesses have the
+// same ID, the later one starts with its own log, wherever an earlier takeover was interrupted.
 func TestLogOfAnotherIncarnationIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
@@ -258,8 +256,8 @@ func TestLogOfAnotherIncarnationIsLeft(t *testing.T) {
 	})
 }
 
-// TestHangingHostWakes: a host whose process stood still has a valid session,
-// and finds that it may not write one block.
+// TestHangingHostWakes checks that a host that resumes after a hang cannot write, although its session is
+// valid.
 func TestHangingHostWakes(t *testing.T) {
 	ctx := context.Background()
 	r := newRig(t)
@@ -279,7 +277,7 @@ func TestHangingHostWakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for off := int64(0); off < int64(len(before)); off += 64 << 10 {
-		if err := retried(func() error { return hung.log.Device.WriteAt(ctx, make([]byte, blockSize), off) }); !errors.Is(err, disk.ErrConflict) {
+		if err := retryOnAttention(func() error { return hung.log.Device.WriteAt(ctx, make([]byte, blockSize), off) }); !errors.Is(err, disk.ErrConflict) {
 			t.Fatalf("a write at %d: %v", off, err)
 		}
 	}
@@ -326,10 +324,10 @@ func TestForeignLUNIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Format(ctx, lun, cluster, 0, false); !errors.Is(err, ErrForeign) {
-		t.Fatal(err)
+		t.Fatalf("Format of another cluster's witness = %v, want ErrForeign", err)
 	}
 	if _, _, err := readHead(ctx, OnLUN(lun, cluster), cluster, 0); !errors.Is(err, ErrForeign) {
-		t.Fatal(err)
+		t.Fatalf("readHead of another cluster's witness = %v, want ErrForeign", err)
 	}
 	if err := Format(ctx, lun, cluster, 0, true); err != nil {
 		t.Fatal(err)
@@ -339,14 +337,13 @@ func TestForeignLUNIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Format(ctx, data, cluster, 0, false); !errors.Is(err, ErrForeign) {
-		t.Fatal(err)
+		t.Fatalf("Format of a LUN with data = %v, want ErrForeign", err)
 	}
 }
 
-// TestTakeoverEndsWhatIsUnderWay: also a host that comes back to what it held, or that
-// finds the LUN free, resets it: what was sent before may land late, and over what the
-// new voter has written.
-func TestTakeoverEndsWhatIsUnderWay(t *testing.T) {
+// TestTakeoverAbortsWritesInFlight checks that every takeover resets the LUN, because earlier writes could land
+// late and overwrite the new voter's.
+func TestTakeoverAbortsWritesInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.leader.Store(1)

@@ -31,7 +31,7 @@ func OnLUN(lun disk.LUN, clusterID string) Place { return lunPlace{lun, clusterI
 
 // ReadHead implements Place.
 func (p lunPlace) ReadHead(ctx context.Context, b []byte) error {
-	return retried(func() error { return p.lun.ReadAt(ctx, b, labelOffset) })
+	return retryOnAttention(func() error { return p.lun.ReadAt(ctx, b, labelOffset) })
 }
 
 // Close implements Place.
@@ -40,13 +40,13 @@ func (p lunPlace) Close() error { return p.lun.Close() }
 // Take implements Place: it makes this node the holder of the LUN's reservation, and fences the old holder.
 func (p lunPlace) Take(ctx context.Context, next quorum.Beat) (Held, error) {
 	key := Key(p.cluster, next.Host, next.Generation)
-	out := func(r disk.ReserveOut) error { return retried(func() error { return p.lun.Reserve(ctx, r) }) }
+	out := func(r disk.ReserveOut) error { return retryOnAttention(func() error { return p.lun.Reserve(ctx, r) }) }
 	if err := out(disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: key}); err != nil {
 		return nil, fmt.Errorf("register: %w", err)
 	}
 	var r disk.Reservations
 	read := func() error {
-		return retried(func() (err error) { r, err = p.lun.Reservations(ctx); return err })
+		return retryOnAttention(func() (err error) { r, err = p.lun.Reservations(ctx); return err })
 	}
 	if err := read(); err != nil {
 		return nil, fmt.Errorf("read reservations: %w", err)
@@ -94,14 +94,14 @@ func (h lunHeld) WriteHead(ctx context.Context, b []byte, off int64) error {
 
 // Flush implements Held.
 func (h lunHeld) Flush(ctx context.Context) error {
-	return retried(func() error { return h.lun.Flush(ctx) })
+	return retryOnAttention(func() error { return h.lun.Flush(ctx) })
 }
 
 // Log implements Held: the log stays in place, because after the fence the former host can change nothing.
 func (h lunHeld) Log(ctx context.Context, voter uint64, last, next quorum.Beat) (Log, error) {
 	log := Log{h.lun, JournalOptions(h.lun.Info(), h.cluster, voter)}
-	if anew(last, next) {
-		if err := empty(ctx, Log{h.lun, JournalOptions(h.lun.Info(), h.cluster, nobody)}); err != nil {
+	if needsNewLog(last, next) {
+		if err := resetLog(ctx, Log{h.lun, JournalOptions(h.lun.Info(), h.cluster, nobody)}); err != nil {
 			return Log{}, err
 		}
 	}

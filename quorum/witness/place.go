@@ -10,8 +10,8 @@ import (
 	"quorate/quorum"
 )
 
-// Place is where a witness is stored, as one node has it open. A place is suitable if Take excludes
-// a former host, whatever that host does later.
+// Place is the storage of a witness, as opened by one node. It is suitable if Take excludes a former host,
+// whatever that host does later.
 type Place interface {
 	// ReadHead fills p with label and heartbeat block, whoever holds the place, and without caches.
 	ReadHead(ctx context.Context, p []byte) error
@@ -42,18 +42,17 @@ type Log struct {
 	Journal journal.Options
 }
 
-// anew tells whether an existing log at a place belongs to another voter, so that the tenure that
-// begins with next starts without one: nobody has hosted the witness since it was created, or the
-// last host belonged to another incarnation of the cluster. That one may have had a voter with the
-// same number: if quorum is forced on two nodes, each with its own copy, both continue counting
-// from what they know. The place has the new incarnation's label by now, so nobody returns for the
-// discarded log.
-func anew(last, next quorum.Beat) bool {
+// needsNewLog reports whether an existing log belongs to another voter, so that the tenure that begins with next
+// starts with an empty log. That is the case if the witness has never been hosted, or if the last host
+// belonged to another incarnation of the cluster. That incarnation may have had a voter with the same ID: if
+// quorum is forced on two nodes separately, both continue counting from their own state. The label already
+// has the new incarnation, so no node returns for the discarded log.
+func needsNewLog(last, next quorum.Beat) bool {
 	return last.Generation == 0 || last.Incarnation != next.Incarnation && !mutant.On("log of another incarnation")
 }
 
-// empty clears the owner of a log, before the first heartbeat of the tenure declares it the voter's.
-func empty(ctx context.Context, l Log) error {
+// resetLog clears the owner of a log, before the first heartbeat of the tenure declares it the voter's.
+func resetLog(ctx context.Context, l Log) error {
 	if _, err := journal.Create(ctx, l.Device, l.Journal, nil); err != nil {
 		return fmt.Errorf("empty the witness's log: %w", err)
 	}

@@ -177,8 +177,8 @@ func (p *sharePlace) Log(ctx context.Context, voter uint64, last, next quorum.Be
 		p.log = nil
 		return Log{}, fmt.Errorf("the witness's log: %w", err)
 	}
-	if anew(last, next) {
-		err = empty(ctx, Log{p.log, journal.Options{Size: s.logSize, Owner: owner(s.cluster, nobody)}})
+	if needsNewLog(last, next) {
+		err = resetLog(ctx, Log{p.log, journal.Options{Size: s.logSize, Owner: owner(s.cluster, nobody)}})
 	} else if err = s.copyLog(ctx, last, p.log, opt); err != nil {
 		err = fmt.Errorf("the log of the witness's last host: %w", err)
 	}

@@ -236,9 +236,8 @@ func (c *client) host(t *testing.T, id uint64, leader *atomic.Uint64, begun chan
 	})
 }
 
-// TestShareIsTakenWhenItsServerBreaksTheLock: a host that is silent keeps the witness
-// until its lease at the file server is over; from then on nothing that it writes
-// counts, and the next one has all that it had acknowledged.
+// TestShareIsTakenWhenItsServerBreaksTheLock checks that a silent host keeps the witness until its NFS lease
+// expires, that its later writes have no effect, and that the next host has everything it acknowledged.
 func TestShareIsTakenWhenItsServerBreaksTheLock(t *testing.T) {
 	e := newExport(t)
 	a, b := e.mount(t), e.mount(t)
@@ -334,11 +333,11 @@ func TestShareWhoseLocksDoNotHoldIsRefused(t *testing.T) {
 	e.unsafe = true
 	e.mu.Unlock()
 	if err := b.share().Probe(ctxb); !errors.Is(err, ErrUnguarded) {
-		t.Fatalf("%v", err)
+		t.Fatalf("Probe of a share with broken locks = %v, want ErrUnguarded", err)
 	}
 	other := NewShare(ShareOptions{Folder: b.share().folder, ClusterID: "another", Guarded: func(string) error { return nil }})
 	if err := other.Probe(ctxb); !errors.Is(err, ErrForeign) {
-		t.Fatalf("%v", err)
+		t.Fatalf("Probe of another cluster's share = %v, want ErrForeign", err)
 	}
 	if err := NewShare(ShareOptions{Folder: a.share().folder, ClusterID: cluster}).Probe(ctxb); !errors.Is(err, ErrUnguarded) {
 		t.Fatalf("a file system in user space: %v", err)
@@ -388,7 +387,7 @@ func TestShareIsFoundAgainAfterATakeoverThatDidNotEnd(t *testing.T) {
 		_, kept, err := journal.Open(ctxb, now.log.Device, now.log.Journal)
 		if i == 0 || i == 3 {
 			if !errors.Is(err, journal.ErrForeign) {
-				t.Fatalf("%v: %s", err, kept.Snapshot)
+				t.Fatalf("opening the log = %v with snapshot %s, want ErrForeign", err, kept.Snapshot)
 			}
 			_, err = journal.Create(ctxb, now.log.Device, now.log.Journal, []byte("whole"))
 		} else if string(kept.Snapshot) != "whole" {
@@ -404,12 +403,12 @@ func TestShareIsFoundAgainAfterATakeoverThatDidNotEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left, err := os.ReadDir(e.dir); err != nil || len(left) > 0 {
-		t.Fatalf("%v, %v", left, err)
+		t.Fatalf("share after Remove contains %v (error %v), want it empty", left, err)
 	}
 }
 
-// TestLogThatMayBeUsedIsNotRemoved: a removal that hangs may come when another host has the
-// witness, by a log that had its name before, in a takeover that failed.
+// TestLogThatMayBeUsedIsNotRemoved checks that a log whose name may be reused is kept, because a hung removal
+// could delete a later host's log.
 func TestLogThatMayBeUsedIsNotRemoved(t *testing.T) {
 	s := newExport(t).mount(t).share()
 	if err := s.Format(ctxb, 0); err != nil {
@@ -436,8 +435,8 @@ func TestLogThatMayBeUsedIsNotRemoved(t *testing.T) {
 	}
 }
 
-// TestHostDoesNotWaitForAFileServerThatIsAway: it says that it does not reach the share, and
-// ends when it is told to, though nothing that it has open there can be closed.
+// TestHostDoesNotWaitForAFileServerThatIsAway checks that a host reports an unreachable share, and stops on
+// request although it cannot close its files.
 func TestHostDoesNotWaitForAFileServerThatIsAway(t *testing.T) {
 	e := newExport(t)
 	a := e.mount(t)
@@ -464,8 +463,8 @@ func TestHostDoesNotWaitForAFileServerThatIsAway(t *testing.T) {
 	}
 }
 
-// TestFileServerThatHangsCostsBoundedThreads: calls are given up with their context, and
-// no more than so many hang.
+// TestFileServerThatHangsCostsBoundedThreads checks that calls return when their context ends, and that the
+// number of hung calls is bounded.
 func TestFileServerThatHangsCostsBoundedThreads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCalls()
@@ -475,7 +474,7 @@ func TestFileServerThatHangsCostsBoundedThreads(t *testing.T) {
 			ctx, cancel := context.WithTimeout(ctxb, time.Second)
 			err := c.do(ctx, func() error { begun.Add(1); <-server; return nil })
 			if !errors.Is(err, context.DeadlineExceeded) {
-				t.Fatal(err)
+				t.Fatalf("call to a hung server = %v, want DeadlineExceeded", err)
 			}
 			cancel()
 		}

@@ -27,8 +27,8 @@ func login(t *testing.T, portal, node string) disk.LUN {
 	return l
 }
 
-// TestWokenHostOnTgt: on a real target, a host that stood still and wakes has its
-// session still, tries to write wherever it may, and writes not one block.
+// TestWokenHostOnTgt checks on a real target that a host that resumes after a hang cannot write any block,
+// although its session is valid.
 func TestWokenHostOnTgt(t *testing.T) {
 	_, portal := tgttest.Start(t, tgt.Options{IQN: iqn, LUNs: []tgt.LUN{{Number: 1, Name: "Q", Size: 128 << 20, ID: "51000001", Serial: "A0001"}}})
 	ctx := t.Context()
@@ -56,7 +56,7 @@ func TestWokenHostOnTgt(t *testing.T) {
 		t.Fatal("the former host's voter may speak")
 	}
 	for off := 0; off < size; off += 16 * blockSize {
-		if err := retried(func() error { return one.WriteAt(ctx, make([]byte, blockSize), int64(off)) }); !errors.Is(err, disk.ErrConflict) {
+		if err := retryOnAttention(func() error { return one.WriteAt(ctx, make([]byte, blockSize), int64(off)) }); !errors.Is(err, disk.ErrConflict) {
 			t.Fatalf("a write at %d: %v", off, err)
 		}
 	}

@@ -1,17 +1,17 @@
-// Package witness executes the arbitration of the witness: one node at a time hosts the voter whose
-// log is at the witness's place, a LUN (lun.go) or a folder on a share (share.go). A host holds the
-// place, increments a counter in the heartbeat block, and runs the voter, which sends no message
-// that the block has not confirmed. The other nodes read the block, and take the place from a host
-// whose counter stops (package quorum decides when).
+// Package witness arbitrates the witness: one node at a time hosts the voter whose log is stored on a LUN
+// (lun.go) or in a directory on a share (share.go), called its place. A host holds the place, increments a
+// counter in the heartbeat block, and runs the voter, which sends no message until a write to the block has
+// succeeded. The other nodes read the block, and take over from a host whose counter stops (package quorum
+// decides when).
 //
 // cluster/node calls it, and provides the place and the voter. It knows nothing of raft.
 //
-// The head of a place: a label at 0, the heartbeat block at 4096. On a LUN the voter's log
-// (disk/journal) begins at 1 MiB; on a share each generation has a file.
+// Layout: a label at offset 0, the heartbeat block at 4096. On a LUN the voter's log (disk/journal) begins at
+// 1 MiB; on a share each generation has a file.
 //
-// Traps: the log is read only when the old host can no longer write anything that counts. Each
-// takeover has its own generation. After any error, the host ends the voter and starts again by
-// reading the place, because the effect of a failed write is unknown.
+// Caveats: the log is read only after the old host can no longer change it. Each takeover has its own
+// generation. After any error, the host stops the voter and starts over by reading the place, because the
+// effect of a failed write is unknown.
 package witness
 
 import (
@@ -48,7 +48,7 @@ var ErrSuperseded = errors.New("the witness belongs to a later incarnation of th
 // ErrLater means that the place has a later witness of the cluster, of which this node has not
 // heard yet. It must not take the place: its voter would find no log there, and would start one
 // over that of the later witness.
-var ErrLater = errors.New("the place has a newer witness of the cluster, of which this node has not heard yet")
+var ErrLater = errors.New("the LUN or share holds a newer witness of the cluster, which this node does not know yet")
 
 // ErrForeign means that the LUN contains something that does not belong to this cluster.
 var ErrForeign = errors.New("it contains other data")
@@ -83,17 +83,17 @@ func Format(ctx context.Context, lun disk.LUN, clusterID string, incarnation uin
 	head := make([]byte, logOffset)
 	copy(head[labelOffset:], encodeLabel(clusterID, incarnation))
 	copy(head[beatOffset:], encodeBeat(quorum.Beat{}))
-	if err := retried(func() error { return lun.WriteAt(ctx, head, 0) }); err != nil {
+	if err := retryOnAttention(func() error { return lun.WriteAt(ctx, head, 0) }); err != nil {
 		return fmt.Errorf("write the label of the witness LUN %s: %w", lun.Info().URL, err)
 	}
-	return retried(func() error { return lun.Flush(ctx) })
+	return retryOnAttention(func() error { return lun.Flush(ctx) })
 }
 
 // Free returns ErrForeign if a LUN contains anything but an old witness of this cluster; was tells
 // whether it contains one.
 func Free(ctx context.Context, lun disk.LUN, clusterID string) (was bool, err error) {
 	head := make([]byte, logOffset)
-	if err := retried(func() error { return lun.ReadAt(ctx, head, 0) }); err != nil {
+	if err := retryOnAttention(func() error { return lun.ReadAt(ctx, head, 0) }); err != nil {
 		return false, fmt.Errorf("read the witness LUN %s: %w", lun.Info().URL, err)
 	}
 	owner, _, labelled := decodeLabel(head)
@@ -111,7 +111,7 @@ func Free(ctx context.Context, lun disk.LUN, clusterID string) (was bool, err er
 // ClusterOf returns the identity of the cluster whose witness is on a LUN, or an empty text.
 func ClusterOf(ctx context.Context, lun disk.LUN) (string, error) {
 	head := make([]byte, blockSize)
-	if err := retried(func() error { return lun.ReadAt(ctx, head, labelOffset) }); err != nil {
+	if err := retryOnAttention(func() error { return lun.ReadAt(ctx, head, labelOffset) }); err != nil {
 		return "", fmt.Errorf("read the beginning of %s: %w", lun.Info().URL, err)
 	}
 	id, _, _ := decodeLabel(head)
@@ -121,11 +121,11 @@ func ClusterOf(ctx context.Context, lun disk.LUN) (string, error) {
 // Clear removes every key from a LUN and clears its beginning, whoever it belonged to.
 func Clear(ctx context.Context, lun disk.LUN, own disk.Key) error {
 	for _, r := range []disk.ReserveOut{{Action: disk.RegisterIgnore, ServiceKey: own}, {Action: disk.Clear, Key: own}} {
-		if err := retried(func() error { return lun.Reserve(ctx, r) }); err != nil {
+		if err := retryOnAttention(func() error { return lun.Reserve(ctx, r) }); err != nil {
 			return err
 		}
 	}
-	return retried(func() error { return lun.WriteAt(ctx, make([]byte, logOffset), 0) })
+	return retryOnAttention(func() error { return lun.WriteAt(ctx, make([]byte, logOffset), 0) })
 }
 
 // incarnationAt is the position of the cluster's incarnation in the label.
@@ -177,8 +177,8 @@ func decodeBeat(b []byte) (quorum.Beat, error) {
 // attentions limits how often a command is repeated after a UNIT ATTENTION.
 const attentions = 4
 
-// retried repeats a command that was not executed because of a UNIT ATTENTION.
-func retried(do func() error) error {
+// retryOnAttention repeats a command that was not executed because of a UNIT ATTENTION.
+func retryOnAttention(do func() error) error {
 	var err error
 	for range attentions {
 		var ua *disk.AttentionError

@@ -55,14 +55,14 @@ func talk(t *testing.T, said string) (read []byte, end int64, err error) {
 
 func TestAnswersInAnyOrder(t *testing.T) {
 	if read, end, err := talk(t, handshake+second+first+status); err != nil || !slices.Equal(read, []byte("data\x00\x00\x00\x00")) || end != 8 {
-		t.Errorf("%q, %d, %v", read, end, err)
+		t.Errorf("exchange = %q, end %d, %v, want \"data\" with four zeros and end 8", read, end, err)
 	}
 }
 
 func TestReadWithoutAllDataFails(t *testing.T) {
 	for _, answers := range []string{first + first, first + last + "\x00\x00" + seven + "\x01\x00\x00\x00\x00"} {
 		if _, _, err := talk(t, handshake+answers+status); !errors.Is(err, nbd.ErrProtocol) {
-			t.Errorf("%q: %v", answers, err)
+			t.Errorf("read with replies %q = %v, want ErrProtocol", answers, err)
 		}
 	}
 }

@@ -161,7 +161,7 @@ func FuzzImage(f *testing.F) {
 		image := slices.Clone(valid)
 		copy(image[int(at)%len(image):], patch)
 		if _, err := contentOf(image); err != nil && !errors.Is(err, qcow2.ErrFormat) {
-			t.Error(err)
+			t.Errorf("reading a corrupted image = %v, want nil or ErrFormat", err)
 		}
 	})
 }
