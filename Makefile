@@ -12,6 +12,8 @@ LDFLAGS := -X quorate/cluster.Version=$(VERSION) -X main.version=$(VERSION)
 # Packages whose tests start a lab. They run one at a time and not beside others, because a lab can fail from load alone.
 # Only their tests are retried.
 LAB     := ./test/e2e ./test/scenarios ./test/chaos ./test/lab
+# The other packages that take longest. They start first, so that the short ones fill the gaps.
+LONGEST := ./test/sim ./migration/agent ./resources/vm ./cluster/keeper ./test/trio ./cluster/node ./disk/iscsi
 # Packages whose tests need root or QEMU throughout, or mostly wait for real time. `make quick` leaves them out.
 NOT_QUICK := ^quorate/(test/|cluster/(checkpoint|console|keeper|node)$$|csv/mount|disk/iscsi|migration/agent|protection/(capture|store)$$|resources/(vm|service)$$)
 # The number of fresh simulator seeds, and the first one. Each commit has its own seeds, so a failure can be reproduced.
@@ -68,7 +70,7 @@ quick: deps ## the tests that need neither root nor QEMU: 2 minutes
 test: build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios: 20 minutes
 	@.ci/packages --tests
 	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/test/(e2e|scenarios|chaos|lab)$$' -- \
-	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=4 -parallel=4 -timeout=60m ./test/sim ./...
+	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=4 -parallel=4 -timeout=60m $(LONGEST) ./...
 
 .PHONY: test-all
 test-all: ## every suite, also the slow tests and those on emulated servers: 4 hours
@@ -194,7 +196,7 @@ soak-load: lab-deps build ## ten minutes with every processor busy: nobody may b
 
 .PHONY: soak-moves
 soak-moves: lab-deps ## move a busy machine back and forth MOVES=200 times, and break a move in every way at every phase: 20 minutes
-	$(GO) test -count=1 -v -timeout 60m ./migration/agent -run 'TestManyMoves|TestEveryPhase' -moves $(or $(MOVES),200)
+	QUORATE_ALL=1 $(GO) test -count=1 -v -timeout 60m ./migration/agent -run 'TestManyMoves|TestEveryPhase' -moves $(or $(MOVES),200)
 
 .PHONY: soak-volumes
 soak-volumes: lab-deps build ## two nodes write to one file of a volume, and its coordinator is lost 20 times under a machine: 7 minutes

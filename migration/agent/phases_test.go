@@ -203,9 +203,7 @@ var breakages = []breakage{
 // TestEveryPhase injects the faults of TestFaults in every phase. The VM must keep running on one node, and
 // restart only if its process was killed.
 func TestEveryPhase(t *testing.T) {
-	if testing.Short() {
-		skip.OnRequest(t, "-short: it takes two minutes where processors are taken")
-	}
+	skip.Slow(t)
 	l := newLab(t, guest.Options{})
 	small := l.littleRoom(l.s2)
 	l.start(l.s1)

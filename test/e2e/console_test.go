@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/test/browser"
 	"quorate/test/lab"
 	"quorate/test/lab/guest"
@@ -19,6 +20,7 @@ import (
 // TestWebConsole does in a browser what an administrator does with a new cluster, on an administrator's machine.
 // With the variable SHOTS, it writes pictures of every page into that folder.
 func TestWebConsole(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	b := browser.Start(t, browser.Options{Hosts: []string{s1Address, stage.Address}, Dial: s.Lab.Dial})

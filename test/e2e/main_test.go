@@ -5,8 +5,9 @@ package e2e
 
 import (
 	"testing"
+	"time"
 
 	"quorate/test/stage"
 )
 
-func TestMain(m *testing.M) { stage.Main(m) }
+func TestMain(m *testing.M) { stage.MainWithWriteInterval(m, 80*time.Millisecond) }

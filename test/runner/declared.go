@@ -15,16 +15,22 @@ import (
 	"strings"
 )
 
-// declaredTests returns the names of the top-level tests of each package that has test files. It reads the source,
-// because a TestMain that exits early would also hide the tests from `go test -list`.
-func declaredTests(ctx context.Context, dir string, patterns []string) (map[string][]string, error) {
+// testedPackage is a package with the names of its top-level tests.
+type testedPackage struct {
+	path  string
+	tests []string
+}
+
+// declaredTests returns the packages that have tests, in the order of the patterns. It reads the source, because a
+// TestMain that exits early would also hide the tests from `go test -list`.
+func declaredTests(ctx context.Context, dir string, patterns []string) ([]testedPackage, error) {
 	list := exec.CommandContext(ctx, "go", append([]string{"list", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)...)
 	list.Dir, list.Stderr = dir, os.Stderr
 	out, err := list.Output()
 	if err != nil {
 		return nil, fmt.Errorf("go list %s: %w", strings.Join(patterns, " "), err)
 	}
-	tests := map[string][]string{}
+	var packages []testedPackage
 	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
 		var p struct {
 			ImportPath, Dir           string
@@ -33,15 +39,19 @@ func declaredTests(ctx context.Context, dir string, patterns []string) (map[stri
 		if err := decoder.Decode(&p); err != nil {
 			return nil, err
 		}
+		var tests []string
 		for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
 			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, name), nil, parser.SkipObjectResolution)
 			if err != nil {
 				return nil, err
 			}
-			tests[p.ImportPath] = append(tests[p.ImportPath], testsIn(file)...)
+			tests = append(tests, testsIn(file)...)
+		}
+		if len(p.TestGoFiles)+len(p.XTestGoFiles) > 0 {
+			packages = append(packages, testedPackage{p.ImportPath, tests})
 		}
 	}
-	return tests, nil
+	return packages, nil
 }
 
 func testsIn(file *ast.File) (names []string) {

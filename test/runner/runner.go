@@ -33,16 +33,20 @@ func (r *runner) run(ctx context.Context, groups []group) error {
 	r.results = results{}
 	declared := map[string][]string{}
 	for _, g := range groups {
-		tests, err := declaredTests(ctx, r.dir, g.patterns)
+		packages, err := declaredTests(ctx, r.dir, g.patterns)
 		if err != nil {
 			return err
 		}
-		maps.DeleteFunc(tests, func(pkg string, _ []string) bool { _, done := declared[pkg]; return done })
-		if len(tests) == 0 {
+		args := slices.Clone(g.flags)
+		for _, p := range packages {
+			if _, done := declared[p.path]; !done {
+				declared[p.path], args = p.tests, append(args, p.path)
+			}
+		}
+		if len(args) == len(g.flags) {
 			return fmt.Errorf("%s matches no further package with tests", strings.Join(g.patterns, " "))
 		}
-		maps.Copy(declared, tests)
-		rs, err := r.goTest(ctx, slices.Concat(g.flags, slices.Sorted(maps.Keys(tests))))
+		rs, err := r.goTest(ctx, args)
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"quorate/test/lab"
 	"quorate/test/lab/box"
@@ -19,12 +20,16 @@ var bin, image, guests string
 
 // Main is the body of a package's TestMain: it builds the programs and the guest,
 // runs the tests and exits.
-func Main(m *testing.M) {
+func Main(m *testing.M) { MainWithWriteInterval(m, 0) }
+
+// MainWithWriteInterval is like Main, with a guest that writes at the given interval; 0 means the guest's default.
+// Each write of an emulated guest costs CPU time.
+func MainWithWriteInterval(m *testing.M, interval time.Duration) {
 	box.MaybeInit()
-	os.Exit(run(m))
+	os.Exit(run(m, interval))
 }
 
-func run(m *testing.M) int {
+func run(m *testing.M, interval time.Duration) int {
 	if err := lab.Missing(lab.Options{Bin: os.TempDir(), NoDaemons: true}); err != nil {
 		fmt.Println("cannot start a lab here:", err)
 		return 1
@@ -47,7 +52,7 @@ func run(m *testing.M) int {
 		cache = dir
 	}
 	guests = filepath.Join(cache, "quorate-guest")
-	img, err := guest.Build(context.Background(), guest.Options{Dir: guests})
+	img, err := guest.Build(context.Background(), guest.Options{Dir: guests, EveryMS: int(interval.Milliseconds())})
 	if err != nil {
 		fmt.Println("guest:", err)
 		return 1
