@@ -81,7 +81,7 @@ func TestWorkIsCutOff(t *testing.T) {
 				if r.before = nil; !power {
 					r.kill()
 				}
-				if err := r.tend(t.Context()); err != nil && !strings.Contains(err.Error(), "does not run any more") {
+				if err := r.tend(t.Context()); err != nil && !strings.Contains(err.Error(), "no longer running") {
 					t.Fatalf("%s, cut off before commit %d: %v", what, cut, err)
 				}
 				if r.m == nil {

@@ -99,7 +99,7 @@ func TestPages(t *testing.T) {
 		"/groups": {"1 service<", "address"}, "/group?name=files": {"Files runs on WS08R2-S1", "192.168.100.60"}, "/networks": {"192.168.100.0/24", "br0"},
 		"/nodes": {"2 of 2 nodes are up."}, "/node?name=ws08r2-s1": {"What if this node failed?", "it is the only other node"}, "/storage": {"WS08R2-S2</bdi>: redirected", "(no path to the LUN)", "naa.6001"},
 		"/node?name=WS08R2-S2": {"WS08R2-S2 is up.", "No node would be left."}, "/event?id=2": {"clusterctl explain group vWS08-SQL01", "WS08R2-S2 was down", "clusterctl explain event 2", "/machine?name=vWS08-SQL01"},
-		"/events": {"3 events", "The cluster heard nothing of the node"}, "/events?level=error&text=DOWN": {"1 event<", "WS08R2-S2 was down"},
+		"/events": {"3 events", "The node was silent for longer than its lease"}, "/events?level=error&text=DOWN": {"1 event<", "WS08R2-S2 was down"},
 	} {
 		status, text := read(t, b, s.URL+path)
 		for _, want := range wants {

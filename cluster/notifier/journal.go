@@ -25,7 +25,7 @@ import (
 // older than the stored ID.
 func Journal(ctx context.Context, c Cluster, db *replica.Database, path string, log *zap.Logger) {
 	for c.Barrier(ctx) != nil {
-		if !wait(ctx, nil, pollInterval) {
+		if !sleepOrWake(ctx, nil, pollInterval) {
 			return
 		}
 	}

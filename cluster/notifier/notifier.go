@@ -94,7 +94,7 @@ func (n *Notifier) Run(ctx context.Context) {
 // serve delivers a target's notifications. It first waits for the local replica to be current.
 func (n *Notifier) serve(ctx context.Context, name string, id uint64) {
 	for n.Barrier(ctx) != nil {
-		if !wait(ctx, nil, pollInterval) {
+		if !sleepOrWake(ctx, nil, pollInterval) {
 			return
 		}
 	}
@@ -127,7 +127,7 @@ func (n *Notifier) serve(ctx context.Context, name string, id uint64) {
 			if step.At > 0 {
 				patience = max(time.Until(time.UnixMilli(step.At)), time.Millisecond)
 			}
-			wait(ctx, next, patience)
+			sleepOrWake(ctx, next, patience)
 		}
 	}
 }
@@ -148,7 +148,7 @@ func (n *Notifier) failed(ctx context.Context, t *pb.NotifyTarget, failures int,
 			n.record(ctx, t, p)
 		}
 	}
-	wait(ctx, nil, pause)
+	sleepOrWake(ctx, nil, pause)
 }
 
 // record commits a target's delivery progress. It retries until the command is committed, or refused because
@@ -160,12 +160,12 @@ func (n *Notifier) record(ctx context.Context, t *pb.NotifyTarget, p *pb.NotifyP
 		if err == nil || errors.As(err, &refused) {
 			return
 		}
-		wait(ctx, nil, pollInterval)
+		sleepOrWake(ctx, nil, pollInterval)
 	}
 }
 
-// wait returns false when the context has ended.
-func wait(ctx context.Context, next <-chan struct{}, d time.Duration) bool {
+// sleepOrWake waits for d, or until next is closed. It returns false if the context was cancelled.
+func sleepOrWake(ctx context.Context, next <-chan struct{}, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

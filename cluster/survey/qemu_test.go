@@ -10,7 +10,7 @@ import (
 
 func TestQEMUBuildLacks(t *testing.T) {
 	got := describeBuild(qemucaps.Build{})
-	if !slices.Contains(got.Missing, "the device e1000e, needed by machines with e1000e NICs") || len(got.Limits) != 2 {
+	if !slices.Contains(got.Missing, "the device e1000e, needed by VMs with e1000e NICs") || len(got.Limits) != 2 {
 		t.Errorf("a build without features: %v", got)
 	}
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {

@@ -255,7 +255,7 @@ func (c webConsole) powerCut() {
 	b.Shots("summary-node-down")
 	b.Open("https://" + stage.Address + ":7443/events?level=error&subject=" + owner)
 	b.Open(b.Run(`document.querySelector(".events a").href`))
-	b.Sees("The cluster heard nothing of the node")
+	b.Sees("The node was silent for longer than its lease")
 	b.Shots("event")
 	b.Press("Nodes")
 	b.Press(s.Other(owner))

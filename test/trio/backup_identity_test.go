@@ -123,7 +123,7 @@ func TestNamesakeNeitherExpiresNorGetsThePointsOfADeletedVM(t *testing.T) {
 	b.must(b.api.VmDelete(t.Context(), connect.NewRequest(&apipb.VmDeleteRequest{Name: "db"})))
 	b.create("db", "new.")
 	for _, point := range []string{"", old.Id} {
-		if err := b.restore("db", point, &apipb.BackupRestoreRequest{Replace: true}); err == nil || !strings.Contains(err.Error(), "another machine") {
+		if err := b.restore("db", point, &apipb.BackupRestoreRequest{Replace: true}); err == nil || !strings.Contains(err.Error(), "another VM") {
 			t.Errorf("replacing the new db by db@%s: got %v, want a refusal", point, err)
 		}
 	}

@@ -73,7 +73,7 @@ func TestNamesakeDoesNotOverwriteAReplica(t *testing.T) {
 	a.must(a.api.ReplicaDisable(t.Context(), connect.NewRequest(&apipb.ReplicaRequest{Machine: "m"})))
 	a.must(a.api.VmDelete(t.Context(), connect.NewRequest(&apipb.VmDeleteRequest{Name: "m"})))
 	a.create("m", "new.")
-	if err := a.replicate("m"); err == nil || !strings.Contains(err.Error(), "earlier machine") {
+	if err := a.replicate("m"); err == nil || !strings.Contains(err.Error(), "earlier VM") {
 		t.Errorf("replicating a namesake over the replica of a deleted VM: got %v, want a refusal", err)
 	}
 	b.must(b.api.ReplicaDisable(t.Context(), connect.NewRequest(&apipb.ReplicaRequest{Machine: "m", Force: true})))
