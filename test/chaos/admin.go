@@ -15,7 +15,7 @@ import (
 const (
 	// interruptShare is the share of commands that get a Ctrl-C.
 	interruptShare = 0.1
-	// meetShare is how often an administrator takes a VM on which a slow operation is in progress.
+	// meetShare is the probability that an administrator picks a VM with a slow operation in progress.
 	meetShare = 0.6
 	// misfitShare is how often an operation is tried that does not suit the VM's state.
 	misfitShare = 0.1
@@ -32,7 +32,7 @@ type admin struct {
 	ctx    context.Context
 	name   string
 	random *rand.Rand
-	// leads is set for the one administrator who arranges meetings.
+	// leads is set for the one administrator who arranges for operations to overlap.
 	leads bool
 
 	// These are drawn for each operation.
@@ -58,7 +58,7 @@ func (a *admin) work(until time.Time) {
 	}
 }
 
-// chooseVM prefers the leader's VM if that may be met now, and then one with a slow operation.
+// chooseVM prefers the VM that the leading administrator has reserved, and then a VM with a slow operation.
 func (a *admin) chooseVM() bool {
 	reserved, mayMeet := a.meet()
 	free := slices.DeleteFunc(slices.Clone(a.vms), func(vm vmInfo) bool { return (vm.id() == reserved) != mayMeet })
@@ -114,7 +114,7 @@ func (a *admin) change(key, value string, args ...string) {
 	a.issue(&command{effects: []effect{{key, value}}}, args...)
 }
 
-// query reports whether it got an answer. During a fault it may not.
+// query reports whether it got a response, which may fail during a fault.
 func (a *admin) query(into any, args ...string) bool {
 	return a.rig.Query(a.ctx, a.node, into, args...) == nil
 }

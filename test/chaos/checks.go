@@ -95,7 +95,7 @@ func (r *run) resumeMerge(ctx context.Context, vm string) {
 	_ = r.tell(ctx, "checkpoint", "delete", vm, name, "--no-wait")
 }
 
-// settle waits until the cluster is whole and idle.
+// settle waits until the cluster is healthy and idle.
 func (r *run) settle(ctx context.Context) error {
 	return rig.Eventually(ctx, settleLimit, func() error {
 		if err := r.awaitNodes(ctx); err != nil {
@@ -191,8 +191,8 @@ func countTaps(pid int) (taps int) {
 	return taps
 }
 
-// crashRemains match what a fault can leave behind without any data of a VM. The product removes it only when it is so old
-// that nobody can be working on it, which is longer than a round.
+// crashRemains match the leftovers of a fault that contain no VM data. The product removes them only when
+// they are too old to be in use, which takes longer than a round.
 var crashRemains = regexp.MustCompile(`^[^/]+/(` + strings.Join([]string{
 	`[^/.][^/]*/(checkpoints/)?\.[^/]+\.new-\d+`,        // the temporary file of a write (internal/durable)
 	`\.trash/[0-9a-f]{8}(/\.?entry\.json(\.new-\d+)?)?`, // an entry that never got its content

@@ -8,14 +8,14 @@ import (
 	"quorate/test/chaos/rig"
 )
 
-// moment is the time within which a checkpoint, a restore point or a clone has captured a VM's disk.
+// moment is the time range in which a checkpoint, a restore point or a clone captured a VM's disk.
 type moment struct {
 	vm         string
 	begin, end instant
 }
 
-// sighting is a report of a guest, with the time at which it was read. That is always before the
-// beginning or the end of any later command is recorded.
+// sighting is a guest's report with the time at which it was read. It is always read before the start or end
+// of any later command is recorded.
 type sighting struct {
 	rig.Report
 	at   instant

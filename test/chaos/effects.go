@@ -45,7 +45,7 @@ type command struct {
 	begin, end instant
 	outcome    outcome
 	effects    []effect
-	// disk is the moment to which it puts the VM's disk, or nil.
+	// disk is the moment to which the command resets the VM's disk, or nil.
 	disk *moment
 	// settled means that a command with an unknown outcome can no longer take effect after its end.
 	settled bool
@@ -82,7 +82,7 @@ func (c *command) sets(vm, key string) (string, bool) {
 // facts describe a VM by keys such as "volume" or "nic:MAC". What it does not have is empty.
 type facts map[string]string
 
-// violation is something that must not happen.
+// violation is a broken invariant.
 type violation struct{ kind, text string }
 
 // judgeEffects compares the facts of all VMs before and after some commands. Each fact must have the value of a

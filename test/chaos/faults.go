@@ -10,7 +10,7 @@ import (
 	"quorate/test/lab"
 )
 
-// fault is something that breaks for a while.
+// fault is a temporary failure.
 type fault struct {
 	name    string
 	weight  int
@@ -57,7 +57,8 @@ func cutNetwork(network string) func(context.Context, *rig.Rig, string) (func() 
 func fillVolume(volume string) func(context.Context, *rig.Rig, string) (func() error, error) {
 	return func(ctx context.Context, r *rig.Rig, node string) (func() error, error) {
 		filler := storageRoot + volume + "/filler"
-		// It fails, and keeps all that was free. A node that was fenced may have no volume, and then nothing happens.
+		// fallocate fails, but keeps the space that it got. On a fenced node without the volume, nothing
+		// happens.
 		r.Exec(ctx, node, "fallocate", "--length", "2TiB", filler)
 		return func() error {
 			return rig.Eventually(ctx, settleLimit, func() error { return r.Exec(ctx, node, "rm", "-f", filler).Err() })

@@ -9,9 +9,9 @@ import (
 	"quorate/test/chaos/rig"
 )
 
-// In a crowd most operations are refused before they begin, and a third command often hides what two have done
-// to each other. So one administrator reserves a VM, prepares it for a slow operation, and lets only a few
-// commands of the others meet that.
+// With many administrators, most operations are rejected before they start, and a third command often hides
+// the interaction of two others. So one administrator reserves a VM, prepares it for a slow operation, and
+// lets only a few other commands overlap with that.
 
 // reservation is the leader's VM, and how many commands of others may still be issued for it.
 type reservation struct {

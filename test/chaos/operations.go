@@ -10,11 +10,11 @@ import (
 	"quorate/test/chaos/rig"
 )
 
-// operation is something that an administrator does with a VM.
+// operation is an administrator's action on a VM.
 type operation struct {
 	name   string
 	weight int
-	// states are those of a VM that it suits, separated by spaces; empty: all.
+	// states lists the VM states in which the operation applies, separated by spaces; empty means all.
 	states string
 	// slow operations draw the other administrators to their VM.
 	slow bool
@@ -57,7 +57,7 @@ var operations = []*operation{
 	{name: "drain", weight: 1, states: "online", do: (*admin).drain},
 }
 
-// The number of VMs is small, so that operations meet.
+// The number of VMs is small, so that operations overlap.
 const (
 	fewestVMs = 2
 	mostVMs   = 4
@@ -197,7 +197,7 @@ func (a *admin) restore() {
 	a.issue(&command{disk: m, effects: effects}, "backup", "restore", a.vm.Name+"@"+id, "--replace", "--yes")
 }
 
-// newVM describes a command that creates a VM from a moment, if there is room for one.
+// newVM describes a command that creates a VM from a moment, unless the VM limit is reached.
 func (a *admin) newVM(m *moment) (c *command, volume string) {
 	if m == nil || len(a.vms) >= mostVMs {
 		return nil, ""
@@ -310,7 +310,7 @@ func (a *admin) cancelTask() {
 	if a.query(&tasks, "task", "list", "--running") && len(tasks) > 0 {
 		id := fmt.Sprint(pick(a.random, tasks).ID)
 		a.issue(&command{}, "task", "show", id)
-		// A start, a stop or a save that is cancelled changes what is wanted of its VM, which may be any.
+		// Canceling a start, stop or save changes the desired state of its VM, which may be any VM.
 		a.issue(&command{vm: allVMs, effects: []effect{{"desired", anyValue}}}, "task", "cancel", id)
 	}
 }

@@ -31,7 +31,7 @@ type options struct {
 	without []string
 	// logs is the directory for the logs.
 	logs string
-	// progress is told about rounds and violations.
+	// progress receives messages about rounds and violations.
 	progress func(format string, a ...any)
 }
 
@@ -53,7 +53,7 @@ type run struct {
 	violations []violation
 }
 
-// play raises a cluster and plays rounds until the time is over or a round has found a violation.
+// play starts a cluster and runs rounds until the time is up or a round finds a violation.
 func play(ctx context.Context, o options) (_ []violation, err error) {
 	r := &run{options: o, logsRead: map[string]int{}, busy: map[string]int{}, statuses: map[string]map[int]int{}}
 	if r.faults, err = chooseFaults(o.faults); err != nil {

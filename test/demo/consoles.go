@@ -10,11 +10,10 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// consoleLog is where a node keeps what its machine wrote to the serial console.
+// consoleLog is the path of the VM's serial console log on a node.
 const consoleLog = "/run/quorate/machines/" + machine + "/console.log"
 
-// consoles follows what the machine says on each node. What a node's machine said
-// is kept when the node dies.
+// consoles collects the VM's console output from each node, and keeps it when a node dies.
 type consoles struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -25,7 +24,7 @@ type consoles struct {
 	}
 }
 
-// follow begins to follow the consoles on all nodes.
+// follow starts following the consoles on all nodes.
 func follow(l *lab.Lab) *consoles {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &consoles{cancel: cancel}
@@ -33,21 +32,20 @@ func follow(l *lab.Lab) *consoles {
 	for _, node := range l.Nodes() {
 		c.mu.said[node] = &bytes.Buffer{}
 		c.done.Go(func() {
-			// It waits for the file, and ends with the node or with ctx: nothing is
-			// to be done about either.
+			// The command waits for the file, and ends with the node or with ctx. Neither is an error.
 			_, _ = l.Exec(ctx, node, []string{"tail", "-s", "0.1", "-c", "+1", "-F", consoleLog}, box.Stdio{Out: saying{c, node}})
 		})
 	}
 	return c
 }
 
-// stop ends the following. What was said stays.
+// stop stops following the consoles. The collected output is kept.
 func (c *consoles) stop() {
 	c.cancel()
 	c.done.Wait()
 }
 
-// saying takes in what is said on a node.
+// saying collects the console output of one node.
 type saying struct {
 	c    *consoles
 	node string

@@ -10,14 +10,13 @@ import (
 	"time"
 )
 
-// failover is how long each step took from the power cut on.
+// failover holds the duration of each failover step after the power cut.
 type failover struct {
-	// detect: until the node was declared dead. arbitrate is the part of it until
-	// the witness had changed hosts, 0 where it needed not.
+	// detect is the time until the node was declared dead. arbitrate is the part of it that the witness
+	// needed to change hosts, or 0.
 	detect, arbitrate time.Duration
-	// fence: until it was certain that the node can neither write nor run
-	// machines. place: until the machine had a new owner. start: until its process
-	// ran.
+	// fence is the time until the node was fenced, place until the VM had a new owner, and start until its
+	// process ran.
 	fence, place, start time.Duration
 }
 

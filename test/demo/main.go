@@ -54,8 +54,7 @@ func main() {
 	}
 }
 
-// run makes the machine's image, raises the lab, does the demo in it, and takes
-// it down again whatever happened.
+// run builds the VM's image, starts the lab, runs the demo, and always takes the lab down again.
 func run(ctx context.Context, out io.Writer, dir, cache string) error {
 	o := lab.Options{Dir: dir}
 	o.EnsureDefaults()
@@ -91,7 +90,7 @@ func run(ctx context.Context, out io.Writer, dir, cache string) error {
 	return err
 }
 
-// inLab raises the lab, runs the steps and takes the lab down.
+// inLab starts the lab, runs the steps and takes the lab down.
 func (d *demo) inLab(ctx context.Context, o lab.Options) (err error) {
 	d.title("Two servers and a SAN, in namespaces of this machine")
 	d.typed("lab", "clusterlab", "up")

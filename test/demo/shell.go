@@ -16,12 +16,12 @@ import (
 type demo struct {
 	out      io.Writer
 	lab      *lab.Lab
-	image    string // of the machine, on this host, which the nodes see too
+	image    string // the VM's image on this host, which the nodes also see
 	begin    time.Time
 	consoles *consoles
 }
 
-// title begins a part.
+// title prints a section heading.
 func (d *demo) title(text string) {
 	fmt.Fprintf(d.out, "\n== %s  [%.0f s]\n", text, time.Since(d.begin).Seconds())
 }
@@ -34,13 +34,13 @@ func (d *demo) typed(host string, argv ...string) {
 	fmt.Fprintf(d.out, "\n%s# %s\n", host, strings.Join(argv, " "))
 }
 
-// ctl types a clusterctl command on s1, prints what it answered, and returns
-// what it printed to its standard output. Another exit status than 0 is an error.
+// ctl shows and runs a clusterctl command on s1, prints its output, and returns its standard output. A
+// nonzero exit status is an error.
 func (d *demo) ctl(ctx context.Context, args ...string) (string, error) {
 	return d.ctlOn(ctx, first, args...)
 }
 
-// ctlOn is ctl on any machine of the lab.
+// ctlOn is like ctl for any host of the lab.
 func (d *demo) ctlOn(ctx context.Context, host string, args ...string) (string, error) {
 	argv := append([]string{"clusterctl"}, args...)
 	d.typed(host, argv...)
@@ -53,8 +53,7 @@ func (d *demo) ctlOn(ctx context.Context, host string, args ...string) (string, 
 	return text.String(), err
 }
 
-// ask runs a clusterctl command on s1 without showing it. Its error has what the
-// command complained of.
+// ask runs a clusterctl command on s1 without showing it. The error includes the command's error output.
 func (d *demo) ask(ctx context.Context, args ...string) ([]byte, error) {
 	return d.askOn(ctx, first, args...)
 }
@@ -70,8 +69,7 @@ func (d *demo) askOn(ctx context.Context, node string, args ...string) ([]byte, 
 	return out.Bytes(), err
 }
 
-// ready waits until clusterd answers on every node: a lab is up when its daemons
-// were started.
+// ready waits until clusterd responds on every node. The lab only waits until the daemons are started.
 func (d *demo) ready(ctx context.Context) error {
 	for _, node := range d.lab.Nodes() {
 		err := until(ctx, readyLimit, "clusterd answers on "+node, func(ctx context.Context) (string, error) {
@@ -87,11 +85,10 @@ func (d *demo) ready(ctx context.Context) error {
 	return nil
 }
 
-// pollInterval is how often a condition is looked at.
+// pollInterval is the interval at which conditions are polled.
 const pollInterval = 100 * time.Millisecond
 
-// until waits for a condition, which returns "" when it holds and else what
-// stands against it.
+// until polls a condition, which returns "" when it holds and otherwise the reason why not.
 func until(ctx context.Context, limit time.Duration, what string, holds func(context.Context) (string, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

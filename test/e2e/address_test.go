@@ -16,7 +16,7 @@ import (
 	"quorate/test/stage"
 )
 
-// exec runs a command on any machine of the lab.
+// exec runs a command on any host of the lab.
 func exec(s *stage.Stage, host string, argv ...string) (out, errs string, code int) {
 	var o, e bytes.Buffer
 	code, err := s.Lab.Exec(context.Background(), host, argv, box.Stdio{Out: &o, Err: &e})
@@ -24,7 +24,7 @@ func exec(s *stage.Stage, host string, argv ...string) (out, errs string, code i
 	return o.String(), e.String(), code
 }
 
-// clusterAt is what an administrator learns from his own machine.
+// clusterAt queries the cluster from the administrator's workstation.
 func clusterAt(s *stage.Stage) (owner string, err error) {
 	out, errs, code := exec(s, lab.Admin, "clusterctl", "--cluster", stage.Cluster, "--timeout", "5s", "cluster", "show", "-o", "json")
 	if code != 0 {
@@ -40,7 +40,7 @@ func clusterAt(s *stage.Stage) (owner string, err error) {
 	return c.Owner, nil
 }
 
-// holders are the nodes that have an address on an interface.
+// holders returns the nodes that have an address on an interface.
 func holders(s *stage.Stage, ip string) (out []string) {
 	for _, n := range s.Lab.Nodes() {
 		if text, _, _ := exec(s, n, "ip", "-o", "addr", "show"); strings.Contains(text, " "+ip+"/") {
@@ -50,13 +50,14 @@ func holders(s *stage.Stage, ip string) (out []string) {
 	return out
 }
 
-// equip gives the administrator's machine his file.
+// equip installs the cluster's client configuration on the administrator's workstation.
 func equip(s *stage.Stage) {
 	text := s.Must("s1", "config", "export", "--user", "anna")
 	s.Check(os.WriteFile(filepath.Join(s.Lab.AdminConfig(), stage.Cluster+".yaml"), []byte(text), 0o600))
 }
 
-// TestClusterAnswersAtItsAddress, from an administrator's machine, whoever dies.
+// TestClusterAnswersAtItsAddress checks that the cluster's address stays reachable from a workstation,
+// whichever node dies.
 func TestClusterAnswersAtItsAddress(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
@@ -88,7 +89,7 @@ func TestClusterAnswersAtItsAddress(t *testing.T) {
 		}
 		return err
 	})
-	// A node that hangs has a kernel that still answers for the address.
+	// The kernel of a hung node still responds on the address.
 	second := owner
 	s.Hang(second)
 	atHome("its owner hangs", second)
@@ -100,17 +101,18 @@ func TestClusterAnswersAtItsAddress(t *testing.T) {
 		return nil
 	})
 	atHome("its owner woke", second)
-	// noded that restarts, and clusterd that does, cost the address a moment at most.
+	// A restart of noded or clusterd interrupts the address only briefly.
 	s.Signal(owner, "noded", 9)
 	s.StartDaemon(owner, "noded")
 	atHome("noded of its owner restarted", "")
 	if _, errs, code := exec(s, lab.Admin, "clusterctl", "--cluster", "elsewhere", "status"); code != 3 || !strings.Contains(errs, "config export") {
-		t.Fatalf("%d: %s", code, errs)
+		t.Fatalf("the command exited with status %d, want 0: %s", code, errs)
 	}
 }
 
-// TestAddressThatIsUsedIsRefused: at create, when it is set, and when it comes up;
-// the other's MAC is named, and the address is taken once it is free.
+// TestAddressThatIsUsedIsRefused checks that an address conflict is detected at creation, when the address is
+// set, and when it comes up. The error names the other MAC address, and the address is acquired once it is
+// free.
 func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
@@ -143,7 +145,7 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	}
 	owner, err := clusterAt(s)
 	s.Check(err)
-	// Somebody takes it while its owner is off: the next owner says so, and waits.
+	// Another host takes the address while its owner is off. The next owner reports the conflict and waits.
 	s.Kill(owner)
 	take("add", other)
 	left := s.Other(owner)
@@ -167,8 +169,8 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	})
 }
 
-// TestAddressLeavesANodeWhoseCableIsCut: of three nodes, it is known which one the
-// clients' network has lost; it has its machines still, and the address goes.
+// TestAddressLeavesANodeWhoseCableIsCut checks that, of three nodes, the one that lost the client network is
+// identified. It keeps its VMs, but the address moves.
 func TestAddressLeavesANodeWhoseCableIsCut(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)

@@ -25,21 +25,21 @@ func backupPoints(s *stage.Stage, args ...string) (points []backupPoint) {
 	return points
 }
 
-// fails runs a command that must end with a status and a text.
+// fails runs a command that must exit with the given status and message.
 func fails(s *stage.Stage, status int, text string, args ...string) {
 	if out, errs, code := s.Ctl("s1", args...); code != status || !strings.Contains(errs, text) {
 		s.Fatalf("%v: exit status %d, want %d with %q: %s%s", args, code, status, text, out, errs)
 	}
 }
 
-// sameDisk fails unless a machine's disk has what a file has.
+// sameDisk fails unless a VM's disk has the same contents as a file.
 func sameDisk(s *stage.Stage, machine, file string) {
 	if out, code := s.Sh("s1", "cmp /ClusterStorage/Volume1/"+machine+"/disk0.raw "+file); code != 0 {
 		s.Fatalf("%s", out)
 	}
 }
 
-// TestBackupAndRestore does with backups what docs/backup.md says.
+// TestBackupAndRestore follows the procedures in docs/backup.md.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir() // which all nodes have
@@ -78,7 +78,8 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Fatalf("%+v", p)
 	}
 
-	// The last point was read through the checkpoint's overlay, and is what the merge leaves.
+	// The last restore point was read through the checkpoint's overlay, and must equal the disk after the
+	// merge.
 	fails(s, 4, "--as NAME", "backup", "restore", stage.Machine)
 	fails(s, 4, "has checkpoints", "backup", "restore", stage.Machine, "--replace", "--yes")
 	s.Must("s1", "checkpoint", "delete", stage.Machine, "checkpoint-1")
@@ -105,7 +106,7 @@ func TestBackupAndRestore(t *testing.T) {
 	damageIsFound(s, filepath.Join(nas, stage.Machine, p[0].ID))
 }
 
-// damageIsFound cuts an image of the first point short.
+// damageIsFound truncates an image of the first restore point.
 func damageIsFound(s *stage.Stage, point string) {
 	damaged, _ := filepath.Glob(filepath.Join(point, "*.qcow2"))
 	s.Check(os.Truncate(damaged[0], 1<<20))
@@ -118,7 +119,7 @@ func damageIsFound(s *stage.Stage, point string) {
 	}
 }
 
-// exported compares the latest point with a file, over NBD and as a file.
+// exported compares the latest restore point with a file, over NBD and as an exported file.
 func exported(s *stage.Stage, dir, since, want string) {
 	for command, check := range map[string]string{
 		"export sql --listen /run/point.sock --changed-since " + since: `qemu-img compare -q -f raw -F raw "$at" ` + want + " && grep -q qemu:dirty-bitmap:" + since + " $told",
@@ -134,7 +135,7 @@ func exported(s *stage.Stage, dir, since, want string) {
 	}
 }
 
-// encryptedAndHeld backs the machine up to a second target, deletes it, and restores it from there.
+// encryptedAndHeld backs up the VM to a second target, deletes it, and restores it from there.
 func encryptedAndHeld(s *stage.Stage, dir, want string) {
 	vault, keyFile := filepath.Join(dir, "vault"), filepath.Join(dir, "key")
 	s.Check(os.Mkdir(vault, 0o700))

@@ -8,8 +8,8 @@ import (
 	"quorate/test/stage"
 )
 
-// TestMachineIsChangedWhileItRuns from any node. It keeps what it got when it moves, when clusterd is
-// killed, and when it starts again.
+// TestMachineIsChangedWhileItRuns checks that a running VM can be changed from any node, and that the changes
+// survive a migration, a clusterd crash and a restart.
 func TestMachineIsChangedWhileItRuns(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)

@@ -2,9 +2,9 @@ package e2e
 
 import "strings"
 
-// The machine of these steps is off at first, and has an empty disk, whose file the test reads and writes.
+// The VM of these steps starts off, with an empty disk whose file the test reads and writes.
 
-// mark writes a word to the beginning of a machine's disk. The machine has no checkpoints.
+// mark writes a word to the start of a VM's disk. The VM must have no checkpoints.
 func (c webConsole) mark(machine, word string) {
 	if out, code := c.s.Sh("s1", "printf "+word+" | dd conv=notrunc,fsync of="+diskOf(machine)); code != 0 {
 		c.s.Fatalf("%s", out)
@@ -29,7 +29,7 @@ func (c webConsole) pressBeside(checkpoint, button string) {
 })()`)
 }
 
-// checkpoints makes two, goes back to the first one while the machine runs, and deletes both.
+// checkpoints creates two checkpoints, reverts to the first while the VM runs, and deletes both.
 func (c webConsole) checkpoints(machine string) {
 	b := c.b
 	b.Press("Machines")
@@ -59,7 +59,8 @@ func (c webConsole) checkpoints(machine string) {
 	c.s.Tell("%s went back to a checkpoint, and its checkpoints were merged", machine)
 }
 
-// backups makes and verifies a point, and restores it as a new machine and in place. It leaves a checkpoint.
+// backups creates and verifies a restore point, and restores it as a new VM and in place. It leaves a
+// checkpoint.
 func (c webConsole) backups(machine, target string) {
 	b := c.b
 	b.Sees("clusterctl backup target add")

@@ -17,8 +17,8 @@ import (
 	"quorate/test/stage"
 )
 
-// TestWebConsole does in a browser what an administrator does with a new cluster, on an administrator's machine.
-// With the variable SHOTS, it writes pictures of every page into that folder.
+// TestWebConsole uses a browser on the administrator's workstation to set up and operate a new cluster. If
+// SHOTS is set, it writes a screenshot of every page to that directory.
 func TestWebConsole(t *testing.T) {
 	skip.Slow(t)
 	t.Parallel()
@@ -64,7 +64,7 @@ type webConsole struct {
 	b *browser.Browser
 }
 
-// wizard goes through one, to which a page leads, or else the present page.
+// wizard completes a wizard, starting from the given page or the current one.
 func (c webConsole) wizard(from, name string, fill map[string]string, ends string) {
 	if from != "" {
 		c.b.Press(from)
@@ -85,7 +85,7 @@ func (c webConsole) wizard(from, name string, fill map[string]string, ends strin
 	c.s.Tell("%s: %s", name, ends)
 }
 
-// commandsWork checks those that a wizard shows.
+// commandsWork checks the commands that a wizard shows.
 func (c webConsole) commandsWork(name string) {
 	// With --help, clusterctl does nothing, and still refuses a flag or a value that it does not know.
 	for line := range strings.Lines(c.b.Run(`document.querySelector("pre").textContent`)) {
@@ -95,7 +95,7 @@ func (c webConsole) commandsWork(name string) {
 	}
 }
 
-// buttons presses those that no wizard has to do with.
+// buttons presses the buttons that do not open a wizard.
 func (c webConsole) buttons() {
 	c.b.Press("Machines")
 	c.b.Press("shop")
@@ -119,7 +119,7 @@ func (c webConsole) buttons() {
 	c.s.Tell("a machine was started, saved and switched off, a service moved, and a volume got another coordinator")
 }
 
-// everyPage opens those that the wizards do not lead to.
+// everyPage opens the pages that the wizards do not visit.
 func (c webConsole) everyPage() {
 	c.b.Press("Summary")
 	c.b.Until("see that the machine writes", `/written [1-9]/.test(document.body.innerText)`)
@@ -142,7 +142,7 @@ func (c webConsole) everyPage() {
 	}
 }
 
-// createdByThePage follows what a server in no cluster says.
+// createdByThePage creates a cluster by following the instructions on the page of an unclustered server.
 func createdByThePage(s *stage.Stage, b *browser.Browser) {
 	b.Open("https://" + s1Address + ":7443/")
 	b.Fill("Name", stage.Cluster)
@@ -168,7 +168,7 @@ func createdByThePage(s *stage.Stage, b *browser.Browser) {
 	s.Tell("the cluster was created by the commands of the page")
 }
 
-// signIn does so with a code that a command of a host prints, at the address that it names or at another one.
+// signIn signs in with a code that a command prints, at the printed address or another one.
 func signIn(s *stage.Stage, b *browser.Browser, host string, flags []string, at string) {
 	out, errs, code := exec(s, host, append(append([]string{"clusterctl"}, flags...), "console", "login", "-o", "json")...)
 	if code != 0 {
@@ -184,7 +184,7 @@ func signIn(s *stage.Stage, b *browser.Browser, host string, flags []string, at 
 	b.Press("Sign in")
 }
 
-// movedToS2 live-migrates a machine, and follows it until the owner has changed.
+// movedToS2 live-migrates a VM, and watches until its owner has changed.
 func (c webConsole) movedToS2(machine string) {
 	c.b.Press("Machines")
 	c.b.Press(machine)
@@ -225,8 +225,8 @@ func (c webConsole) drainedAndBack() {
 	c.b.Shots("wizard-node-2")
 }
 
-// powerCut takes the node that serves the page and runs the machine. The page goes on from the other node,
-// without anybody doing anything.
+// powerCut powers off the node that serves the page and runs the VM. The page must reconnect to the other
+// node by itself.
 func (c webConsole) powerCut() {
 	s, b := c.s, c.b
 	var owner string
@@ -280,7 +280,7 @@ func (c webConsole) powerCut() {
 	b.Sees("3 of 3 votes are there")
 }
 
-// readerFindsNothingToPress signs in as a user who may only look.
+// readerFindsNothingToPress signs in as a read-only user.
 func readerFindsNothingToPress(t *testing.T, s *stage.Stage) {
 	out := s.Must("s1", "user", "add", "rita", "--role", "reader")
 	s.Check(os.MkdirAll(s.Lab.AdminConfig(), 0o700))
@@ -301,7 +301,7 @@ func readerFindsNothingToPress(t *testing.T, s *stage.Stage) {
 	s.Tell("a reader finds nothing to press")
 }
 
-// withoutQuorum is when people need the page most.
+// withoutQuorum checks the console without quorum, when it is needed most.
 func withoutQuorum(t *testing.T, s *stage.Stage) {
 	s.Kill("s2")
 	s.TakeLUN("Q")

@@ -12,14 +12,14 @@ import (
 
 const portal = "192.168.0.1:3260"
 
-// refused runs a command that is to be refused for a reason.
+// refused runs a command that must be rejected for the given reason.
 func refused(s *stage.Stage, node, why string, args ...string) {
 	if _, errs, code := s.Ctl(node, args...); code == 0 || !strings.Contains(errs, why) {
 		s.Fatalf("%v: exit %d, %s; want %q", args, code, errs, why)
 	}
 }
 
-// reinstall gives a server a disk without anything of Quorate's.
+// reinstall wipes all of Quorate's state from a server.
 func reinstall(s *stage.Stage, node string) {
 	s.Kill(node)
 	state := filepath.Join(s.Lab.NodeDir(node), "var")
@@ -32,9 +32,9 @@ func reinstall(s *stage.Stage, node string) {
 	s.Answers(node)
 }
 
-// TestServersInstalledAnewTakeTheirLUNsBack: the old cluster's reservations are named, and
-// go with --force. A refused creation leaves the server in no cluster.
-func TestServersInstalledAnewTakeTheirLUNsBack(t *testing.T) {
+// TestReinstalledServersReclaimLUNs checks that reinstalled servers report the old cluster's
+// reservations, and remove them with --force. A rejected creation leaves the server unclustered.
+func TestReinstalledServersReclaimLUNs(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
@@ -60,7 +60,7 @@ func TestServersInstalledAnewTakeTheirLUNsBack(t *testing.T) {
 	if e := events(s, "s1", "disk-taken"); len(e) != 3 {
 		t.Errorf("what was taken is recorded as %v", e)
 	}
-	// What was a volume of this cluster can be its witness, and the former witness a volume.
+	// A former volume of this cluster can become its witness, and the former witness a volume.
 	s.Must("s1", "csv", "remove", "Volume1")
 	s.Must("s1", "quorum", "set", "node-and-disk-majority", "--witness", "Cluster Disk 2", "--force")
 	s.Eventually("the former witness is free, and becomes a volume", func() error {
@@ -71,9 +71,9 @@ func TestServersInstalledAnewTakeTheirLUNsBack(t *testing.T) {
 	})
 }
 
-// TestCopiedServersAreToldApart: two servers of one image are refused, each with the remedy,
-// and are a cluster once that was followed.
-func TestCopiedServersAreToldApart(t *testing.T) {
+// TestClonedServersAreDetected checks that two clones of one server image are rejected with a remedy, and
+// can form a cluster after it is applied.
+func TestClonedServersAreDetected(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Kill("s2")
@@ -110,9 +110,9 @@ func TestCopiedServersAreToldApart(t *testing.T) {
 	s.Must("s1", "node", "add", "--node", "s2")
 }
 
-// TestOneNetworkCardForEverything: the cluster's address lies on the only network, which
-// leads to the SAN too, and libvirt's bridge is no network.
-func TestOneNetworkCardForEverything(t *testing.T) {
+// TestSingleNICSetup checks a single-NIC setup: the cluster's address is on the only network,
+// which also leads to the SAN, and libvirt's bridge is ignored.
+func TestSingleNICSetup(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	for _, node := range []string{"s1", "s2"} {
@@ -123,7 +123,7 @@ func TestOneNetworkCardForEverything(t *testing.T) {
 	}
 	create := []string{"create", "--name", "c", "--node", "s1", "--node", "192.168.0.12", "--portal", portal, "--ip", "192.168.0.200"}
 	refused(s, "s1", "192.168.0.12 and 192.168.0.12:7400 are the same server, s2", append(create, "--node", "192.168.0.12:7400")...)
-	// One that stopped on its way is gone on with.
+	// An interrupted creation is resumed.
 	refused(s, "s1", "run the same command again", append(create, "--witness", "Cluster Disk 9")...)
 	s.Must("s1", create...)
 	if nets := networks(s, "s1"); len(nets) != 1 || nets[storageNet].Role != "cluster-and-client" {

@@ -21,8 +21,8 @@ import (
 	"quorate/test/stage"
 )
 
-// TestDashboardOnALab has a Prometheus server watch a machine, a move and a failover, and asks it every query of
-// the Grafana dashboard. With the variable SHOTS, the answers are written to dashboard.json in that folder.
+// TestDashboardOnALab lets a Prometheus server observe a VM, a migration and a failover, and runs every query
+// of the Grafana dashboard. If SHOTS is set, the results are written to dashboard.json in that directory.
 func TestDashboardOnALab(t *testing.T) {
 	program := os.Getenv("QUORATE_PROMETHEUS")
 	if program == "" {
@@ -56,7 +56,7 @@ func TestDashboardOnALab(t *testing.T) {
 	checkPanels(t, server, began)
 }
 
-// checkPanels wants figures in every panel, and in some of them what has happened.
+// checkPanels checks that every panel has data, and that some reflect the test's events.
 func checkPanels(t *testing.T, server string, began time.Time) {
 	text, err := os.ReadFile("../../contrib/grafana/quorate.json")
 	if err != nil {
@@ -72,7 +72,7 @@ func checkPanels(t *testing.T, server string, began time.Time) {
 	if err := json.Unmarshal([]byte(with.Replace(string(text))), &dashboard); err != nil {
 		t.Fatal(err)
 	}
-	// The least and the most that the highest figure of a panel may be.
+	// The allowed range of each panel's highest value.
 	peaks := map[string][2]float64{
 		"Quorum": {1, 1}, "Nodes down": {1, 1}, "Witness": {1, 1}, "Failovers": {1, 1}, "Last failover": {0.1, 120}, "Votes": {3, 3}, "Throughput": {1, 1e10},
 		"Processor": {0.01, 4}, "Memory": {1e6, 1e9}, "Disk": {1, 1e10}, "Live migrations": {1, 2}, "Duration": {0.01, 120}, "Pause": {0.001, 10}, "Pauses": {0.001, 120},
@@ -83,7 +83,7 @@ func checkPanels(t *testing.T, server string, began time.Time) {
 		for _, target := range p.Targets {
 			found, err := ask(server, target.Expr, began)
 			if err != nil {
-				t.Errorf("%s: %v", p.Title, err)
+				t.Errorf("query the panel %s: %v", p.Title, err)
 			}
 			all[p.Title] = append(all[p.Title], found)
 			for _, series := range found {
@@ -118,7 +118,8 @@ type timeSeries struct {
 	Values [][2]any // time, and the figure as a text
 }
 
-// ask returns what a query yields from a time until now (HTTP API of Prometheus, "Range queries"). Nothing is an error.
+// ask returns a query's results from a time until now (HTTP API of Prometheus, "Range queries"). An empty
+// result is an error.
 func ask(server, query string, from time.Time) ([]timeSeries, error) {
 	res, err := http.PostForm(server+"/api/v1/query_range", url.Values{"query": {query}, "start": {fmt.Sprint(from.Unix())}, "end": {fmt.Sprint(time.Now().Unix())}, "step": {"1"}})
 	if err != nil {

@@ -17,7 +17,7 @@ var (
 	typed    = regexp.MustCompile(`^(s\d)# (.*)$`)
 )
 
-// TestFirstHourGoesAsTheManualSays runs the commands of docs/first-hour.md as they stand there.
+// TestFirstHourGoesAsTheManualSays runs the commands of docs/first-hour.md verbatim.
 func TestFirstHourGoesAsTheManualSays(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/first-hour.md")
@@ -71,7 +71,7 @@ func TestFirstHourGoesAsTheManualSays(t *testing.T) {
 	})
 }
 
-// running waits until the machine of the page runs on a node.
+// running waits until the VM from the manual runs on a node.
 func running(s *stage.Stage, on string) {
 	s.Eventually("web1 runs on "+on, func() error {
 		for l := range strings.Lines(s.Must(on, "vm", "list")) {

@@ -11,9 +11,9 @@ import (
 	"quorate/test/stage"
 )
 
-// TestGuestGetsInNowhere: a machine on the bridge of its own node reaches the node's ports, as
-// every machine of that network does, and is refused at each.
-func TestGuestGetsInNowhere(t *testing.T) {
+// TestGuestIsRejectedAtEveryPort checks that a VM on its node's bridge can reach the node's ports, like any host on
+// that network, but is rejected at each.
+func TestGuestIsRejectedAtEveryPort(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
@@ -39,7 +39,7 @@ func TestGuestGetsInNowhere(t *testing.T) {
 	s.Tell("the guest was refused at all ports of both nodes")
 }
 
-// within waits until a command ends with 0 in the guest.
+// within waits until a command succeeds in the guest.
 func within(s *stage.Stage, command string) {
 	s.Must("s1", "group", "set", stage.Machine, "--watch", "agent", "--watch-service", command, "--watch-action", "event")
 	s.Eventually(command, func() error {

@@ -11,9 +11,9 @@ import (
 	"quorate/test/stage"
 )
 
-// TestServerThatCannotTakePartIsNotLeftBehind: its clusterd.yaml names a port at which its noded
-// does not listen, and then something else has its noded's port. Each time it is no node
-// afterwards, and the same command takes it in once the fault is gone.
+// TestServerThatCannotTakePartIsNotLeftBehind checks that a failed join leaves no node behind, and succeeds
+// after the fault is fixed. First clusterd.yaml names the wrong noded port, and then another program occupies
+// that port.
 func TestServerThatCannotTakePartIsNotLeftBehind(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)

@@ -12,8 +12,8 @@ import (
 	"quorate/test/stage"
 )
 
-// knocker builds the program that connects to a node as a stranger would (test/lab/knock). It
-// needs no library, so that it runs in a machine of the cluster too.
+// knocker builds test/lab/knock, which connects to a node as an unauthenticated client. It is statically
+// linked, so that it also runs in a VM.
 var knocker = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "quorate-knock-")
 	if err != nil {
@@ -28,7 +28,7 @@ var knocker = sync.OnceValues(func() (string, error) {
 	return path, nil
 })
 
-// letIn knocks from a machine of the lab, and says why it is refused.
+// letIn connects from a host of the lab, and returns the reason for a rejection.
 func letIn(s *stage.Stage, from, addr, proto string, identity ...string) error {
 	program, err := knocker()
 	s.Check(err)
@@ -43,7 +43,7 @@ func letIn(s *stage.Stage, from, addr, proto string, identity ...string) error {
 	return nil
 }
 
-// identityOf is the folder of a node's identity, on the host.
+// identityOf returns the host directory that holds a node's identity.
 func identityOf(s *stage.Stage, node string) string {
 	return filepath.Join(s.Lab.NodeDir(node), "var", "identity")
 }

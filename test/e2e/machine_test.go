@@ -11,22 +11,22 @@ import (
 
 const volumeDir = "/ClusterStorage/Volume1/"
 
-// says makes sure that a command's output has something in it.
+// says checks that a command's output contains a text.
 func says(s *stage.Stage, want string, args ...string) {
 	if out := s.Must("s2", args...); !strings.Contains(out, want) {
 		s.Fatalf("%v says %q, want %q", args, out, want)
 	}
 }
 
-// sh runs a command on s1, which must end well.
+// sh runs a command on s1, which must succeed.
 func sh(s *stage.Stage, line string) {
 	if out, code := s.Sh("s1", line); code != 0 {
 		s.Fatalf("%s: exit status %d: %s", line, code, out)
 	}
 }
 
-// TestMachineIsWhatItsSettingsSay: made of an image from elsewhere it boots, it counts with the memory that it
-// has, whoever changed its settings, and who stops it is told whether its guest shut down.
+// TestMachineIsWhatItsSettingsSay checks that an imported image boots, that the VM's memory is accounted
+// correctly however its settings change, and that a stop reports whether the guest shut down.
 func TestMachineIsWhatItsSettingsSay(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
@@ -37,8 +37,7 @@ func TestMachineIsWhatItsSettingsSay(t *testing.T) {
 	saysHowItStopped(s)
 }
 
-// countsWithItsMemory makes a machine of an image from elsewhere, and changes its memory while it is
-// off and while it runs.
+// countsWithItsMemory imports a VM, and changes its memory while it is off and while it runs.
 func countsWithItsMemory(s *stage.Stage) {
 	sh(s, "qemu-img convert -f raw -O vhdx "+volumeDir+stage.Machine+"/disk0.raw "+volumeDir+"copy.vhdx")
 	s.Must("s1", "vm", "create", "copy", "--image", volumeDir+"copy.vhdx", "--memory", "128MiB")
@@ -63,8 +62,8 @@ func countsWithItsMemory(s *stage.Stage) {
 	hasMemory(s, 176, 0)
 }
 
-// hasMemory waits until the machine counts with so many MiB, and vm show says that it gets next ones,
-// unless that is 0, at its next start.
+// hasMemory waits until the VM is accounted with the given MiB, and vm show reports next (unless it is 0) for
+// the next start.
 func hasMemory(s *stage.Stage, memory, next uint64) {
 	s.Eventually(fmt.Sprintf("the machine has %d MiB", memory), func() error {
 		var list []struct {
@@ -85,7 +84,7 @@ func hasMemory(s *stage.Stage, memory, next uint64) {
 	})
 }
 
-// saysHowItStopped stops a machine on which nothing is installed: no power button ends it.
+// saysHowItStopped stops a VM without an operating system, which ignores the power button.
 func saysHowItStopped(s *stage.Stage) {
 	s.Must("s1", "vm", "create", "blank", "--disk-size", "1GB", "--memory", "64MiB")
 	sh(s, "echo 'stop_timeout: 3s' >> "+volumeDir+"blank/blank.yaml")
@@ -96,7 +95,7 @@ func saysHowItStopped(s *stage.Stage) {
 	s.Must("s1", "vm", "start", "blank")
 	says(s, "it was powered off; its owner", "vm", "stop", "blank", "--hard")
 	s.Must("s1", "vm", "start", "blank")
-	// Somebody at a terminal (script(1)) gives it as long again, and then has its power cut.
+	// A user at a terminal (script(1)) extends the wait once, and then chooses to power it off.
 	out, code := s.Sh("s2", `printf 'wait\ncut\n' | script -qec 'clusterctl vm stop blank' /dev/null`)
 	for _, want := range []string{"has not shut down after 3s", "has not shut down after 6s", "it was powered off; its owner"} {
 		if code != 0 || !strings.Contains(out, want) {

@@ -9,8 +9,8 @@ import (
 	"quorate/test/stage"
 )
 
-// TestMediaFromAnywhere: an administrator who is on no node brings a medium, a machine has it and
-// starts with it on the other node after its own was lost, and no file of a node's comes along.
+// TestMediaFromAnywhere checks that a remote administrator can upload an ISO image, that a VM keeps it after
+// a failover, and that no file of a node can be imported that way.
 func TestMediaFromAnywhere(t *testing.T) {
 	t.Parallel()
 	const medium = "Драйверы 1.iso"
@@ -56,7 +56,7 @@ func TestMediaFromAnywhere(t *testing.T) {
 	if err := json.Unmarshal([]byte(must("media", "list", "-o", "json")), &list); err != nil || len(list) != 1 || len(list[0].Machines) != 1 {
 		t.Fatalf("%+v, %v", list, err)
 	}
-	s.Home("s2") // live, with the medium
+	s.Home("s2") // a live migration with the ISO image
 	s.Home("s1")
 	_, _, before := s.MustStatus("s2").Owner()
 	s.Kill("s1")

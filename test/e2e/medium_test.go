@@ -8,10 +8,9 @@ import (
 	"quorate/test/stage"
 )
 
-// TestMediumOnOneNodeAlone: a machine with such a one in its drive stays where it is, and is
-// told why; ejected while the machine runs, it is in nobody's way any more, also not after
-// clusterd was killed and at the next start.
-func TestMediumOnOneNodeAlone(t *testing.T) {
+// TestNodeLocalISOBlocksMigration checks that a VM with a node-local ISO image cannot migrate, with an explanation.
+// After a live eject it can, even after a clusterd crash or a restart.
+func TestNodeLocalISOBlocksMigration(t *testing.T) {
 	t.Parallel()
 	const own, shared = "/own.iso", "/ClusterStorage/Volume1/shared.iso"
 	s := stage.Raise(t, 2)

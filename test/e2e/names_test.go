@@ -11,9 +11,8 @@ import (
 	"quorate/test/stage"
 )
 
-// TestNamesAsPeopleTypeThem: a volume, a machine and a group have names in Cyrillic and with
-// spaces, and are found whatever the case, as nodes are with their domain. The machine moves live,
-// is saved and starts again.
+// TestNamesAsPeopleTypeThem checks that volume, VM and group names may contain Cyrillic letters and spaces
+// and match in any case, and that node names match with their domain. The VM is migrated, saved and resumed.
 func TestNamesAsPeopleTypeThem(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
@@ -72,7 +71,7 @@ func TestNamesAsPeopleTypeThem(t *testing.T) {
 	s.Must("s1", "csv", "show", "ТОМ 1")
 }
 
-// console is the latest line that a machine wrote.
+// console returns the VM's latest console line.
 func console(s *stage.Stage, machine string) string {
 	lines := strings.Split(strings.TrimSpace(s.Must("s1", "vm", "show", machine, "--log")), "\n")
 	return lines[len(lines)-1]

@@ -10,7 +10,7 @@ import (
 	"quorate/test/stage"
 )
 
-// network is one of `network list`.
+// network is an element of `network list`.
 type network struct {
 	Name, Subnet, Role, State, Detail string
 	Addresses                         map[string]string
@@ -28,7 +28,7 @@ func networks(s *stage.Stage, node string) map[string]network {
 	return out
 }
 
-// events are those of a kind, as "subject: text".
+// events returns the events of a kind, as "subject: text".
 func events(s *stage.Stage, node, kind string) (out []string) {
 	for line := range strings.Lines(s.Must(node, "events", "-o", "json")) {
 		var e struct{ Kind, Subject, Text string }
@@ -48,9 +48,8 @@ const (
 	storageNet   = "192.168.0.0/24"
 )
 
-// TestOneNetworkLostCostsAWarning cuts each network of the cluster on the leader in
-// turn: nobody is taken for dead, nobody else leads, nothing changes hands; the
-// warning names node and network.
+// TestOneNetworkLostCostsAWarning cuts each cluster network on the leader in turn, and checks that no node is
+// declared dead, the leader stays, nothing moves, and a warning names the node and network.
 func TestOneNetworkLostCostsAWarning(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
@@ -63,7 +62,7 @@ func TestOneNetworkLostCostsAWarning(t *testing.T) {
 	}
 	s.Must("s1", "network", "set", migrationNet, "--name", "Migration", "--metric", "500")
 	if _, errs, code := s.Ctl("s1", "network", "set", "Migration", "--role", "none"); code != 0 {
-		t.Fatalf("%d: %s", code, errs) // the clients' network remains
+		t.Fatalf("the command exited with status %d, want 0: %s", code, errs) // the clients' network remains
 	}
 	s.Must("s1", "network", "set", "Migration", "--role", "cluster")
 	before := s.MustStatus("s1")

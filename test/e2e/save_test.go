@@ -9,10 +9,10 @@ import (
 	"quorate/test/stage"
 )
 
-// stateFiles is what a machine's folder has of saved states.
+// stateFiles lists the saved-state files in a VM's directory.
 const stateFiles = "/ClusterStorage/Volume1/" + stage.Machine + "/saved-*.state"
 
-// shown is what `vm show` tells of a machine.
+// shown is the output of `vm show`.
 type shown struct {
 	Group struct {
 		State, Owner string
@@ -26,7 +26,7 @@ func show(s *stage.Stage) (m shown) {
 	return m
 }
 
-// asleep has the machine saved, and off on both nodes.
+// asleep checks that the VM is saved and has no process on either node.
 func asleep(s *stage.Stage, owner string) {
 	m := show(s)
 	if m.Group.State != "saved" || m.Group.Owner != owner || m.Group.SavedBytes == 0 {
@@ -39,7 +39,7 @@ func asleep(s *stage.Stage, owner string) {
 	}
 }
 
-// goesOn has the machine run without having booted, and nothing left of its state.
+// goesOn checks that the VM resumed without booting, and that its saved state is gone.
 func goesOn(s *stage.Stage, boots int) {
 	s.Counts()
 	if now := len(s.Console().Boots); now != boots {
@@ -50,8 +50,8 @@ func goesOn(s *stage.Stage, boots int) {
 	}
 }
 
-// refusesHarmedStates has a saved state torn, cut off and missing, each of which is named, and the
-// machine stays saved; then it is whole again.
+// refusesHarmedStates corrupts, truncates and removes a saved state. Each case must be reported, and the VM
+// must stay saved. It then restores the file.
 func refusesHarmedStates(s *stage.Stage) {
 	for what, harm := range map[string]string{
 		"torn":    "cp $f /tmp/state && dd if=/dev/urandom of=$f bs=4096 seek=2000 count=1 conv=notrunc",
@@ -78,10 +78,9 @@ func refusesHarmedStates(s *stage.Stage) {
 	}
 }
 
-// TestSavedMachineGoesOn: a machine that is saved goes on where it was, on either node,
-// without a boot and with nothing lost; a state that is torn or missing is named, refused
-// and kept.
-func TestSavedMachineGoesOn(t *testing.T) {
+// TestSavedVMResumes checks that a saved VM resumes on either node without a boot or data loss, and that
+// a corrupt or missing state is reported, rejected and kept.
+func TestSavedVMResumes(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -9,9 +9,9 @@ import (
 	"quorate/test/stage"
 )
 
-// TestSensitivityChangesUnderway: a cluster that runs goes over to other timings and
-// back, and nobody is taken for dead; at fast a dead leader is replaced sooner.
-func TestSensitivityChangesUnderway(t *testing.T) {
+// TestSensitivityChangesAtRuntime checks that a running cluster can change its timing profile and back without
+// declaring a node dead, and that the fast profile replaces a dead leader sooner.
+func TestSensitivityChangesAtRuntime(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Create()

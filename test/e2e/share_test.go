@@ -7,9 +7,8 @@ import (
 	"quorate/test/stage"
 )
 
-// TestShareThatCannotGuardIsRefused: a witness on a share, and a volume in a directory,
-// is refused where the file system cannot guard it, with the reason, and nothing changes
-// or is left there.
+// TestShareThatCannotGuardIsRefused checks that a share witness and a directory volume are rejected, with the
+// reason and without leftovers, if the file system cannot fence them.
 func TestShareThatCannotGuardIsRefused(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)

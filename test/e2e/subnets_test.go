@@ -54,8 +54,8 @@ func meet(s *stage.Stage, subnet string) {
 	})
 }
 
-// TestNodesWithNewSubnetsMeetAgain: an administrator tells one where the other is; and where
-// the names stand for the new addresses, nobody has to.
+// TestNodesWithNewSubnetsMeetAgain checks that renumbered nodes reconnect once an administrator gives one the
+// other's address, or automatically if their names resolve to the new addresses.
 func TestNodesWithNewSubnetsMeetAgain(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)
@@ -64,7 +64,7 @@ func TestNodesWithNewSubnetsMeetAgain(t *testing.T) {
 	s.Answers("s1")
 	refused(s, "s1", "does not answer at 10.20.100.14:7400", "node", "set", "s2", "--address", "10.20.100.14")
 	refused(s, "s1", "is not an address", "node", "set", "s2", "--address", "somewhere")
-	refused(s, "s1", "no quorum", "vnet", "add", "x", "--bridge", "br0") // they have not met by themselves
+	refused(s, "s1", "no quorum", "vnet", "add", "x", "--bridge", "br0") // the nodes have not reconnected by themselves
 	for i, node := range []string{"s2", "s3"} {
 		s.Eventually(node+" answers", func() error {
 			if _, errs, code := s.Ctl("s1", "node", "set", node, "--address", fmt.Sprintf("10.20.100.%d", 12+i)); code != 0 {

@@ -20,8 +20,9 @@ func interfaceOf(s *stage.Stage, node, ip string) string {
 	return ""
 }
 
-// TestAddressesThatAreTakenAwayComeBack, the cluster's own and a group's, and the events tell of it. In
-// the same group resources are added while it runs: one that does not start says why, and stays.
+// TestAddressesThatAreTakenAwayComeBack checks that the cluster's address and a group's address are restored
+// after removal, with events. It also adds resources to the running group: one that fails to start reports
+// why, and stays.
 func TestAddressesThatAreTakenAwayComeBack(t *testing.T) {
 	t.Parallel()
 	const ip = "192.168.100.60"

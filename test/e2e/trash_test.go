@@ -39,7 +39,7 @@ func (v smallVolume) sh(line string) string {
 	return strings.TrimSpace(out)
 }
 
-// refused runs a command that must be refused, with some words in what it says.
+// refused runs a command that must be rejected with a message that contains the given words.
 func (v smallVolume) refused(line string, words ...string) {
 	v.t.Helper()
 	out, errs, code := v.Ctl("s1", strings.Fields(line)...)
@@ -67,7 +67,7 @@ func (v smallVolume) pid(name string) string {
 	return v.sh("cat /run/quorate/machines/" + name + "/qemu.pid")
 }
 
-// trashed returns the machines of the entries in the trash, the oldest first.
+// trashed returns the VM names of the trash entries, oldest first.
 func (v smallVolume) trashed() (machines []string) {
 	var entries []struct{ Machine string }
 	v.Check(json.Unmarshal([]byte(v.ctl("trash list -o json")), &entries))
@@ -77,7 +77,7 @@ func (v smallVolume) trashed() (machines []string) {
 	return machines
 }
 
-// clear removes all machines and files. It also works with versions that have no trash.
+// clear removes all VMs and files. It also works with versions that have no trash.
 func (v smallVolume) clear() {
 	v.sh(`for m in $(clusterctl vm list -o json | jq -r '.[].name'); do clusterctl vm stop $m --hard; clusterctl vm remove $m --discard-state; done
 rm -rf ./* .media/*; clusterctl trash empty --yes || true`)
@@ -223,7 +223,7 @@ func restoreIsChecked(v smallVolume) {
 	v.sh("test ! -e db/disk2.raw; clusterctl trash restore db --yes; grep -q later db/disk2.raw")
 }
 
-// trashGivesWay deletes machines to get space, and at once uses it.
+// trashGivesWay deletes VMs to free space, and uses that space immediately.
 func trashGivesWay(v smallVolume) {
 	for _, name := range []string{"old", "mid", "new"} {
 		v.machine(name)

@@ -15,8 +15,8 @@ import (
 	"quorate/test/stage"
 )
 
-// TestEnrolment: nodes are let in by their lines, once; what is wrong is refused
-// with the reason.
+// TestEnrolment checks that each enrollment line admits a node once, and that invalid lines are rejected with
+// a reason.
 func TestEnrolment(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
@@ -52,13 +52,13 @@ func TestEnrolment(t *testing.T) {
 	}
 }
 
-// The ports of a node, and what is spoken there between nodes.
+// A node's ports, and their protocols.
 const (
 	clusterdPort, raft = ":7400", "quorate-raft"
 	nodedPort, volumes = ":7401", "quorate-csv"
 )
 
-// asAdministrator runs clusterctl on the administrator's machine, with a file of its own.
+// asAdministrator runs clusterctl on the administrator's workstation, with its own configuration file.
 func asAdministrator(s *stage.Stage, file string, args ...string) error {
 	text, err := os.ReadFile(file)
 	s.Check(err)
@@ -70,31 +70,31 @@ func asAdministrator(s *stage.Stage, file string, args ...string) error {
 	return nil
 }
 
-// export makes the file of an administrator.
+// export creates an administrator's configuration file.
 func export(s *stage.Stage, user string) (file string) {
 	file = filepath.Join(s.Lab.Dir(), user+".yaml")
 	s.Check(os.WriteFile(file, []byte(s.Must("s1", "config", "export", "--user", user)), 0o600))
 	return file
 }
 
-// denied makes sure that somebody is, for a reason.
+// denied checks that access is denied for the given reason.
 func denied(s *stage.Stage, who string, err error, why string) {
 	if err == nil || !strings.Contains(err.Error(), why) {
 		s.Fatalf("%s: %v, and not %q", who, err, why)
 	}
 }
 
-// hasKey tells whether a node has the key of the authority.
+// hasKey reports whether a node has the CA's key.
 func hasKey(s *stage.Stage, node string) bool {
 	_, err := os.Stat(filepath.Join(identityOf(s, node), "ca.key"))
 	return err == nil
 }
 
-// s1Address is where the first node is.
+// s1Address is the address of the first node.
 const s1Address = "192.168.100.11"
 
-// TestWhoGetsIn: a stranger, a node that was removed, whoever has stolen the authority's key, and
-// administrators. Each gets what is his, and a node that joins gets no key of the authority.
+// TestWhoGetsIn checks the access of an unknown client, a removed node, a holder of the stolen CA key, and
+// administrators. It also checks that a joining node does not get the CA's key.
 func TestWhoGetsIn(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)
@@ -114,7 +114,7 @@ func TestWhoGetsIn(t *testing.T) {
 	administratorsGetIn(s)
 }
 
-// strangerGetsIn nowhere, where a member does.
+// strangerGetsIn checks that an unknown client is rejected wherever a member is accepted.
 func strangerGetsIn(s *stage.Stage) {
 	for port, proto := range map[string]string{clusterdPort: raft, nodedPort: volumes} {
 		denied(s, "a stranger at "+port, letIn(s, lab.Admin, s1Address+port, proto), "certificate")
@@ -123,7 +123,8 @@ func strangerGetsIn(s *stage.Stage) {
 	denied(s, "a stranger who would enrol a member", letIn(s, lab.Admin, s1Address+nodedPort, "quorate-enroll"), "")
 }
 
-// removedNodeGetsIn nowhere, by the identity that it had, and gossip has another key.
+// removedNodeGetsIn checks that a removed node's identity is rejected everywhere, and that the gossip key has
+// changed.
 func removedNodeGetsIn(s *stage.Stage) {
 	copied := filepath.Join(s.Lab.Dir(), "removed")
 	s.Check(os.CopyFS(copied, os.DirFS(identityOf(s, "s3"))))
@@ -154,7 +155,7 @@ func removedNodeGetsIn(s *stage.Stage) {
 	})
 }
 
-// thiefGetsIn nowhere, by certificates that he has signed with the authority's key.
+// thiefGetsIn checks that certificates that were forged with the CA's key are rejected everywhere.
 func thiefGetsIn(s *stage.Stage) {
 	thief := filepath.Join(s.Lab.Dir(), "thief")
 	s.Check(forge(thief, identityOf(s, "s1"), "s2", 2))
@@ -166,7 +167,7 @@ func thiefGetsIn(s *stage.Stage) {
 	}
 }
 
-// newNodeGetsIn by a line of its own, and gets no key of the authority.
+// newNodeGetsIn checks that a new node joins with its own enrollment line and does not get the CA's key.
 func newNodeGetsIn(s *stage.Stage) {
 	line := ""
 	s.Eventually("s3 knows that it was removed", func() error {
@@ -183,7 +184,7 @@ func newNodeGetsIn(s *stage.Stage) {
 	}
 }
 
-// administratorsGetIn until they are revoked, and are not root.
+// administratorsGetIn checks that administrators have access until they are revoked, and never as root.
 func administratorsGetIn(s *stage.Stage) {
 	anna, ben := export(s, "anna"), export(s, "ben")
 	s.Check(asAdministrator(s, anna, "node", "list"))
@@ -198,8 +199,7 @@ func administratorsGetIn(s *stage.Stage) {
 	s.Check(asAdministrator(s, ben, "node", "list"))
 }
 
-// forge makes an identity of a member with a key of its own, signed by the authority's key that
-// lies in another identity.
+// forge creates a member identity with a new key, signed with the CA key from another identity.
 func forge(dir, from, name string, node uint64) error {
 	key, err := os.ReadFile(filepath.Join(from, "ca.key"))
 	if err != nil {
@@ -233,8 +233,8 @@ func forge(dir, from, name string, node uint64) error {
 	return err
 }
 
-// rotates replaces the authority of a cluster that was upgraded. An administrator of before can
-// use it until then; who has one of its old certificates cannot afterwards.
+// rotates replaces the CA of an upgraded cluster. An existing administrator has access until then, and old
+// certificates are rejected afterwards.
 func rotates(s *stage.Stage, before string) {
 	s.Check(asAdministrator(s, before, "node", "list"))
 	old := filepath.Join(s.Lab.Dir(), "old")

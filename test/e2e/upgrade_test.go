@@ -27,7 +27,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// format is what `cluster show` tells of it.
+// format is the database format as `cluster show` reports it.
 type format struct {
 	Format          uint32
 	FormatReachable uint32   `json:"format_reachable"`
@@ -56,7 +56,7 @@ func roll(t *testing.T, from string) {
 		return nil
 	})
 	if f := formatOf(s, "s2"); f.Format < cluster.Format {
-		// s1 cannot more yet: nothing moves, and it is told why.
+		// s1 does not support the newer format yet, so the upgrade is rejected with a reason.
 		if _, errs, code := s.Ctl("s2", "cluster", "upgrade"); code == 0 || !strings.Contains(errs, "s1") {
 			t.Fatalf("exit status %d: %s", code, errs)
 		}
@@ -92,8 +92,8 @@ func roll(t *testing.T, from string) {
 	serves(s, programs)
 }
 
-// serves has the clusterctl of before ask the daemons of today: its commands work, and what
-// scripts read of them has every key that it had.
+// serves runs the previous clusterctl against the current daemons. Its commands must work, and their JSON
+// output must keep every key.
 func serves(s *stage.Stage, programs string) {
 	for _, line := range []string{
 		"status", "cluster show", "quorum show", "node list", "node show s1", "network list", "disk list", "csv list", "csv show Volume1",
@@ -118,7 +118,7 @@ func serves(s *stage.Stage, programs string) {
 	s.Tell("the clusterctl of before works with the daemons of today")
 }
 
-// missing are the keys of one JSON value that another lacks.
+// missing returns the keys of one JSON value that another lacks.
 func missing(had, has any, at string) (out []string) {
 	switch had := had.(type) {
 	case map[string]any:

@@ -23,9 +23,9 @@ const (
 	ownBridge = "ext2" // s2's
 )
 
-// TestMachineMovesBetweenBridges has a virtual network that is one bridge on s1 and
-// another on s2. As long as the cluster does not know that, it says what is lacking, and
-// moves nothing; then a machine moves, and a client that pings it goes on hearing it.
+// TestMachineMovesBetweenBridges uses a virtual network with different bridges on s1 and s2. Until that is
+// configured, the cluster reports the missing bridge and migrates nothing. Afterwards a VM migrates and keeps
+// responding to ping.
 func TestMachineMovesBetweenBridges(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
@@ -70,8 +70,8 @@ func TestMachineMovesBetweenBridges(t *testing.T) {
 	})
 }
 
-// lacksBridge waits until it is known that s2 has no bridge for the network, and makes sure that this is
-// said, and nothing moves there.
+// lacksBridge waits until the cluster reports that s2 has no bridge for the network, and checks that no VM
+// migrates there.
 func lacksBridge(s *stage.Stage) {
 	const lacking = external + " uses the bridge br0, which s2 does not have"
 	s.Eventually("s2's lack is known", func() error {
@@ -90,7 +90,7 @@ func lacksBridge(s *stage.Stage) {
 	}
 }
 
-// isHeardOnEachMove moves the machine to and fro, while a client pings it.
+// isHeardOnEachMove migrates the VM back and forth while a client pings it.
 func isHeardOnEachMove(t *testing.T, s *stage.Stage) {
 	t.Helper()
 	heard := ping(t, s)
@@ -114,14 +114,14 @@ func isHeardOnEachMove(t *testing.T, s *stage.Stage) {
 	}
 }
 
-// pings are the answers that a client got, by when they came.
+// pings records the arrival times of ping replies.
 type pings struct {
 	mu   sync.Mutex
 	at   []time.Time
 	rest []byte // of a line
 }
 
-// Write takes in what ping says.
+// Write parses the output of ping.
 func (p *pings) Write(text []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -143,7 +143,7 @@ func (p *pings) count() int {
 	return len(p.at)
 }
 
-// longest is the longest time without an answer, between two.
+// longest returns the longest gap between two replies.
 func (p *pings) longest() (most time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,8 +153,7 @@ func (p *pings) longest() (most time.Duration) {
 	return most.Round(time.Millisecond)
 }
 
-// ping has the administrator's machine ask the guest ten times a second, until the test
-// ends.
+// ping pings the guest from the administrator's workstation ten times a second, until the test ends.
 func ping(t *testing.T, s *stage.Stage) *pings {
 	t.Helper()
 	p := &pings{}

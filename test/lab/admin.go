@@ -10,17 +10,16 @@ import (
 	"quorate/test/lab/box"
 )
 
-// Admin is an administrator's machine: on the clients' network, and no node.
+// Admin is the administrator's workstation, which is on the client network and is not a node.
 const Admin = "admin"
 
-// AdminAddress is where it is.
+// AdminAddress is the workstation's address.
 const AdminAddress = "192.168.100.250"
 
-// AdminConfig is the folder on the host in which the administrator's machine looks
-// for the files of clusters.
+// AdminConfig returns the host directory in which the workstation looks for cluster configuration files.
 func (l *Lab) AdminConfig() string { return filepath.Join(l.box(Admin).Dir(), "config", "quorate") }
 
-// startAdmin boots it.
+// startAdmin boots the administrator's workstation.
 func (l *Lab) startAdmin(ctx context.Context) error {
 	if err := os.MkdirAll(l.AdminConfig(), 0o700); err != nil {
 		return err

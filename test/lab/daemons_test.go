@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestDaemons: clusterd and noded are started with their configuration, stopped,
-// started, and started again after a power cut.
+// TestDaemons checks that clusterd and noded start with their configuration, can be stopped and started, and
+// start again after a power cut.
 func TestDaemons(t *testing.T) {
 	bin, err := os.MkdirTemp("/var/tmp", "bin")
 	must(t, err)

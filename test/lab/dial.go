@@ -9,7 +9,7 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// Dial connects to an address as the administrator's machine does, for programs that run outside of the lab.
+// Dial connects to an address from the administrator's workstation, for programs that run outside the lab.
 func (l *Lab) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	err = l.asAdmin(func() (err error) {
 		conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address) // with one address it starts no goroutines
@@ -18,7 +18,7 @@ func (l *Lab) Dial(ctx context.Context, network, address string) (conn net.Conn,
 	return conn, err
 }
 
-// Listen accepts connections on the administrator's machine, for programs that run outside of the lab.
+// Listen accepts connections on the administrator's workstation, for programs that run outside the lab.
 func (l *Lab) Listen(address string) (listener net.Listener, err error) {
 	err = l.asAdmin(func() (err error) {
 		listener, err = net.Listen("tcp", address)
@@ -27,7 +27,7 @@ func (l *Lab) Listen(address string) (listener net.Listener, err error) {
 	return listener, err
 }
 
-// asAdmin makes a socket in the network namespace of the administrator's machine.
+// asAdmin creates a socket in the network namespace of the administrator's workstation.
 func (l *Lab) asAdmin(do func() error) error {
 	pid, err := l.box(Admin).PID()
 	if err != nil {

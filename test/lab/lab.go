@@ -32,25 +32,22 @@ import (
 	"quorate/test/lab/box"
 )
 
-// Lab is a lab that was raised, by this program or another.
+// Lab is a running lab, started by this program or another.
 type Lab struct {
 	o     Options
 	state state
 }
 
-// state is what lies in lab.json beside the options.
+// state is the data in lab.json besides the options.
 type state struct {
 	Options Options `json:"options"`
-	// Cuts are the cables that were pulled, node by node; a power cut does
-	// not put them back.
+	// Cuts lists the unplugged networks by node. They stay unplugged across a power cut.
 	Cuts map[string][]string `json:"cuts"`
-	// Programs are the folders of nodes whose programs are not those of the
-	// options.
+	// Programs maps nodes to their binary directories, if those differ from the options.
 	Programs map[string]string `json:"programs,omitempty"`
 }
 
-// Up raises a lab. If anything fails, what there is already is taken down again,
-// but for the logs in the folder.
+// Up starts a lab. On failure it removes everything that it created, except the logs in the lab's directory.
 func Up(ctx context.Context, o Options) (*Lab, error) {
 	o.EnsureDefaults()
 	if err := o.Validate(); err != nil {
@@ -101,7 +98,7 @@ func (l *Lab) raise(ctx context.Context) error {
 	return nil
 }
 
-// Open finds the lab whose folder is dir.
+// Open returns the existing lab in dir.
 func Open(dir string) (*Lab, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "lab.json"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -134,7 +131,7 @@ func (l *Lab) save() error {
 	return os.Rename(tmp, filepath.Join(l.o.Dir, "lab.json"))
 }
 
-// change runs do under the folder's lock, with the state as it is now.
+// change runs do with the current state, under the directory's lock.
 func (l *Lab) change(do func() error) error {
 	unlock, err := lock(l.o.Dir)
 	if err != nil {
@@ -167,11 +164,10 @@ func lock(dir string) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// Down takes the lab down and removes its folder.
+// Down stops the lab and removes its directory.
 func (l *Lab) Down() error { return Down(l.o.Dir) }
 
-// Down takes down whatever there is of a lab in dir, a half-raised one too, and
-// removes the folder. Where there is none it does nothing. A folder that has
+// Down stops any lab in dir, even a partially started one, and removes the directory. A directory that has
 // neither a lab.json nor a running box is left alone.
 func Down(dir string) error {
 	dir, err := filepath.Abs(dir)
@@ -191,8 +187,7 @@ func Down(dir string) error {
 	return os.RemoveAll(dir)
 }
 
-// killAll ends every box below dir. Namespaces, mounts and interfaces end with
-// the processes that are in them.
+// killAll kills every box below dir. Namespaces, mounts and interfaces disappear with their processes.
 func killAll(dir string) error {
 	found, err := box.Find(dir)
 	if err != nil {
@@ -205,7 +200,7 @@ func killAll(dir string) error {
 	return errors.Join(faults...)
 }
 
-// Dir is the lab's folder.
+// Dir returns the lab's directory.
 func (l *Lab) Dir() string { return l.o.Dir }
 
 // Nodes lists the names of the nodes.
@@ -227,8 +222,8 @@ func (l *Lab) index(node string) (int, error) {
 	return 0, fmt.Errorf("there is no node %q in this lab; there are %s", node, strings.Join(l.Nodes(), ", "))
 }
 
-// NodeDir is a node's folder on the host: its logs, and what it has in
-// /etc/quorate (etc), /var/lib/quorate (var) and below /ClusterStorage (storage).
+// NodeDir returns a node's directory on the host. It holds the node's logs, /etc/quorate (etc),
+// /var/lib/quorate (var) and /ClusterStorage (storage).
 func (l *Lab) NodeDir(node string) string { return filepath.Join(l.o.Dir, node) }
 
 func (l *Lab) box(name string) box.Box { return box.At(filepath.Join(l.o.Dir, name)) }

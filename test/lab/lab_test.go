@@ -66,15 +66,15 @@ func sh(t *testing.T, l *Lab, node, script string) (string, int) {
 	return strings.TrimSpace(out.String()), code
 }
 
-// reaches tells whether an address answers a node's ping.
+// reaches reports whether an address responds to a ping from a node.
 func reaches(t *testing.T, l *Lab, node, addr string) bool {
 	t.Helper()
 	_, code := sh(t, l, node, "busybox ping -c 1 -W 1 "+addr)
 	return code == 0
 }
 
-// comesToReach is reaches after a cable was put back: the address may have been
-// asked for in vain just before, and is asked for again only after a while.
+// comesToReach is like reaches, but retries after a link was restored, because a failed ARP lookup is
+// repeated only after a while.
 func comesToReach(t *testing.T, l *Lab, node, addr string) bool {
 	t.Helper()
 	for range 10 { // of a second each
@@ -164,7 +164,7 @@ func TestKillHangStart(t *testing.T) {
 	st, err := l.Status(ctx)
 	must(t, err)
 	if st.Nodes[0].Power != Hung || st.Nodes[1].Power != On || st.SAN.Power != On {
-		t.Errorf("%+v", st)
+		t.Errorf("Status after a cut and a power cycle = %+v, want the cut to persist", st)
 	}
 	must(t, l.Wake(ctx, "s1"))
 	sh(t, l, "s1", "true")
@@ -187,8 +187,7 @@ func TestKillHangStart(t *testing.T) {
 	}
 }
 
-// TestSideBySideAndDown: two labs do not see each other, and each leaves
-// nothing.
+// TestSideBySideAndDown checks that two labs are isolated from each other, and leave nothing behind.
 func TestSideBySideAndDown(t *testing.T) {
 	a, b := raise(t), raise(t, func(o *Options) { o.Nodes = 1 })
 	if !reaches(t, a, "s1", "s2") || reaches(t, b, "s1", "192.168.100.12") {
@@ -199,10 +198,10 @@ func TestSideBySideAndDown(t *testing.T) {
 		t.Error("one lab's end was the other's")
 	}
 	must(t, b.Down())
-	must(t, Down(b.Dir())) // twice is once
+	must(t, Down(b.Dir())) // Down is idempotent
 	for _, l := range []*Lab{a, b} {
 		if found, err := box.Find(l.Dir()); err != nil || len(found) > 0 {
-			t.Errorf("%v %v", found, err)
+			t.Errorf("boxes after Down = %v, %v, want none", found, err)
 		}
 		if _, err := os.Stat(l.Dir()); err == nil {
 			t.Errorf("%s is still there", l.Dir())
@@ -213,18 +212,18 @@ func TestSideBySideAndDown(t *testing.T) {
 	}
 }
 
-// TestHalfRaised: what a killed Up has left goes away.
+// TestHalfRaised checks that Down removes the leftovers of a killed Up.
 func TestHalfRaised(t *testing.T) {
 	l := raise(t)
 	must(t, l.box("s2").Kill())
 	must(t, os.Remove(filepath.Join(l.Dir(), "lab.json")))
 	must(t, Down(l.Dir()))
 	if found, err := box.Find(l.Dir()); err != nil || len(found) > 0 {
-		t.Errorf("%v %v", found, err)
+		t.Errorf("boxes after Down = %v, %v, want none", found, err)
 	}
 }
 
-// left lists what of a lab is on the host: mounts and interfaces.
+// left lists a lab's remaining mounts and interfaces on the host.
 func left(t *testing.T, dir string) string {
 	t.Helper()
 	mounts, err := os.ReadFile("/proc/self/mountinfo")

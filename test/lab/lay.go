@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// lay makes the folders and files of a new lab.
+// lay creates the directories and files of a new lab.
 func (l *Lab) lay() error {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // never fails
@@ -29,8 +29,8 @@ func (l *Lab) lay() error {
 	return nil
 }
 
-// clusterdConfig has machines emulated, so that a lab is the same wherever it is raised:
-// KVM within a virtual machine is there on some hosts, broken on others.
+// clusterdConfig selects emulation, so that a lab behaves the same everywhere: nested KVM works on some hosts
+// and is broken on others.
 const clusterdConfig = "accel: tcg\n"
 
 func (l *Lab) layNode(node, enroll string) error {
@@ -51,8 +51,7 @@ func (l *Lab) layNode(node, enroll string) error {
 	)
 }
 
-// hosts is every node's /etc/hosts: the names are the nodes' on the clients'
-// network.
+// hosts returns the nodes' /etc/hosts, which maps their names to the client network.
 func (l *Lab) hosts() string {
 	var b strings.Builder
 	b.WriteString("127.0.0.1 localhost\n::1 localhost\n" + SANAddress + " san\n")
@@ -62,7 +61,7 @@ func (l *Lab) hosts() string {
 	return b.String()
 }
 
-// address is the i-th node's on a network, i from 1.
+// address returns the address of node i on a network, counting from 1.
 func address(network string, i int) string {
 	prefix := map[string]string{Clients: "192.168.100", Storage: "192.168.0", Migration: "192.168.101", Storage2: "192.168.1"}[network]
 	return fmt.Sprintf("%s.%d", prefix, 10+i)

@@ -7,14 +7,14 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// Bounds of a limited link, in bytes: what may go at once, and what waits.
+// The burst size and queue length of a rate-limited link, in bytes.
 const (
 	linkBurst = 64 << 10
 	linkQueue = 1 << 20
 )
 
-// LimitLink has a network carry no more than rate bytes in a second to a node, frames
-// and all, until the node is started anew.
+// LimitLink limits the traffic to a node on a network to rate bytes per second, including frame headers,
+// until the node restarts.
 func (l *Lab) LimitLink(node, network string, rate uint64) error {
 	return l.port(node, network, func(h *netlink.Handle, p netlink.Link) error {
 		err := h.QdiscReplace(&netlink.Tbf{
@@ -28,7 +28,7 @@ func (l *Lab) LimitLink(node, network string, rate uint64) error {
 	})
 }
 
-// Carried is how many bytes a network has carried to a node since that was started.
+// Carried returns the bytes that a network has delivered to a node since the node started.
 func (l *Lab) Carried(node, network string) (bytes uint64, err error) {
 	err = l.port(node, network, func(_ *netlink.Handle, p netlink.Link) error {
 		s := p.Attrs().Statistics
@@ -41,7 +41,7 @@ func (l *Lab) Carried(node, network string) (bytes uint64, err error) {
 	return bytes, err
 }
 
-// port does something with the switch's end of a node's cable.
+// port runs a function on the switch port of a node's link.
 func (l *Lab) port(node, network string, do func(h *netlink.Handle, p netlink.Link) error) error {
 	h, err := inside(l.box(switchBox))
 	if err != nil {

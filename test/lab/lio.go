@@ -14,15 +14,14 @@ import (
 	"quorate/test/lab/minivm"
 )
 
-// The SAN with Linux's own target: a small machine in QEMU inside the SAN's box,
-// whose network card is bridged to the storage network.
+// The LIO SAN is a small QEMU VM inside the SAN's box, whose NIC is bridged to the storage network.
 const (
 	lioBridge = "br0"
 	lioTap    = "tap0"
-	lioLimit  = 90 * time.Second // for the machine to boot without KVM
+	lioLimit  = 90 * time.Second // for the VM to boot without KVM
 )
 
-// bridgeTap puts the SAN's cable into a bridge for the machine's card.
+// bridgeTap bridges the SAN's link to the VM's NIC.
 func bridgeTap(h *netlink.Handle, uplink string) error {
 	br := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: lioBridge}}
 	if err := h.LinkAdd(br); err != nil {
@@ -41,7 +40,7 @@ func bridgeTap(h *netlink.Handle, uplink string) error {
 	return configure(h, lioBridge, "")
 }
 
-// startLIO boots the machine and waits until it serves.
+// startLIO boots the LIO VM and waits until it serves.
 func (l *Lab) startLIO(ctx context.Context) error {
 	b := l.box(sanBox)
 	kernel, err := minivm.Fetch(ctx, l.o.Cache)
@@ -73,8 +72,7 @@ func logSize(path string) int64 {
 	return st.Size()
 }
 
-// awaitLIO waits for the machine's word in its console, past what is there from
-// before.
+// awaitLIO waits for the ready marker in the VM's console log, skipping earlier output.
 func (l *Lab) awaitLIO(ctx context.Context, from int64) error {
 	b := l.box(sanBox)
 	ctx, cancel := context.WithTimeout(ctx, lioLimit)

@@ -46,8 +46,7 @@ func openQ(ctx context.Context, name string) (disk.LUN, *disk.Guard, error) {
 	return l, g, err
 }
 
-// ride writes without end, says when the path was lost, and ends well when it
-// can write again.
+// ride writes continuously, reports when the path is lost, and succeeds once it can write again.
 func ride(ctx context.Context) error {
 	l, g, err := openQ(ctx, "rider")
 	if err != nil {
@@ -105,10 +104,10 @@ func rideOut(t *testing.T, l *Lab) {
 	must(t, <-done)
 }
 
-// TestRideOut: a node that lost its cable to the SAN writes on by itself.
+// TestRideOut checks that a node resumes writing by itself after its SAN link is restored.
 func TestRideOut(t *testing.T) { rideOut(t, raise(t, func(o *Options) { o.Nodes = 1 })) }
 
-// lioFence: what the strict target can do, and a fence on it.
+// lioFence checks LIO's capabilities, and fences an initiator on it.
 func lioFence(ctx context.Context) error {
 	infos, err := iscsi.List(ctx, iscsi.Options{Portal: Portal, Target: TargetIQN, InitiatorName: "iqn.2026-11.lab.quorate:list"})
 	if err != nil || len(infos) != len(luns) {
@@ -152,7 +151,7 @@ func lioFence(ctx context.Context) error {
 	return ga.Flush(ctx)
 }
 
-// lioAfterRestart: the keys are there, and the same initiators go on with them.
+// lioAfterRestart checks that the keys survive a restart, and that the same initiators can use them.
 func lioAfterRestart(ctx context.Context) error {
 	a, ga, err := openQ(ctx, "a")
 	if err != nil {
@@ -176,8 +175,7 @@ func lioAfterRestart(ctx context.Context) error {
 	return a.Reserve(ctx, disk.ReserveOut{Action: disk.Clear, Key: 0xa3})
 }
 
-// TestLIO: the strict SAN, its reservations, and its restart, which they
-// survive.
+// TestLIO checks the LIO SAN and its reservations, which must survive a restart.
 func TestLIO(t *testing.T) {
 	if os.Getenv("QUORATE_LIO") == "" {
 		skip.OnRequest(t, "set QUORATE_LIO=1 to boot Linux's own target in QEMU (downloads Debian's cloud kernel)")

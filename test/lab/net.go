@@ -12,13 +12,13 @@ import (
 	"quorate/test/lab/box"
 )
 
-// The boxes beside the nodes.
+// The boxes other than the nodes.
 const (
 	switchBox = "switch"
 	sanBox    = "san"
 )
 
-// port is the name of a box's end in the switch.
+// port returns the name of a box's port in the switch.
 func port(boxName, network string) string { return boxName + "-" + network }
 
 func bridge(network string) string { return "br-" + network }
@@ -44,7 +44,7 @@ func handleOf(pid int) (*netlink.Handle, error) {
 	return netlink.NewHandleAt(ns)
 }
 
-// startSwitch makes the networks.
+// startSwitch creates the networks.
 func (l *Lab) startSwitch(ctx context.Context) error {
 	_, err := box.Start(ctx, box.Spec{Dir: l.box(switchBox).Dir(), Hostname: switchBox}, func(pid int) error {
 		h, err := handleOf(pid)
@@ -66,9 +66,8 @@ func (l *Lab) startSwitch(ctx context.Context) error {
 	return err
 }
 
-// plug connects a box to a network: a cable from the switch to an interface of
-// that name inside. A cable that was pulled is there, with carrier, and leads
-// nowhere.
+// plug connects a box to a network with a link from the switch to the named interface. A link that was cut
+// has carrier but is not attached to the network.
 func (l *Lab) plug(boxName string, pid int, network, inner string, mac net.HardwareAddr) error {
 	h, err := inside(l.box(switchBox))
 	if err != nil {
@@ -108,8 +107,8 @@ func (l *Lab) join(h *netlink.Handle, boxName, network string) error {
 	return h.LinkSetMaster(p, b)
 }
 
-// unplug takes a box off a network without it noticing: the interface keeps its
-// carrier, and what it sends is lost.
+// unplug silently disconnects a box from a network: the interface keeps its carrier, but its packets are
+// dropped.
 func (l *Lab) unplug(boxName, network string) error {
 	h, err := inside(l.box(switchBox))
 	if err != nil {
@@ -127,7 +126,7 @@ func (l *Lab) unplug(boxName, network string) error {
 	return h.LinkSetNoMaster(p)
 }
 
-// removePorts takes a box's cables away.
+// removePorts removes a box's links.
 func (l *Lab) removePorts(boxName string) error {
 	h, err := inside(l.box(switchBox))
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"quorate/test/lab/box"
 )
 
-// interfaces are a node's, by network.
+// interfaces maps each network to the name of a node's interface.
 var interfaces = map[string]string{Clients: "eth0", Storage: "eth1", Migration: "eth2", Storage2: "eth3"}
 
 // guestBridge is the bridge on every node that guests join; it is on the
@@ -23,7 +23,7 @@ const guestBridge = "br0"
 
 func isGone(err error) bool { return errors.Is(err, syscall.ENODEV) }
 
-// boot starts a node with the disks that it had, and its daemons.
+// boot starts a node and its daemons, with its existing disks.
 func (l *Lab) boot(ctx context.Context, node string) error {
 	i, err := l.index(node)
 	if err != nil {
@@ -99,8 +99,8 @@ func (l *Lab) startDaemon(ctx context.Context, b box.Box, node, name string) err
 	return b.StartDaemon(ctx, name, argv, nil)
 }
 
-// Install gives a node the programs in bin. What runs there runs on; daemons that are
-// started from now on are the new ones.
+// Install switches a node to the programs in bin. Running processes are unaffected; daemons that start later
+// use the new programs.
 func (l *Lab) Install(node, bin string) error {
 	if _, err := l.index(node); err != nil {
 		return err
@@ -114,7 +114,7 @@ func (l *Lab) Install(node, bin string) error {
 	})
 }
 
-// programs is the folder of a node's, or of the administrator's.
+// programs returns the binary directory of a node or of the administrator's workstation.
 func (l *Lab) programs(node string) string {
 	if dir := l.state.Programs[node]; dir != "" {
 		return dir
@@ -122,11 +122,10 @@ func (l *Lab) programs(node string) string {
 	return l.o.Bin
 }
 
-// Program is where a node, or the administrator's machine, has one of the product's.
+// Program returns the path of a Quorate program on a node or on the administrator's workstation.
 func (l *Lab) Program(node, name string) string { return filepath.Join(l.programs(node), name) }
 
-// Kill is a power cut: the node is off the networks, and then everything of it
-// dies at once.
+// Kill simulates a power cut: it disconnects the node, and then kills all its processes at once.
 func (l *Lab) Kill(_ context.Context, node string) error {
 	if _, err := l.index(node); err != nil {
 		return err
@@ -149,7 +148,7 @@ func (l *Lab) Start(ctx context.Context, node string) error {
 	return l.change(func() error { return l.boot(ctx, node) })
 }
 
-// Hang stops everything of a node (SIGSTOP); Wake lets it go on.
+// Hang freezes all processes of a node (SIGSTOP) until Wake.
 func (l *Lab) Hang(ctx context.Context, node string) error {
 	if _, err := l.index(node); err != nil {
 		return err
@@ -176,7 +175,7 @@ func (l *Lab) Cut(_ context.Context, node, network string) error {
 	})
 }
 
-// Heal puts the cable back.
+// Heal undoes Cut.
 func (l *Lab) Heal(_ context.Context, node, network string) error {
 	return l.cable(node, network, func(h *netlink.Handle, n string) error {
 		l.state.Cuts[node] = slices.DeleteFunc(l.state.Cuts[node], func(have string) bool { return have == n })

@@ -22,7 +22,7 @@ const (
 	Migration = "migration"
 )
 
-// Networks lists those that every lab has.
+// Networks lists the networks that every lab has.
 func Networks() []string { return []string{Clients, Storage, Migration} }
 
 // Storage2 is the second storage network of a lab with TwoPaths, and Portal2 the SAN's portal there.
@@ -35,7 +35,7 @@ const (
 // SANBox is the SAN's name for Cut and Heal.
 const SANBox = sanBox
 
-// networks lists those of a lab.
+// networks returns the networks of a lab with these options.
 func (l *Lab) networks() []string {
 	if l.o.TwoPaths {
 		return append(Networks(), Storage2)
@@ -43,37 +43,37 @@ func (l *Lab) networks() []string {
 	return Networks()
 }
 
-// Portal is where the SAN is, seen from the nodes.
+// Portal is the SAN's iSCSI portal, as the nodes see it.
 const Portal = SANAddress + ":3260"
 
-// SANAddress is the SAN's, on the storage network.
+// SANAddress is the SAN's address on the storage network.
 const SANAddress = "192.168.0.1"
 
 // TargetIQN is the SAN's target.
 const TargetIQN = "iqn.2026-11.lab.quorate:san"
 
-// Options tell what to raise.
+// Options configures a lab.
 type Options struct {
-	// Name tells labs apart; the folder follows from it unless Dir is given.
+	// Name identifies the lab, and determines its directory unless Dir is set.
 	Name string `json:"name"`
-	// Dir is the lab's folder, up to 60 bytes.
+	// Dir is the lab's directory. The path may have up to 60 bytes.
 	Dir string `json:"dir"`
-	// Nodes is how many, from 1 to 32.
+	// Nodes is the number of nodes, from 1 to 32.
 	Nodes int `json:"nodes"`
 	// SAN is SANTgt or SANLIO.
 	SAN string `json:"san"`
 	// TwoPaths adds a second storage network with a second portal. It needs SANTgt.
 	TwoPaths bool `json:"two_paths,omitempty"`
-	// Bin is the folder of clusterd and noded; that of the running program
-	// unless given. It is put into the nodes' PATH.
+	// Bin is the directory of clusterd and noded, by default that of the running program. It is added to the
+	// nodes' PATH.
 	Bin string `json:"bin"`
-	// NoDaemons raises nodes without clusterd and noded.
+	// NoDaemons starts nodes without clusterd and noded.
 	NoDaemons bool `json:"no_daemons"`
 	// Cache is where downloads are kept (for SANLIO).
 	Cache string `json:"cache"`
 }
 
-// DefaultDir is the folder of the lab of that name.
+// DefaultDir returns the default directory of the named lab.
 func DefaultDir(name string) string {
 	if name == "" || name == "default" {
 		return "/var/tmp/quorate-lab"
@@ -112,9 +112,9 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-const maxDir = 60 // bytes, so that the boxes' sockets have room
+const maxDir = 60 // bytes, so that the boxes' socket paths fit
 
-// Validate lists all faults.
+// Validate returns an error that lists all invalid options.
 func (o *Options) Validate() error {
 	var faults []error
 	fault := func(format string, a ...any) { faults = append(faults, fmt.Errorf(format, a...)) }
@@ -136,10 +136,10 @@ func (o *Options) Validate() error {
 	return errors.Join(faults...)
 }
 
-// daemons are what runs on every node, in the order in which they are started.
+// daemons lists the daemons of every node, in start order.
 var daemons = []string{"noded", "clusterd"}
 
-// Missing tells all that a lab of these options needs and that is not here.
+// Missing returns an error that lists the missing prerequisites for a lab with these options.
 func Missing(o Options) error {
 	var faults []error
 	if os.Geteuid() != 0 {

@@ -20,7 +20,7 @@ import (
 // sanDaemon is the name of the target's process in the SAN's box.
 const sanDaemon = "target"
 
-// luns are the SAN's, of the sizes in the administrator's plan.
+// luns are the SAN's LUNs.
 var luns = []tgt.LUN{
 	{Number: 1, Name: "Q", Size: 500 << 20, ID: "10a1", Serial: "LABQ0001"},
 	{Number: 2, Name: "V", Size: 1024 << 30, ID: "10a2", Serial: "LABV0002"},
@@ -28,7 +28,7 @@ var luns = []tgt.LUN{
 	{Number: 4, Name: "S", Size: 500 << 30, ID: "10a4", Serial: "LABS0004"},
 }
 
-// LUNs lists the SAN's: Q for quorum, V for machines, R and S.
+// LUNs lists the SAN's LUNs: Q for quorum, V for VMs, R and S.
 func LUNs() []tgt.LUN { return append([]tgt.LUN(nil), luns...) }
 
 // LUNURL names a LUN as a node does.
@@ -131,7 +131,7 @@ func run(ctx context.Context, b box.Box, argv, env []string) error {
 	return nil
 }
 
-// TakeLUN takes one LUN away from all nodes; GiveLUN gives it back. tgt alone can.
+// TakeLUN removes a LUN from all nodes until GiveLUN. Only tgt supports this.
 func (l *Lab) TakeLUN(ctx context.Context, name string) error { return l.setLUN(ctx, name, false) }
 
 // GiveLUN gives back a LUN that was taken away.
@@ -155,8 +155,7 @@ func (l *Lab) setLUN(ctx context.Context, name string, there bool) error {
 	return nil
 }
 
-// StopSAN kills the target. tgt forgets reservations by that; the LUNs' contents
-// stay.
+// StopSAN kills the target. tgt loses its reservations, but the LUNs keep their contents.
 func (l *Lab) StopSAN(ctx context.Context) error {
 	return l.change(func() error { return l.box(sanBox).StopDaemon(ctx, sanDaemon, syscall.SIGKILL) })
 }
@@ -166,7 +165,7 @@ func (l *Lab) StartSAN(ctx context.Context) error {
 	return l.change(func() error { return l.startTarget(ctx) })
 }
 
-// GrowLUN makes a LUN larger by some bytes, of which a target learns as it starts.
+// GrowLUN enlarges a LUN by the given number of bytes. The target notices that when it starts.
 func (l *Lab) GrowLUN(ctx context.Context, name string, by int64) error {
 	st, err := os.Stat(l.LUNFile(name))
 	if err != nil || by <= 0 {
@@ -178,7 +177,7 @@ func (l *Lab) GrowLUN(ctx context.Context, name string, by int64) error {
 	return errors.Join(os.Truncate(l.LUNFile(name), st.Size()+by), l.StartSAN(ctx))
 }
 
-// HangSAN stops everything of the SAN where it stands; WakeSAN lets it go on.
+// HangSAN freezes all processes of the SAN until WakeSAN.
 func (l *Lab) HangSAN(ctx context.Context) error { return l.box(sanBox).Hang(ctx) }
 
 // WakeSAN undoes HangSAN.

@@ -7,7 +7,7 @@ import (
 	"quorate/test/lab/box"
 )
 
-// Power is how a box stands.
+// Power is the power state of a box.
 type Power string
 
 // The states of a box.
@@ -17,28 +17,28 @@ const (
 	Hung Power = "hung"
 )
 
-// NodeStatus is how a node stands.
+// NodeStatus is the status of a node.
 type NodeStatus struct {
 	Name  string `json:"name"`
 	Power Power  `json:"power"`
-	// Addresses are the node's by network.
+	// Addresses maps each network to the node's address.
 	Addresses map[string]string `json:"addresses"`
 	// Cut are the networks whose cable is pulled.
 	Cut []string `json:"cut"`
 	// Daemons are not known while the node hangs.
 	Daemons []box.Daemon `json:"daemons"`
-	// Processes is how many there are, the lab's own process 1 among them.
+	// Processes is the number of processes, including the box's init.
 	Processes int `json:"processes"`
 }
 
-// Status is how a lab stands.
+// Status is the status of a lab.
 type Status struct {
 	Dir   string       `json:"dir"`
 	SAN   SANStatus    `json:"san"`
 	Nodes []NodeStatus `json:"nodes"`
 }
 
-// SANStatus is how the SAN stands.
+// SANStatus is the status of the SAN.
 type SANStatus struct {
 	Kind   string `json:"kind"`
 	Power  Power  `json:"power"`
@@ -49,7 +49,7 @@ type SANStatus struct {
 
 const askLimit = 2 * time.Second // for process 1 to answer
 
-// Status looks at everything.
+// Status returns the status of all nodes and of the SAN.
 func (l *Lab) Status(ctx context.Context) (Status, error) {
 	now, err := Open(l.o.Dir)
 	if err != nil {

@@ -12,9 +12,8 @@ import (
 	"quorate/test/lab/box"
 )
 
-// Exec runs argv on a node, on the SAN for "san", or on the administrator's machine
-// for Admin, and returns its exit
-// status; 128 and more is a signal. When ctx ends, it is killed.
+// Exec runs argv on a node, on the SAN for "san", or on the administrator's workstation for Admin, and
+// returns its exit status; 128 and above means a signal. The program is killed when ctx ends.
 func (l *Lab) Exec(ctx context.Context, node string, argv []string, stdio box.Stdio) (int, error) {
 	b, err := l.find(node)
 	if err != nil {
@@ -55,8 +54,7 @@ func (l *Lab) StartDaemon(ctx context.Context, node, daemon string) error {
 	return l.startDaemon(ctx, b, node, daemon)
 }
 
-// StopDaemon sends SIGTERM to clusterd or noded and waits until it has gone.
-// What it has started stays.
+// StopDaemon sends SIGTERM to clusterd or noded and waits until it has exited. Its children keep running.
 func (l *Lab) StopDaemon(ctx context.Context, node, daemon string) error {
 	return l.SignalDaemon(ctx, node, daemon, syscall.SIGTERM)
 }
@@ -70,7 +68,7 @@ func (l *Lab) SignalDaemon(ctx context.Context, node, daemon string, sig syscall
 	return b.StopDaemon(ctx, daemon, sig)
 }
 
-// LogPath is where a daemon's log lies on the host.
+// LogPath returns the path of a daemon's log on the host.
 func (l *Lab) LogPath(node, daemon string) string { return l.box(node).LogPath(daemon) }
 
 // Logs copies the logs of a node's daemons to w, those of one daemon where one

@@ -18,7 +18,7 @@ type operation struct {
 	needs        fixture
 	// plain: the VM must not have checkpoints. unreplicated: it must not have a replica.
 	plain, unreplicated bool
-	// hold is where it is held, if that is not its own name.
+	// hold is the name of the hold point, if it differs from the operation's name.
 	hold string
 	// args is its command, with placeholders in capital letters.
 	args string

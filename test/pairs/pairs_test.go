@@ -61,7 +61,7 @@ func (f fixture) names(o operation) bool {
 	return f.absent == (!o.running && !o.off) && (f.checkpoints || !o.needs.checkpoints) && (f.replica || !o.needs.replica)
 }
 
-// held is an operation in its middle.
+// held is an operation that is paused midway.
 type held struct {
 	*command
 	op   pb.Operation
@@ -121,7 +121,7 @@ func TestEveryPair(t *testing.T) {
 			var refused []pb.Operation
 			for _, second := range allOperations(t) {
 				switch {
-				case second == opCleanup: // nobody asks for it
+				case second == opCleanup: // no command requests it
 				case cluster.OverlapOf(first, second) == cluster.Refused:
 					refused = append(refused, second)
 				default:
@@ -235,7 +235,7 @@ func sharesEffect(o outcome, all []outcome) bool {
 	})
 }
 
-// TestCancel cancels each operation in its middle.
+// TestCancel cancels each operation midway.
 func TestCancel(t *testing.T) {
 	requireLab(t)
 	for _, op := range allOperations(t) {

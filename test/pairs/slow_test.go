@@ -43,7 +43,7 @@ func awaitTask(t *testing.T, v *vm, operation, state string) (found task) {
 	return found
 }
 
-// awaitProgress waits until a task knows how much it has to copy, which it does only in its middle.
+// awaitProgress waits until a task reports its total size, which it does only while it is copying.
 func awaitProgress(t *testing.T, id uint64) {
 	t.Helper()
 	await(t, fmt.Sprint("task ", id, " copies"), func() bool {

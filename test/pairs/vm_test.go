@@ -119,7 +119,7 @@ func (v *vm) now() string {
 	return ""
 }
 
-// run brings a VM to run, whatever the operations have made of it.
+// run gets a VM running, whatever state the operations have left it in.
 func (v *vm) run(name string) {
 	v.t.Helper()
 	if v.info(name).Name == "" {

@@ -20,8 +20,8 @@ const (
 	lockFlock = "flock" // and written with O_APPEND
 )
 
-// lineOf is a line of a node's, without its end. Their lengths differ, so that they
-// lie over the borders of blocks.
+// lineOf returns a node's line without the newline. Lines differ in length, so that they cross block
+// boundaries.
 func lineOf(node string, n int) string {
 	return fmt.Sprintf("%s %d %s.", node, n, strings.Repeat(string(rune('a'+n%26)), n%89))
 }

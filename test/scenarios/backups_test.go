@@ -21,7 +21,7 @@ import (
 	"quorate/test/stage"
 )
 
-// backups: a machine is backed up while everything else happens to it.
+// backups backs up a VM during other operations and faults.
 func backups() []scenario {
 	return []scenario{{
 		name: "backups", nodes: 3, fresh: true, play: backedUp,
@@ -83,13 +83,13 @@ func (d backupDisk) losePower() {
 	d.mount(d.s.Lab.Nodes()...)
 }
 
-// backupPlay is the scenario's memory.
+// backupPlay holds the state of the backup scenario.
 type backupPlay struct {
 	*stage.Stage
 	nas backupDisk
 	// seen is the last number that the guest had acknowledged at some moments.
 	seen []seenNumber
-	// after says what happened before or during each point, by its id.
+	// after describes what happened before or during each restore point, by its ID.
 	after map[string]string
 }
 
@@ -109,13 +109,13 @@ func (p *backupPlay) owner() string {
 	return node
 }
 
-// another is a node that the machine is not on.
+// another returns a node that does not run the VM.
 func (p *backupPlay) another() string {
 	nodes := p.Lab.Nodes()
 	return nodes[(slices.Index(nodes, p.owner())+1)%len(nodes)]
 }
 
-// cutPower switches a node off until the others have got over that.
+// cutPower powers a node off until the others have recovered.
 func (p *backupPlay) cutPower(node string) {
 	asked := slices.DeleteFunc(p.Lab.Nodes(), func(n string) bool { return n == node })[0]
 	p.Kill(node)
@@ -169,7 +169,7 @@ type backupJob struct {
 	Total                int64
 }
 
-// await returns the newest job when something is so.
+// await returns the newest job once it satisfies a condition.
 func (p *backupPlay) await(what string, is func(backupJob) bool) (job backupJob) {
 	p.Eventually("the backup "+what, func() error {
 		p.look()
@@ -186,7 +186,7 @@ func (p *backupPlay) await(what string, is func(backupJob) bool) (job backupJob)
 	return job
 }
 
-// backUp makes one point. If during is set, that happens while the first attempt reads the machine.
+// backUp creates one restore point. If during is set, it runs while the first attempt reads the VM.
 func (p *backupPlay) backUp(what string, during func()) {
 	if during != nil {
 		p.Must("s1", "backup", "target", "set", "nas", "--bandwidth", "16KiB")

@@ -10,7 +10,7 @@ import (
 	"quorate/test/stage"
 )
 
-// balances: machines move by the load of nodes, and nodes are updated under them.
+// balances covers load balancing and rolling updates under running VMs.
 func balances() []scenario {
 	return []scenario{
 		{
@@ -76,7 +76,7 @@ func balanced(s *stage.Stage) {
 		s.Check(json.Unmarshal([]byte(s.Must("s2", "balance", "run", "-o", "json")), &p))
 		return p.Moves
 	}
-	end := time.Now().Add(4 * time.Minute) // what was before fades
+	end := time.Now().Add(4 * time.Minute) // lets the earlier load average out
 	for len(plan()) == 0 {
 		if time.Now().After(end) {
 			s.Fatalf("no move is worth it:\n%s", s.Must("s2", "balance", "show"))
@@ -117,7 +117,7 @@ func atStep(s *stage.Stage, at, node, step string) error {
 	return fmt.Errorf("the update %s%s, %s: %v", u.State, u.Why, u.Waits, u.Nodes)
 }
 
-// ends waits until an update has ended, and so.
+// ends waits until an update has ended with the given result.
 func ends(s *stage.Stage, at, want string) {
 	for end := time.Now().Add(8 * time.Minute); ; time.Sleep(time.Second) {
 		var u struct{ State, Why string }

@@ -38,7 +38,8 @@ func makeCheckpoint(s *stage.Stage, name string, more ...string) moment {
 	return m
 }
 
-// hasItsRecords makes a machine of a checkpoint, and finds on its disk all records up to that moment, and no later one.
+// hasItsRecords clones a VM from a checkpoint, and checks that its disk has exactly the records up to that
+// moment.
 func hasItsRecords(s *stage.Stage, m moment) {
 	s.Must("s2", "vm", "clone", stage.Machine, "copy", "--from-checkpoint", m.name, "--volume", volume)
 	if last := recordsOf(s, "copy").Last; last < m.before || last > m.after {
@@ -61,7 +62,7 @@ func checkpointsOn(s *stage.Stage, node string) (l checkpointList, err error) {
 	return l, json.Unmarshal([]byte(out), &l)
 }
 
-// writeBulk has the machine's QEMU write 64 MiB to its second disk, so that a merge takes a while.
+// writeBulk makes the VM's QEMU write 64 MiB to its second disk, so that a merge takes a while.
 func writeBulk(s *stage.Stage, node string, value int) {
 	script := fmt.Sprintf(`import json, socket
 c = socket.socket(socket.AF_UNIX); c.connect("/run/quorate/machines/%s/qmp-spare.sock"); f = c.makefile("rw")
@@ -124,13 +125,13 @@ func chainOfCheckpoints(s *stage.Stage) {
 	s.Verify()
 }
 
-// cutMerge deletes a checkpoint, and cuts the power of the machine's node or kills its clusterd during the merge.
+// cutMerge deletes a checkpoint, and during the merge powers off the VM's node or kills its clusterd.
 func cutMerge(s *stage.Stage, name string, daemonOnly bool) {
 	node, _, before := s.MustStatus("s1").Owner()
 	other := s.Other(node)
 	s.Must(other, "checkpoint", "delete", stage.Machine, name, "--no-wait")
 	l, err := checkpointsOn(s, node)
-	for err == nil && l.Merging && l.MergeBytes == 0 { // as fast as it answers: the merge is short
+	for err == nil && l.Merging && l.MergeBytes == 0 { // poll without delay, because the merge is short
 		l, err = checkpointsOn(s, node)
 	}
 	s.Check(err)
@@ -178,7 +179,7 @@ func revertToCheckpoints(s *stage.Stage) {
 	s.Tell("%s", s.Must("s1", "checkpoint", "revert", stage.Machine, "BEFORE UPDATE", "--yes"))
 	writes(boots + 1)
 
-	// The folder keeps the checkpoints of a machine that leaves the cluster.
+	// The directory of a VM that leaves the cluster keeps its checkpoints.
 	s.Must("s1", "vm", "stop", stage.Machine)
 	s.Must("s1", "vm", "remove", stage.Machine)
 	s.Must("s1", "vm", "add", stage.Machine)

@@ -9,7 +9,7 @@ import (
 	"quorate/test/stage"
 )
 
-// stays plays something that must not cost the machine anything.
+// stays runs a fault that must not affect the VM.
 func stays(s *stage.Stage, node string, play func()) {
 	s.Home(node)
 	_, _, before := s.MustStatus(node).Owner()
@@ -21,7 +21,7 @@ func stays(s *stage.Stage, node string, play func()) {
 	}
 }
 
-// daemons: the product's own processes die and hang.
+// daemons covers crashes and hangs of Quorate's own processes.
 func daemons() []scenario {
 	var out []scenario
 	for _, node := range []string{"s1", "s2"} {
@@ -118,7 +118,7 @@ func machineCrashes(s *stage.Stage) {
 	}
 }
 
-// hangs: the keeper alone hangs, or who holds its mounts.
+// hangs covers a hang of only the keeper, or only the holder of its mounts.
 func hangs() []scenario {
 	return []scenario{
 		{
@@ -169,7 +169,7 @@ func hangs() []scenario {
 	}
 }
 
-// booted tells whether the machine has started since it had so many starts.
+// booted reports whether the VM has booted more than the given number of times.
 func booted(s *stage.Stage, before int) error {
 	if n := len(s.Console().Boots); n <= before {
 		return fmt.Errorf("%d starts", n)
@@ -177,8 +177,7 @@ func booted(s *stage.Stage, before int) error {
 	return nil
 }
 
-// unmonitored tells whether the cluster says that a node's clusterd is silent
-// while its noded is not.
+// unmonitored reports whether the cluster sees a node's clusterd as silent while its noded is alive.
 func unmonitored(s *stage.Stage, node string) error {
 	other := s.Other(node)
 	out, errs, code := s.Ctl(other, "node", "list", "-o", "json")

@@ -10,20 +10,18 @@ import (
 	"quorate/test/stage"
 )
 
-// The twenty machines that leave a node, and the link that they go over: so slow that
-// it is what limits them, where QEMU is emulated and processors are few.
+// The twenty VMs that leave a node, and their link. It is slow enough to be the bottleneck even with
+// emulation and few CPUs.
 const (
 	leaving     = 20
 	leavingLink = 50_000_000 / 8 // bytes a second
-	// leavingShare is how much of the link they must use at least, from the command to
-	// the last machine's arrival. 0.95 was reached where nothing else wanted the two
-	// processors that emulate all twenty. More there is not: the rest is Ethernet's, IP's,
-	// TCP's and TLS's.
+	// leavingShare is the minimum link utilization, from the command to the last VM's arrival. 0.95 was
+	// reached on two otherwise idle CPUs; the rest is the overhead of Ethernet, IP, TCP and TLS.
 	leavingShare = 0.75
 )
 
-// emptied moves twenty machines off a node and looks that each runs on the other one,
-// once, that nothing is left, and that the link was used.
+// emptied migrates twenty VMs off a node, and checks that each runs once on the other node, that nothing is
+// left, and that the link was well used.
 func emptied(s *stage.Stage) {
 	s.Create()
 	s.Furnish()
@@ -57,7 +55,7 @@ func emptied(s *stage.Stage) {
 	s.Verify()
 }
 
-// leave has all machines leave s1, and tells how much of the link they used.
+// leave migrates all VMs off s1, and returns the link utilization.
 func leave(s *stage.Stage) {
 	stop, idle := make(chan struct{}), make(chan [2]time.Duration)
 	go func() { idle <- idling(s, stop) }()
@@ -86,8 +84,7 @@ func leave(s *stage.Stage) {
 	}
 }
 
-// idling is for how long the link carried next to nothing, until stop is closed: before it
-// was used first, and since.
+// idling measures how long the link was nearly idle, before and after its first use, until stop is closed.
 func idling(s *stage.Stage, stop <-chan struct{}) (idle [2]time.Duration) {
 	const every = 100 * time.Millisecond
 	ticker := time.NewTicker(every)

@@ -8,13 +8,13 @@ import (
 	"quorate/test/stage"
 )
 
-// fault is one thing that the world does to a node, and how it ends.
+// fault is a failure of a node, with its repair.
 type fault struct {
 	name  string
 	story string
 	do    func(s *stage.Stage, node string)
 	undo  func(s *stage.Stage, node string)
-	// fatal: a machine on that node has to move.
+	// fatal means that a VM on that node must fail over.
 	fatal bool
 }
 
@@ -26,7 +26,7 @@ func cut(fatal bool, networks ...string) fault {
 	}
 }
 
-// faults are each fault, on each of two nodes, while the machine runs there.
+// faults runs each fault on each of two nodes while the VM runs there.
 func faults() []scenario {
 	var out []scenario
 	for _, f := range []fault{
@@ -63,8 +63,7 @@ func (f fault) play(s *stage.Stage, node string) {
 	}
 }
 
-// splits: two nodes that cannot hear each other while both reach the SAN. One
-// side keeps quorum, the other stops its machines.
+// splits partitions two nodes while both reach the SAN. One side keeps quorum, and the other stops its VMs.
 func splits() []scenario {
 	var out []scenario
 	for _, node := range []string{"s1", "s2"} {

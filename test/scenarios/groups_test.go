@@ -23,7 +23,7 @@ const (
 	webServer   = `mkdir -p /run/shop && hostname > /run/shop/node && busybox httpd -p ` + shopAddress + `:80 -h /run/shop`
 )
 
-// openShop makes and starts it, on s1.
+// openShop creates the shop group and starts it on s1.
 func openShop(s *stage.Stage) {
 	s.Must("s1", "group", "create", shop, "--node", "s1")
 	s.Must("s1", "resource", "add", shop, "ip", "--type", "address", "ip="+shopAddress)
@@ -33,7 +33,7 @@ func openShop(s *stage.Stage) {
 	shopOn(s, "s1")
 }
 
-// shopOn waits until the shop's address answers from a node, and nothing of it is on another.
+// shopOn waits until the shop responds from a node, and has no process or address on any other.
 func shopOn(s *stage.Stage, node string) {
 	s.Eventually("the shop answers from "+node, func() error {
 		var out, errs bytes.Buffer
@@ -76,7 +76,7 @@ func allUp(s *stage.Stage, at string) {
 	})
 }
 
-// groups: what is no machine fails over too.
+// groups covers the failover of resource groups.
 func groups() []scenario {
 	return []scenario{
 		{
@@ -177,7 +177,7 @@ func serviceCrashes(s *stage.Stage) {
 		}
 	}
 	was = crash()
-	// The new clusterd may not have looked at the web server yet. It then starts it without counting that it died.
+	// The new clusterd may not have checked the web server yet. It then starts it without counting a failure.
 	s.Eventually("the web server is gone from s1, or was started again there", func() error {
 		if now := pid(); now != "" && now != was {
 			crash()
@@ -192,8 +192,8 @@ func serviceCrashes(s *stage.Stage) {
 	s.Tell("%s", s.Must("s2", "resource", "list", shop))
 }
 
-// journalWriter writes numbers to a file of the disk's, one after the other, each durable before
-// it is said to be. What it said is kept beside the node, as its clients would.
+// journalWriter writes sequential numbers to a file on the disk, and acknowledges each after it is durable.
+// The acknowledgments are stored outside the node, as a client would keep them.
 const journalWriter = `
 n=$(tail -n 1 /srv/db/journal 2>/dev/null); n=${n:-0}
 while :; do
@@ -202,7 +202,7 @@ while :; do
 	echo $n > /var/lib/quorate/said.new && mv /var/lib/quorate/said.new /var/lib/quorate/said
 done > /dev/null 2>&1 &`
 
-// journal checks that the database on a node has all that was acknowledged, and goes on.
+// journal checks that the database on a node has all acknowledged writes, and keeps writing.
 func journal(s *stage.Stage, node string, said int) int {
 	now := 0
 	s.Eventually("the database writes on "+node, func() error {
@@ -219,7 +219,7 @@ func journal(s *stage.Stage, node string, said int) int {
 	return now
 }
 
-// databases: what a disk of a group's was told to keep is there on the next node.
+// databases checks that acknowledged writes to a group's disk survive a failover.
 func databases() []scenario {
 	return []scenario{{
 		name: "lun-fails-over", story: "a database on a LUN of its own loses its node's power; the next node hangs, and wakes when the first has the LUN again; then one loses its path there", nodes: 2, fresh: true,
@@ -273,7 +273,7 @@ func saidOn(s *stage.Stage, node string) int {
 	return n
 }
 
-// lunFailsOver is the same for a disk that is a LUN, and what may go wrong with that alone.
+// lunFailsOver covers the failover of a disk that is a LUN, and the faults specific to LUNs.
 func lunFailsOver(s *stage.Stage) {
 	s.Create()
 	s.Must("s1", "group", "create", "db", "--node", "s1")
@@ -300,8 +300,8 @@ func lunFailsOver(s *stage.Stage) {
 	s.Must("s2", "csv", "add", "LABR0003", "--force") // nothing of it is left there
 }
 
-// takeLUNs adds a LUN as the group's disk: an empty one has to be told its file system, and one
-// that is not empty is used as it is, also by another node.
+// takeLUNs adds a LUN as the group's disk. An empty LUN needs a file system type; a formatted one is used as
+// it is, also by another node.
 func takeLUNs(s *stage.Stage) {
 	add := []string{"resource", "add", "db", "disk", "--type", "disk", "lun=LABR0003", "mount=/srv/db"}
 	refused := func(says string, more ...string) {
@@ -316,7 +316,7 @@ func takeLUNs(s *stage.Stage) {
 	s.Must("s2", add...)
 }
 
-// hungOwnerWakes has s2, which has the LUN, hang, and wake when s1 has it.
+// hungOwnerWakes freezes s2, which owns the LUN, and wakes it after s1 has taken over.
 func hungOwnerWakes(s *stage.Stage) {
 	s.Hang("s2")
 	said := saidOn(s, "s2")
@@ -334,8 +334,8 @@ func hungOwnerWakes(s *stage.Stage) {
 	allUp(s, "s1")
 }
 
-// ownerLosesItsPath has s2, which has the LUN, lose its path there alone: the group goes to s1,
-// and back only when the path is.
+// ownerLosesItsPath cuts only the path from the owner s2 to the LUN. The group must move to s1, and may
+// return only once the path is back.
 func ownerLosesItsPath(s *stage.Stage) {
 	s.Cut("s2", lab.Storage)
 	cut := time.Now()

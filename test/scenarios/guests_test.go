@@ -9,7 +9,7 @@ import (
 	"quorate/test/stage"
 )
 
-// agentOf is how the machine's guest agent stands, as the cluster sees it.
+// agentOf returns the status of the VM's guest agent, as the cluster sees it.
 func agentOf(s *stage.Stage, at string) string {
 	var m struct {
 		Group struct {
@@ -36,19 +36,18 @@ func untilAgent(s *stage.Stage, at, state string) {
 	})
 }
 
-// resets is how often the machine was reset, or moved, since it was not well.
+// resets counts how often the VM was reset or moved because it was unhealthy.
 func resets(s *stage.Stage) int {
 	out := s.Must("s1", "events", "-o", "json")
 	return strings.Count(out, `"guest-reset"`) + strings.Count(out, `"guest-moved"`) + strings.Count(out, `"guest-restarted"`)
 }
 
-// watch has the machine watched, with what is done after ten seconds, however often.
+// watch enables health monitoring of the VM, with the given action after ten seconds and no limit on repeats.
 func watch(s *stage.Stage, what, action string) {
 	s.Must("s1", "group", "set", stage.Machine, "--watch", what, "--watch-action", action, "--watch-after", "10s", "--watch-limit", "20", "--failovers", "20")
 }
 
-// anew waits until the machine was ended, since it was not well, and runs again: on this node,
-// as another process, and once in all.
+// anew waits until the unhealthy VM was killed and runs again on this node, as exactly one new process.
 func anew(s *stage.Stage, on string, before, boots int, pid string) {
 	s.Eventually("the machine was ended", func() error {
 		if resets(s) == before {
@@ -62,7 +61,7 @@ func anew(s *stage.Stage, on string, before, boots int, pid string) {
 	}
 }
 
-// qemuHangs: QEMU itself answers nothing.
+// qemuHangs covers an unresponsive QEMU process.
 func qemuHangs(s *stage.Stage) {
 	s.Home("s1")
 	watch(s, "qemu", "reset")
@@ -94,7 +93,7 @@ func qemuHangs(s *stage.Stage) {
 // qemu is the machine's process, by its command line.
 const qemu = "qemu-system.*guest=" + stage.Machine
 
-// movesOn: a guest that hangs is moved.
+// movesOn checks that a VM with a hung guest is moved.
 func movesOn(s *stage.Stage) {
 	s.Home("s1")
 	watch(s, "agent", "move")
@@ -133,7 +132,7 @@ func epochOf(s *stage.Stage) uint64 {
 	return epoch
 }
 
-// guests: machines are watched from within.
+// guests covers health monitoring through the guest agent.
 func guests() []scenario {
 	return []scenario{{
 		name: "qemu-hangs", story: "the machine's QEMU hangs for a moment, and waits for its disk: nobody minds; then it hangs for good: it is ended, and starts anew, there or on the other node", nodes: 2,

@@ -16,7 +16,8 @@ import (
 	"quorate/test/stage"
 )
 
-// hardware: a machine with the hardware that Windows gets goes everywhere, and its TPM keeps what it has.
+// hardware checks that a VM with the hardware profile for Windows can move everywhere, and keeps its TPM's
+// contents.
 func hardware() []scenario {
 	return []scenario{{
 		name: "hardware", story: "a machine with UEFI, Secure Boot, TPM, SATA and two cards gets a disk and a card while it runs, moves ten times, is saved, and fails over; its TPM keeps what it has", nodes: 2, fresh: true,
@@ -35,7 +36,7 @@ func hardware() []scenario {
 	}}
 }
 
-// server is the machine.
+// server is the VM of these scenarios.
 const server = "DC1"
 
 func hardwareKept(s *stage.Stage) {
@@ -76,7 +77,7 @@ func hardwareKept(s *stage.Stage) {
 	s.Start("s1")
 }
 
-// hasAll checks that the running machine has the disk and the card that were plugged in.
+// hasAll checks that the running VM has the hot-plugged disk and NIC.
 func hasAll(s *stage.Stage, node string) {
 	if out := s.Must(node, "vm", "show", server); strings.Contains(out, "After the next start") {
 		s.Fatalf("something waits for the next start:\n%s", out)
@@ -102,7 +103,7 @@ func signedImage(s *stage.Stage) string {
 
 func consoleOf(machine string) string { return "/run/quorate/machines/" + machine + "/console.log" }
 
-// keeps waits until the machine says again, on a node, that its TPM has the text.
+// keeps waits until the VM reports again, on a node, that its TPM has the text.
 func keeps(s *stage.Stage, node string) {
 	count := func() string {
 		out, _ := s.Sh(node, "grep -a -c 'tpm: quorate1' "+consoleOf(server))
@@ -117,11 +118,11 @@ func keeps(s *stage.Stage, node string) {
 	})
 }
 
-// device is a disk or a card of a machine, as the list of its kind has it.
+// device is a disk or NIC of a VM, as the list commands report it.
 type device struct{ Disk, MAC string }
 
-// changesCut has clusterd die at some moment of each change of the machine while that runs. The change
-// is made whole or not at all, or waits for the next start, which vm show says.
+// changesCut kills clusterd during each kind of change to a running VM. The change must be applied fully, not
+// at all, or be pending for the next start, as vm show reports.
 func changesCut(s *stage.Stage) {
 	list := func(kind string) (names []string) {
 		var all []device
@@ -153,7 +154,7 @@ func changesCut(s *stage.Stage) {
 	})
 }
 
-// said is what a command prints on s2, when s1 answers again.
+// said returns a command's output on s2, once s1 responds again.
 func said(s *stage.Stage, args ...string) (out string) {
 	s.Eventually("an answer to "+strings.Join(args, " "), func() error {
 		text, errs, code := s.Ctl("s2", args...)
@@ -165,8 +166,8 @@ func said(s *stage.Stage, args ...string) (out string) {
 	return out
 }
 
-// cutOff kills clusterd on the machine's node so long after a change was asked for. What is not done then
-// is asked for again.
+// cutOff kills clusterd on the VM's node at the given delay after a change is requested. If the change was
+// not applied, it is retried.
 func cutOff(s *stage.Stage, after time.Duration, change []string, done func() bool) {
 	end := make(chan string, 1)
 	go func() {

@@ -8,7 +8,7 @@ import (
 	"quorate/test/stage"
 )
 
-// luns: single LUNs are deleted at the SAN, or unmapped by mistake.
+// luns covers single LUNs that are deleted or accidentally unmapped at the SAN.
 func luns() []scenario {
 	return []scenario{
 		{
@@ -62,13 +62,13 @@ func luns() []scenario {
 	}
 }
 
-// take deletes a LUN at the SAN, which refuses that while a command is under way.
+// take deletes a LUN at the SAN, which rejects that while a command is in progress.
 func take(s *stage.Stage, lun string) {
 	s.Tell("the LUN %s is deleted", lun)
 	s.Eventually("the LUN is deleted", func() error { return s.Lab.TakeLUN(context.Background(), lun) })
 }
 
-// offline waits until a volume is said to be.
+// offline waits until a volume is reported offline.
 func offline(s *stage.Stage, volume string) {
 	s.Eventually(volume+" is offline", func() error {
 		st, err := s.StatusOf("s1")

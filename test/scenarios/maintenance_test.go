@@ -10,8 +10,7 @@ import (
 	"quorate/test/stage"
 )
 
-// drainOf is how a node's drain stands, seen from another: its state, and what is still
-// to come back to it.
+// drainOf returns a node's drain status, as another node sees it: its state, and what will fail back to it.
 func drainOf(s *stage.Stage, at, node string) (state string, returning []string) {
 	var n struct {
 		State     string
@@ -49,7 +48,7 @@ func empty(s *stage.Stage, at, node string) {
 	}
 }
 
-// backHome waits until a node has what it had.
+// backHome waits until a node has its previous workloads back.
 func backHome(s *stage.Stage, at, node string) {
 	s.Eventually(node+" has back what it had", func() error {
 		state, left := drainOf(s, at, node)
@@ -60,7 +59,7 @@ func backHome(s *stage.Stage, at, node string) {
 	})
 }
 
-// maintenance: a node is emptied and filled again, and the cluster holds still.
+// maintenance covers draining and resuming a node, and disarming the cluster.
 func maintenance() []scenario {
 	return []scenario{
 		{
@@ -167,7 +166,7 @@ func nodeQuarantined(s *stage.Stage) {
 		})
 		return state
 	}
-	// What was played before may count too.
+	// Earlier scenarios may be counted too.
 	for lost := 1; lost == 1 || is("up", "quarantined") == "up"; lost++ {
 		if lost > 3 {
 			s.Fatalf("%s was lost three times, and is up as any other", bad)
@@ -242,8 +241,8 @@ func leaderOf(s *stage.Stage) string {
 	return q.Leader
 }
 
-// drainedUnderWay drains a node and kills the leader while the machine moves: its clusterd
-// alone where it is the node that is drained, else its power.
+// drainedUnderWay drains a node and kills the leader during the migration: only its clusterd if it is the
+// drained node, and otherwise its power.
 func drainedUnderWay(s *stage.Stage, node string) {
 	s.Home(node)
 	q, err := s.QuorumOf(node)

@@ -10,7 +10,7 @@ import (
 	"quorate/test/stage"
 )
 
-// add takes a node into the cluster by a line that it prints.
+// add adds a node to the cluster with the enrollment line that the node prints.
 func add(s *stage.Stage, node, by string) {
 	line := ""
 	s.Eventually(node+" may be enrolled", func() error {
@@ -25,7 +25,7 @@ func add(s *stage.Stage, node, by string) {
 	s.Tell("%s is added", node)
 }
 
-// members waits until a node sees these, all up.
+// members waits until a node sees exactly these members, all up.
 func members(s *stage.Stage, by string, want ...string) {
 	s.Eventually(fmt.Sprintf("%v are the nodes", want), func() error {
 		st, err := s.StatusOf(by)
@@ -46,7 +46,7 @@ func members(s *stage.Stage, by string, want ...string) {
 	})
 }
 
-// membership: nodes leave, are removed, lose their disks and come back.
+// membership covers nodes that leave, are removed, lose their disks and return.
 func membership() []scenario {
 	return []scenario{
 		{
@@ -136,8 +136,8 @@ func evictedWhileOff(s *stage.Stage) {
 	members(s, "s1", "s1", "s2", "s3")
 }
 
-// restart cuts the power of nodes in one order, each after votes have followed,
-// changes something while the last two are up, and switches them on in another.
+// restart powers nodes off in one order, waiting each time for the votes to adjust, makes a change while the
+// last two are up, and powers them on in another order.
 func restart(s *stage.Stage, off, on []string) {
 	s.Create()
 	s.Voting("s1", "s1", "s2", "s3")

@@ -11,8 +11,8 @@ import (
 	"quorate/test/stage"
 )
 
-// during does something while the machine moves from s1 to s2, as it was asked to at
-// a node, and waits for the move's end, however it ends.
+// during requests a migration from s1 to s2 at a node, runs an action meanwhile, and waits until the
+// migration ends with any result.
 func during(s *stage.Stage, at string, do func()) {
 	s.Home("s1")
 	var wg sync.WaitGroup
@@ -33,7 +33,7 @@ func during(s *stage.Stage, at string, do func()) {
 	wg.Wait()
 }
 
-// last is the end of what a command said.
+// last returns the end of a command's output.
 func last(out string) string {
 	const most = 200
 	if len(out) > most {
@@ -42,15 +42,15 @@ func last(out string) string {
 	return out
 }
 
-// alone are moves during which one process on one node dies or hangs, or somebody wants
-// something else of the machine. It never costs the machine anything.
+// alone covers migrations during which one process dies or hangs, or a conflicting command arrives. The VM
+// must never be affected.
 func alone() []scenario {
 	var out []scenario
 	for _, f := range []struct {
 		name, story string
-		asked       string // the node that the move is asked of
+		asked       string // the node that receives the migration request
 		do, after   func(s *stage.Stage)
-		event       string // what tells of it
+		event       string // the expected event
 	}{
 		{
 			name: "move-source-clusterd-hangs", story: "clusterd of the source hangs while the machine moves, until the target has given up; then it wakes",
@@ -100,7 +100,7 @@ func alone() []scenario {
 	return out
 }
 
-// nothingOn waits until no process of the machine is on a node.
+// nothingOn waits until a node has no process of the VM.
 func nothingOn(s *stage.Stage, node string) {
 	s.Eventually("nothing of the machine is left on "+node, func() error {
 		if n := s.Processes(node); n > 0 {
@@ -110,8 +110,7 @@ func nothingOn(s *stage.Stage, node string) {
 	})
 }
 
-// eventsOf are the texts of all events of a kind, in their order; none as long as s2 does
-// not answer.
+// eventsOf returns the texts of all events of a kind, in order, or none while s2 does not respond.
 func eventsOf(s *stage.Stage, kind string) (out []string) {
 	text, _, _ := s.Ctl("s2", "events", "-o", "json")
 	for line := range strings.Lines(text) {
@@ -124,8 +123,7 @@ func eventsOf(s *stage.Stage, kind string) (out []string) {
 	return out
 }
 
-// moves: what can go wrong while a machine moves. Whatever it is, the machine runs
-// on, on one node.
+// moves covers faults during a migration. The VM must always keep running on exactly one node.
 func moves() []scenario {
 	return append(alone(), []scenario{
 		{

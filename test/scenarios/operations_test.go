@@ -22,7 +22,7 @@ func sizeOf(s *stage.Stage) int64 {
 // coordinatorPort is where noded listens for the clients of volumes.
 const coordinatorPort = "7401"
 
-// pidOf is the machine's process on a node.
+// pidOf returns the PID of the VM's process on a node.
 func pidOf(s *stage.Stage, node string) string {
 	pid, code := s.Sh(node, "pgrep -f 'qemu-system.*guest="+stage.Machine+"' | head -1")
 	if code != 0 || pid == "" {
@@ -31,7 +31,7 @@ func pidOf(s *stage.Stage, node string) string {
 	return pid
 }
 
-// smallest is the disk that is available and holds least.
+// smallest returns the smallest available disk.
 func smallest(s *stage.Stage) string {
 	var disks []struct {
 		Name, Role string
@@ -50,7 +50,7 @@ func smallest(s *stage.Stage) string {
 	return disks[best].Name
 }
 
-// operations: what an administrator does with a volume, under a running machine.
+// operations covers volume administration under a running VM.
 func operations() []scenario {
 	return []scenario{
 		{
@@ -209,7 +209,7 @@ func volumeHeldUp(s *stage.Stage) {
 	s.PassPort("s2", coordinatorPort)
 	s.Sh("s2", "pkill -f 'sleep 600'")
 	s.Healthy()
-	s.Eventually("s2 reads what s1 wrote", func() error { // it is attached anew
+	s.Eventually("s2 reads what s1 wrote", func() error { // the volume is attached again
 		if out, _ := s.Sh("s2", "cat "+file); !strings.HasSuffix(out, "s1") {
 			return fmt.Errorf("it reads %q", out)
 		}

@@ -13,7 +13,7 @@ import (
 // slowest is how slow the SAN gets: an election timeout is ten times that and more.
 const slowest = 100 * time.Millisecond
 
-// storage: the SAN goes away for all, or is slow, and disks of nodes fill up.
+// storage covers a SAN that fails or is slow, and node disks that fill up.
 func storage() []scenario {
 	return []scenario{
 		{
@@ -166,7 +166,7 @@ func full(s *stage.Stage, node string) {
 	s.Voting(node, "s1", "s2", "s3")
 }
 
-// status is an error unless a command ended well.
+// status returns an error unless a command succeeded.
 func status(errs string, code int) error {
 	if code != 0 {
 		return fmt.Errorf("exit status %d: %s", code, errs)
@@ -203,7 +203,7 @@ func hosts(s *stage.Stage, node string) error {
 	return err
 }
 
-// power: more than one node goes.
+// power covers the loss of more than one node.
 func power() []scenario {
 	both := func(s *stage.Stage, first ...string) {
 		boots := len(s.Console().Boots)
@@ -269,7 +269,7 @@ func power() []scenario {
 	}
 }
 
-// loneliness: what a node alone may and may not do.
+// loneliness covers what an isolated node may and may not do.
 func loneliness() []scenario {
 	return []scenario{
 		{

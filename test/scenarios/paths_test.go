@@ -12,13 +12,13 @@ import (
 	"quorate/test/stage"
 )
 
-// pathPause is how long the loss of a path may hold a machine's writes up.
+// pathPause is the longest time for which a path loss may stall a VM's writes.
 const pathPause = 2 * time.Second
 
-// storageNetworks are the lab's, by their portals.
+// storageNetworks maps the lab's portals to their networks.
 var storageNetworks = map[string]string{lab.Portal: lab.Storage, lab.Portal2: lab.Storage2}
 
-// sanPaths: the SAN has two controllers, each on a storage network of its own.
+// sanPaths covers a SAN with two controllers, each on its own storage network.
 func sanPaths() []scenario {
 	all := []scenario{
 		{name: "paths-cable", story: "each storage cable of the machine's node is pulled and put back, while another node coordinates", play: func(s *stage.Stage) {
@@ -70,7 +70,8 @@ func awaitPaths(s *stage.Stage, nodes []string, portal string, losers ...string)
 	})
 }
 
-// activePortal is the one over which a node uses the volume or the witness, and then the other one.
+// activePortal returns the portal through which a node uses the volume or the witness, followed by the other
+// portal.
 func activePortal(s *stage.Stage, node string, witness bool) []string {
 	disk := s.MustStatus(node).Quorum.Witness.Disk
 	if slices.ContainsFunc(pathsShown(s, node), func(p sanPath) bool {
@@ -81,8 +82,8 @@ func activePortal(s *stage.Stage, node string, witness bool) []string {
 	return []string{lab.Portal2, lab.Portal}
 }
 
-// eachPath cuts the cables of some boxes, first on the network that the machine's node uses and then on
-// the other, so that it has to change its path both times.
+// eachPath cuts the links of some boxes, first on the network that the VM's node uses and then on the other,
+// so that the node must fail over both times.
 func eachPath(s *stage.Stage, node, coordinator string, losers []string, boxes ...string) {
 	stays(s, node, func() {
 		if showVolume(s, node).Coordinator != coordinator {

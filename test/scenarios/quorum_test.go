@@ -8,7 +8,7 @@ import (
 	"quorate/test/stage"
 )
 
-// votes: they follow who is there.
+// votes checks that the votes follow the available nodes.
 func votes() []scenario {
 	return []scenario{
 		{

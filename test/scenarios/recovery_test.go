@@ -10,7 +10,7 @@ import (
 	"quorate/test/stage"
 )
 
-// recovery: the cluster itself is lost, and comes back from its backup.
+// recovery restores a lost cluster from its backup.
 func recovery() []scenario {
 	return []scenario{{
 		name: "nodes-lost", story: "the disks of all servers are erased; the SAN lives, and a backup brings back every machine, group and policy", nodes: 2, fresh: true,

@@ -29,7 +29,7 @@ func replicas() []scenario {
 
 const siteB = "site-b"
 
-// twoSites makes a second cluster, and replicates the machine to it.
+// twoSites creates a second cluster, and replicates the VM to it.
 func twoSites(a *stage.Stage, nodes int, every string) (b *stage.Stage, line *stage.Line) {
 	b, line = a.Beside(nodes)
 	a.Create()
@@ -51,7 +51,7 @@ func refusedWith(s *stage.Stage, want string, args ...string) {
 	}
 }
 
-// recordsOf reads the disk of a machine that is off.
+// recordsOf reads the disk of a stopped VM.
 func recordsOf(s *stage.Stage, machine string) guest.Report {
 	f, err := os.CreateTemp("", "records-")
 	s.Check(err)
@@ -95,7 +95,7 @@ func syncReplica(s *stage.Stage, node string) (m moment) {
 // smallIncrement is more than the guest writes in a minute, compressed, and less than its whole disk.
 const smallIncrement = 2 << 20
 
-// meter counts all that the line carries, since a site also sends points that nobody has asked for.
+// meter counts all traffic between the sites, because a site also sends scheduled restore points.
 type meter struct {
 	line *stage.Line
 	read int64
@@ -182,7 +182,7 @@ func testFailover(a *stage.Stage) {
 	recordsOf(b, "sql-test")
 	b.Must("s1", "vm", "delete", "sql-test", "--yes")
 
-	// A cut line keeps nothing from failing over within its site.
+	// A cut link between the sites does not prevent failover within a site.
 	line.Cut()
 	_, _, before := a.MustStatus("s2").Owner()
 	a.Kill("s1")
@@ -225,7 +225,7 @@ func unplannedFailover(a *stage.Stage) {
 	b.Tell("the machine was started at the second site %v after the loss of the first", time.Since(lost).Round(time.Second))
 	b.Counts()
 
-	// The first site comes back, and cannot ask.
+	// The first site returns, but cannot reach its peer.
 	line.Cut()
 	boots := len(a.Console().Boots)
 	a.Start("s1")

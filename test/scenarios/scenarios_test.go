@@ -33,27 +33,27 @@ func TestMain(m *testing.M) {
 	stage.Main(m)
 }
 
-// scenario is one thing that happens.
+// scenario is one failure or operation to test.
 type scenario struct {
 	name string
-	// what is told before it.
+	// what is the description that is logged before the scenario.
 	story string
 	nodes int
-	// quick ones are played by `make test` too.
+	// quick scenarios also run in `make test`.
 	quick bool
-	// fresh ones get a lab of their own, without cluster and machine.
+	// fresh scenarios get their own lab, without a cluster or VM.
 	fresh bool
-	// twoPaths ones have two storage networks, and share a cluster of their own.
+	// twoPaths scenarios have two storage networks, and share their own cluster.
 	twoPaths bool
 	play     func(s *stage.Stage)
 }
 
-// scenarios are all of them, in the order in which they are played.
+// scenarios returns all scenarios in the order in which they run.
 func scenarios() []scenario {
 	return slices.Concat(faults(), splits(), daemons(), moves(), storage(), luns(), sanPaths(), volumes(), writers(), operations(), power(), loneliness(), votes(), witnesses(), membership(), storageMoves(), maintenance(), balances(), groups(), databases(), guests(), hardware(), checkpoints(), replicas(), backups(), recovery())
 }
 
-// TestScenarios plays them. Those that leave a cluster as they found it share one.
+// TestScenarios runs the scenarios. Those that leave the cluster unchanged share one cluster.
 func TestScenarios(t *testing.T) {
 	row := map[int][]scenario{}
 	var sizes []int
@@ -88,8 +88,7 @@ func TestScenarios(t *testing.T) {
 	play(t, 2, twoPaths)
 }
 
-// play plays a row of scenarios on one cluster. A row of which nothing is to be
-// run raises no lab.
+// play runs a sequence of scenarios on one cluster. It starts no lab if none of them is selected.
 func play(t *testing.T, nodes int, row []scenario) {
 	var s *stage.Stage
 	for _, sc := range row {
@@ -133,7 +132,7 @@ func TestScenariosHaveNamesOfTheirOwn(t *testing.T) {
 	}
 }
 
-// scenariosNamed are those that a page names.
+// scenariosNamed returns the scenarios that a page of the manual names.
 var scenariosNamed = regexp.MustCompile("scenarios? (?:`[a-z0-9-]+`(?: \\(the whole node\\))?(?:, | and )?)+")
 
 func TestDocumentsNameScenariosThatExist(t *testing.T) {

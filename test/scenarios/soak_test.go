@@ -20,9 +20,8 @@ import (
 
 var soakLoad = flag.Duration("soak-load", 0, "for how `long` all processors are kept busy under a cluster that must not notice")
 
-// TestSoakLoad keeps every processor busy, by as many loops on each node as there
-// are processors, while a machine runs: nobody is taken for dead, nobody else leads,
-// nothing moves. `make soak-load` runs it for ten minutes.
+// TestSoakLoad saturates all CPUs, with one busy loop per CPU on each node, while a VM runs. No node may be
+// declared dead, the leader must stay, and nothing may move. `make soak-load` runs it for ten minutes.
 func TestSoakLoad(t *testing.T) {
 	if *soakLoad == 0 {
 		skip.OnRequest(t, "only where --soak-load says for how long")
@@ -65,7 +64,7 @@ func TestSoakLoad(t *testing.T) {
 		time.Since(began).Round(time.Second), 100*float64(busyAfter-busyBefore)/float64(allAfter-allBefore), leader.Leader, slowest.Milliseconds())
 }
 
-// busy begins the loops, and returns what ends them.
+// busy starts the busy loops, and returns a function that stops them.
 func busy(t *testing.T, s *stage.Stage) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -80,8 +79,7 @@ func busy(t *testing.T, s *stage.Stage) (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// processors reads for how long the host's were busy, and how long in all, in the
-// kernel's ticks.
+// processors returns the host's busy and total CPU time, in kernel ticks.
 func processors(t *testing.T) (busy, all uint64) {
 	t.Helper()
 	f, err := os.Open("/proc/stat")

@@ -21,11 +21,11 @@ var soakVolumes = flag.Int("soak-volumes", 0, "how many `times` the coordinator 
 // loss is one way to lose the coordinator of a volume.
 type loss struct {
 	name string
-	// takes away node, which coordinates the volume; it is over when the volume is
-	// coordinated again. home tells that the machine runs there.
+	// This function takes down node, which coordinates the volume, and returns when the volume has a
+	// coordinator again. home means that the VM runs on that node.
 	do   func(s *stage.Stage, node string, home bool)
 	undo func(s *stage.Stage, node string)
-	// ends: a machine on that node ends by it, or may.
+	// ends means that this loss may kill a VM on that node.
 	ends bool
 }
 
@@ -76,8 +76,8 @@ func losses() [2][]loss {
 	}
 }
 
-// nodedKilled: where the machine runs there, the next noded comes at once and goes on
-// from what the holder kept; elsewhere only when the other node coordinates.
+// nodedKilled kills noded. If the VM runs on that node, the next noded starts immediately and takes over from
+// the holder; otherwise it starts once the other node coordinates.
 func nodedKilled(s *stage.Stage, node string, home bool) {
 	s.Signal(node, "noded", syscall.SIGKILL)
 	if !home {
@@ -109,10 +109,9 @@ func decided(s *stage.Stage, _ string) {
 	})
 }
 
-// TestSoakVolumes is the long proof of a volume on the lab: its coordinator is lost,
-// time after time, under a machine that writes, and then both nodes write to its files
-// at once. What was acknowledged is there after each time, a check finds nothing, and
-// the machine starts again only where its own node was lost. `make soak-volumes`.
+// TestSoakVolumes repeatedly kills a volume's coordinator under a writing VM, and then lets both nodes write
+// to its files at once. Each time, all acknowledged writes must survive, the volume check must pass, and the
+// VM may restart only if its own node was lost. `make soak-volumes` runs it.
 func TestSoakVolumes(t *testing.T) {
 	if *soakVolumes == 0 {
 		skip.OnRequest(t, "only where --soak-volumes says how often")
@@ -132,9 +131,8 @@ func TestSoakVolumes(t *testing.T) {
 	}
 }
 
-// lose takes the coordinator away so many times, on the machine's node and on the
-// other one by turns: for the first row of losses the machine writes where nothing
-// was, for the second it writes over what it wrote.
+// lose kills the coordinator the given number of times, alternating between the VM's node and the other.
+// During the first series of losses the VM writes to new blocks, and during the second it overwrites.
 func lose(s *stage.Stage, times int) {
 	pulse := s.Pulse()
 	rows := losses()
@@ -170,8 +168,7 @@ func overwrites(s *stage.Stage) {
 	}
 }
 
-// play is one time; it returns the longest pause of the machine's writes, and whether
-// the machine was started again.
+// play runs one loss. It returns the longest pause of the VM's writes, and whether the VM was restarted.
 func (l loss) play(s *stage.Stage, pulse *stage.Pulse, n int, atHome bool) (pause time.Duration, again bool) {
 	host, _, _ := s.MustStatus("s1").Owner()
 	node := s.Other(host)

@@ -7,7 +7,7 @@ import (
 	"quorate/test/stage"
 )
 
-// volume is the one that the stage has.
+// volume is the name of the stage's volume.
 const volume = "Volume1"
 
 // volumeShown is what a scenario reads of `csv show`.
@@ -27,7 +27,7 @@ func showVolume(s *stage.Stage, at string) (v volumeShown) {
 	return v
 }
 
-// volumes: what is done to a volume under a running machine.
+// volumes covers operations on a volume under a running VM.
 func volumes() []scenario {
 	return []scenario{
 		{

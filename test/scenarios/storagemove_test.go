@@ -11,8 +11,7 @@ import (
 
 const secondVolume = "Volume2"
 
-// storageMoves: a machine goes from one volume to another, and what can go wrong
-// meanwhile.
+// storageMoves covers storage moves between volumes, and faults during them.
 func storageMoves() []scenario {
 	return []scenario{{
 		name: "move-storage", story: "the machine moves to another volume while it writes, and back; a move is cancelled, and clusterd, the machine and the node are lost during one", nodes: 2, fresh: true,
@@ -66,8 +65,7 @@ func storageMoved(s *stage.Stage) {
 	s.Verify()
 }
 
-// livesOn says whether the machine's folder is on one volume, seen from all nodes, and
-// not on the other.
+// livesOn checks that all nodes see the VM's directory on one volume and not on the other.
 func livesOn(s *stage.Stage, on, not string) error {
 	for _, n := range s.Lab.Nodes() {
 		for _, v := range []string{on, not} {
@@ -85,8 +83,8 @@ func livesOn(s *stage.Stage, on, not string) error {
 	return nil
 }
 
-// whileCopied does something while the machine is slowly copied to the second volume:
-// the move fails, the machine writes on, and nothing of the copy is left.
+// whileCopied runs an action during a slow storage move to the second volume. The move must fail, the VM must
+// keep writing, and no part of the copy may remain.
 func whileCopied(s *stage.Stage, do func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() {

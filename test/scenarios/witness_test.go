@@ -16,7 +16,7 @@ const (
 	secondWitness = "LABS0004"
 )
 
-// witnesses: the witness is lost, replaced, another cluster's, and alone.
+// witnesses covers a witness that is lost, is replaced, belongs to another cluster, or is the only voter.
 func witnesses() []scenario {
 	return []scenario{
 		{

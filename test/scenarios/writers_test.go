@@ -15,14 +15,13 @@ import (
 	"quorate/test/stage"
 )
 
-// onVolume is the folder in which scenarios write files of their own.
+// onVolume is the directory in which scenarios write their own files.
 const onVolume = "/ClusterStorage/" + volume
 
 // writersEnd is how long two programs that write at once may take.
 const writersEnd = 5 * time.Minute
 
-// writers: programs on both nodes write to one file of a volume at once, beside the
-// running machine.
+// writers lets programs on both nodes write to one file on a volume concurrently, next to the running VM.
 func writers() []scenario {
 	return []scenario{
 		{
@@ -47,9 +46,8 @@ func writers() []scenario {
 // half is what each node has of the file that both write, in MiB.
 const half = 32
 
-// fio plays with the program of that name. What is written in one pass differs from
-// what was there before, where it is a pattern; where it is not, its checksummed
-// blocks say where they belong.
+// fio runs the fio benchmark. Pattern data differs from one pass to the next; other data has checksummed
+// blocks that include their offset.
 func fio(s *stage.Stage) {
 	file := onVolume + "/fio"
 	args := func(more ...string) []string {
@@ -126,7 +124,7 @@ func sh(s *stage.Stage, node, line string) string {
 	return out
 }
 
-// appended lets both nodes append, and reads on both what came of it.
+// appended lets both nodes append to a file, and checks the result on both.
 func appended(s *stage.Stage, lock string, lines int) {
 	file := onVolume + "/appended-" + lock
 	exe, err := os.Executable()
@@ -150,7 +148,7 @@ func appended(s *stage.Stage, lock string, lines int) {
 	sh(s, "s2", "rm "+file)
 }
 
-// judgeLines tells how often the writers took turns, or what is wrong.
+// judgeLines returns how often the writers alternated, or an error.
 func judgeLines(text string, nodes []string, lines int) (turns int, err error) {
 	next := map[string]int{}
 	before := ""

@@ -14,7 +14,7 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// Status is what scripts read.
+// Status is the JSON output of `status`.
 type Status struct {
 	Stale   bool
 	Cluster struct{ Name, ID, Address string }
@@ -31,7 +31,7 @@ type Status struct {
 	}
 }
 
-// Quorum is what `quorum show` tells scripts.
+// Quorum is the JSON output of `quorum show`.
 type Quorum struct {
 	Stale                         bool
 	Mode, State, Leader           string
@@ -44,7 +44,7 @@ type Quorum struct {
 	Witness struct{ Disk, State, Host string }
 }
 
-// Voters are the names of those that have a vote.
+// Voters returns the names of the voters.
 func (q Quorum) Voters() []string {
 	var out []string
 	for _, v := range q.Votes {
@@ -55,7 +55,7 @@ func (q Quorum) Voters() []string {
 	return out
 }
 
-// QuorumOf asks a node how the votes stand.
+// QuorumOf returns the quorum status as a node sees it.
 func (s *Stage) QuorumOf(node string) (q Quorum, err error) {
 	s.t.Helper()
 	out, errs, code := s.Ctl(node, "quorum", "show", "-o", "json")
@@ -65,7 +65,7 @@ func (s *Stage) QuorumOf(node string) (q Quorum, err error) {
 	return q, json.Unmarshal([]byte(out), &q)
 }
 
-// Voting waits until these have votes, seen from a node that has quorum.
+// Voting waits until a node with quorum reports these voters.
 func (s *Stage) Voting(node string, want ...string) {
 	s.t.Helper()
 	s.Eventually(fmt.Sprintf("%v vote", want), func() error {
@@ -116,7 +116,7 @@ func (s *Stage) reached(from string) error {
 	return nil
 }
 
-// MustStatus is StatusOf for where it has to work.
+// MustStatus is like StatusOf, but fails the test on error.
 func (s *Stage) MustStatus(node string) Status {
 	s.t.Helper()
 	st, err := s.StatusOf(node)
@@ -124,7 +124,7 @@ func (s *Stage) MustStatus(node string) Status {
 	return st
 }
 
-// Owner is where the machine belongs, what it does, and by which epoch.
+// Owner returns the VM's owner, state and epoch.
 func (st Status) Owner() (node, state string, epoch uint64) {
 	for _, g := range st.Groups {
 		if g.Name == Machine {
@@ -144,7 +144,7 @@ func (st Status) Node(name string) string {
 	return "not there"
 }
 
-// Well tells whether everything is as it should be.
+// Well checks that the cluster is healthy.
 func (st Status) Well() error {
 	if st.Stale || st.Quorum.State != "ok" {
 		return fmt.Errorf("quorum is %s, %d of %d", st.Quorum.State, st.Quorum.Have, st.Quorum.Total)
@@ -178,7 +178,7 @@ func (s *Stage) Create(more ...string) {
 	s.Tell("the cluster is created")
 }
 
-// Furnish gives it a volume and a machine that runs, on s1.
+// Furnish adds a volume and a running VM on s1.
 func (s *Stage) Furnish() {
 	s.t.Helper()
 	s.Must("s1", "csv", "enable")
@@ -186,7 +186,7 @@ func (s *Stage) Furnish() {
 	s.Run()
 }
 
-// Run gives it a machine that runs, on s1, where it has a volume.
+// Run adds a running VM on s1. The cluster must have a volume.
 func (s *Stage) Run() {
 	s.t.Helper()
 	s.Must("s1", "vm", "create", Machine, "--image", image, "--memory", "256MiB")
@@ -195,8 +195,8 @@ func (s *Stage) Run() {
 	s.Counts()
 }
 
-// AddMachine makes one more machine, small, and runs it on s1 until it has booted: it
-// writes once a second, and its console is not followed.
+// AddMachine creates another small VM on s1 and waits until it has booted. It writes once a second, and its
+// console is not followed.
 func (s *Stage) AddMachine(name string) {
 	s.t.Helper()
 	img, err := guest.Build(context.Background(), guest.Options{Dir: guests, EveryMS: 1000})
@@ -204,7 +204,7 @@ func (s *Stage) AddMachine(name string) {
 	s.Must("s1", "vm", "create", name, "--image", img.Path, "--memory", "128MiB")
 	s.Must("s1", "vm", "add", name)
 	s.Must("s1", "vm", "start", name)
-	// An emulated one boots the longer the more of them there are.
+	// Emulated VMs boot more slowly the more of them there are.
 	s.within(5*Settle, name+" writes", func() error {
 		if _, code := s.Sh("s1", "grep -q '^tick' /run/quorate/machines/"+name+"/console.log"); code != 0 {
 			return errors.New("nothing was written yet")
@@ -213,8 +213,8 @@ func (s *Stage) AddMachine(name string) {
 	})
 }
 
-// Home moves the machine to a node, live, if it is not there. A move that a busy
-// machine starved is told, and tried again.
+// Home live-migrates the VM to a node, unless it is there. A migration that fails because the host is
+// overloaded is logged and retried.
 func (s *Stage) Home(node string) {
 	s.t.Helper()
 	if owner, _, _ := s.MustStatus(node).Owner(); owner == node {
@@ -232,13 +232,13 @@ func (s *Stage) Home(node string) {
 	s.Counts()
 }
 
-// Processes counts the machine's on a node.
+// Processes counts the VM's processes on a node.
 func (s *Stage) Processes(node string) int {
 	s.t.Helper()
 	return s.ProcessesOf(node, Machine)
 }
 
-// ProcessesOf counts those on a node of the machines whose names begin so.
+// ProcessesOf counts a node's processes of the VMs whose names have the given prefix.
 func (s *Stage) ProcessesOf(node, machine string) int {
 	s.t.Helper()
 	var out bytes.Buffer
@@ -250,7 +250,7 @@ func (s *Stage) ProcessesOf(node, machine string) int {
 	return n
 }
 
-// MovedTo waits until the machine runs on a node by an epoch after before.
+// MovedTo waits until the VM runs on a node with an epoch later than before.
 func (s *Stage) MovedTo(node string, before uint64) {
 	s.t.Helper()
 	s.Eventually("the machine moved to "+node, func() error {
@@ -266,7 +266,7 @@ func (s *Stage) MovedTo(node string, before uint64) {
 	s.Tell("the machine runs on %s", node)
 }
 
-// Release ends the quarantine of nodes that were lost too often: here that was on purpose.
+// Release ends the quarantine of nodes that the test has failed repeatedly.
 func (s *Stage) Release(from string, st Status) {
 	s.t.Helper()
 	for _, n := range st.Nodes {
@@ -276,8 +276,7 @@ func (s *Stage) Release(from string, st Status) {
 	}
 }
 
-// Healthy waits until all is well, seen from every node, the same everywhere,
-// and the machine runs exactly once.
+// Healthy waits until all nodes agree that the cluster is healthy, and the VM runs exactly once.
 func (s *Stage) Healthy() {
 	s.t.Helper()
 	s.Eventually("all is well", func() error {

@@ -17,7 +17,7 @@ func (s *Stage) Kill(node string) {
 	s.Check(s.Lab.Kill(context.Background(), node))
 }
 
-// Start gives a node its power back.
+// Start powers a node on.
 func (s *Stage) Start(node string) {
 	s.t.Helper()
 	s.Tell("%s: is switched on", node)
@@ -25,14 +25,14 @@ func (s *Stage) Start(node string) {
 	s.watch(node)
 }
 
-// Hang stops everything on a node where it stands.
+// Hang freezes all processes on a node.
 func (s *Stage) Hang(node string) {
 	s.t.Helper()
 	s.Tell("%s: hangs", node)
 	s.Check(s.Lab.Hang(context.Background(), node))
 }
 
-// Wake lets it go on.
+// Wake undoes Hang.
 func (s *Stage) Wake(node string) {
 	s.t.Helper()
 	s.Tell("%s: wakes", node)
@@ -48,7 +48,7 @@ func (s *Stage) Cut(node string, networks ...string) {
 	}
 }
 
-// Heal plugs them in again.
+// Heal undoes Cut.
 func (s *Stage) Heal(node string, networks ...string) {
 	s.t.Helper()
 	s.Tell("%s: is connected again: %s", node, strings.Join(networks, ", "))
@@ -57,8 +57,8 @@ func (s *Stage) Heal(node string, networks ...string) {
 	}
 }
 
-// DropPort has a node send nothing to a TCP port of others, on any network: a rule of
-// its kernel's routing drops it, so that connections stand and say nothing.
+// DropPort makes a node silently drop its outgoing packets to a TCP port on all networks, by a routing rule,
+// so that connections stay open but stall.
 func (s *Stage) DropPort(node, port string) {
 	s.t.Helper()
 	s.Tell("%s: what it sends to port %s is lost", node, port)
@@ -79,21 +79,21 @@ func (s *Stage) Signal(node, daemon string, sig syscall.Signal) {
 	s.Check(s.Lab.SignalDaemon(context.Background(), node, daemon, sig))
 }
 
-// Freeze stops a daemon where it stands; Thaw lets it go on.
+// Freeze suspends a daemon until Thaw.
 func (s *Stage) Freeze(node, daemon string) {
 	s.t.Helper()
 	s.Tell("%s: %s hangs", node, daemon)
 	s.run(node, "pkill", "-STOP", "-x", daemon)
 }
 
-// Thaw lets a daemon go on that hangs.
+// Thaw resumes a frozen daemon.
 func (s *Stage) Thaw(node, daemon string) {
 	s.t.Helper()
 	s.Tell("%s: %s wakes", node, daemon)
 	s.run(node, "pkill", "-CONT", "-x", daemon)
 }
 
-// Replace has noded replaced by the program that is installed, under its machines.
+// Replace replaces noded with the installed program while the VMs keep running.
 func (s *Stage) Replace(node string) {
 	s.t.Helper()
 	s.Tell("%s: noded is replaced", node)
@@ -113,28 +113,28 @@ const (
 	Holder = "noded hold"
 )
 
-// FreezeOne stops one of noded's processes where it stands; ThawOne lets it go on.
+// FreezeOne suspends one of noded's processes until ThawOne.
 func (s *Stage) FreezeOne(node, process string) {
 	s.t.Helper()
 	s.Tell("%s: %s hangs", node, process)
 	s.run(node, "pkill", "-STOP", "-f", process)
 }
 
-// ThawOne lets a process go on that hangs.
+// ThawOne resumes a frozen process.
 func (s *Stage) ThawOne(node, process string) {
 	s.t.Helper()
 	s.Tell("%s: %s wakes", node, process)
 	s.run(node, "pkill", "-CONT", "-f", process)
 }
 
-// HolderOf is the process that holds a node's mounts and does not hang, or "".
+// HolderOf returns the PID of a node's mount holder if it is not frozen, or "".
 func (s *Stage) HolderOf(node string) string {
 	s.t.Helper()
 	pid, _ := s.Sh(node, "for p in $(pgrep -r R,S -f 'noded hol[d]'); do ls -l /proc/$p/fd | grep -q /dev/fuse && echo $p; done")
 	return pid
 }
 
-// Crash ends the machine's process on a node.
+// Crash kills the VM's process on a node.
 func (s *Stage) Crash(node string) {
 	s.t.Helper()
 	s.Tell("%s: the machine's process is killed", node)
@@ -150,7 +150,7 @@ func (s *Stage) run(node string, argv ...string) {
 	}
 }
 
-// Sh runs a line of shell on a node, and returns what it said and its exit status.
+// Sh runs a shell command on a node, and returns its output and exit status.
 func (s *Stage) Sh(node, line string) (string, int) {
 	s.t.Helper()
 	var out bytes.Buffer
@@ -159,7 +159,7 @@ func (s *Stage) Sh(node, line string) (string, int) {
 	return strings.TrimSpace(out.String()), code
 }
 
-// Mounted tells whether a node has a directory mounted.
+// Mounted reports whether a directory is mounted on a node.
 func (s *Stage) Mounted(node, dir string) bool {
 	s.t.Helper()
 	code, err := s.Lab.Exec(context.Background(), node, []string{"mountpoint", "-q", dir}, box.Stdio{})
@@ -167,14 +167,14 @@ func (s *Stage) Mounted(node, dir string) bool {
 	return code == 0
 }
 
-// StopSAN ends the SAN's target; it forgets its reservations.
+// StopSAN kills the SAN's target, which loses its reservations.
 func (s *Stage) StopSAN() {
 	s.t.Helper()
 	s.Tell("the SAN goes down")
 	s.Check(s.Lab.StopSAN(context.Background()))
 }
 
-// StartSAN starts it again.
+// StartSAN starts the SAN's target again.
 func (s *Stage) StartSAN() {
 	s.t.Helper()
 	s.Tell("the SAN is back")
@@ -184,8 +184,8 @@ func (s *Stage) StartSAN() {
 // serveFor is for how long a slow SAN serves between two pauses.
 const serveFor = 20 * time.Millisecond
 
-// WhileSANIsSlow plays with a SAN that stands still for a pause, again and again, so
-// that an answer may take that long.
+// WhileSANIsSlow runs a function while the SAN is frozen repeatedly for the given pause, so that a response
+// may take that long.
 func (s *Stage) WhileSANIsSlow(pause time.Duration, play func()) {
 	s.t.Helper()
 	s.Tell("the SAN gets slow: an answer takes up to %v", pause)
@@ -219,9 +219,8 @@ func (s *Stage) slow(pause time.Duration, stop <-chan struct{}) error {
 // stateDir is where clusterd keeps its log.
 const stateDir = "/var/lib/quorate"
 
-// LittleRoom moves what a node's daemons keep to a file system that has room for
-// little more, and gives none to blocks of zeros, as one that is provisioned thinly
-// does. It is lost with the node's power.
+// LittleRoom moves the state of a node's daemons to a file system with little free space, which allocates
+// nothing for blocks of zeros, like thin-provisioned storage. A power cut loses it.
 func (s *Stage) LittleRoom(node string) {
 	s.t.Helper()
 	s.Tell("%s: its disk has little room left", node)
@@ -231,14 +230,14 @@ func (s *Stage) LittleRoom(node string) {
 	s.StartDaemon(node, "clusterd")
 }
 
-// FillDisk takes all the room that LittleRoom left.
+// FillDisk uses up the free space that LittleRoom left.
 func (s *Stage) FillDisk(node string) {
 	s.t.Helper()
 	s.Tell("%s: its disk is full", node)
 	s.run(node, "sh", "-c", "! dd if=/dev/zero of="+stateDir+"/someones bs=4k")
 }
 
-// FreeDisk gives it back.
+// FreeDisk undoes FillDisk.
 func (s *Stage) FreeDisk(node string) {
 	s.t.Helper()
 	s.Tell("%s: its disk has room again", node)
@@ -252,28 +251,28 @@ func (s *Stage) TakeLUN(name string) {
 	s.Check(s.Lab.TakeLUN(context.Background(), name))
 }
 
-// GiveLUN gives it back.
+// GiveLUN undoes TakeLUN.
 func (s *Stage) GiveLUN(name string) {
 	s.t.Helper()
 	s.Tell("the SAN's LUN %s is back", name)
 	s.Check(s.Lab.GiveLUN(context.Background(), name))
 }
 
-// GrowLUN makes a LUN larger; the SAN restarts by that.
+// GrowLUN enlarges a LUN, which restarts the SAN.
 func (s *Stage) GrowLUN(name string, by int64) {
 	s.t.Helper()
 	s.Tell("the SAN's LUN %s is made larger by %d MiB, and the SAN restarts", name, by>>20)
 	s.Check(s.Lab.GrowLUN(context.Background(), name, by))
 }
 
-// StartDaemon starts one that was ended.
+// StartDaemon starts a stopped daemon.
 func (s *Stage) StartDaemon(node, daemon string) {
 	s.t.Helper()
 	s.Tell("%s: %s is started", node, daemon)
 	s.Check(s.Lab.StartDaemon(context.Background(), node, daemon))
 }
 
-// Upgrade ends a node's daemons in good order and starts those of this version.
+// Upgrade stops a node's daemons cleanly and starts those of this version.
 func (s *Stage) Upgrade(node string) {
 	s.t.Helper()
 	s.Tell("%s: is upgraded", node)
@@ -287,8 +286,7 @@ func (s *Stage) Upgrade(node string) {
 	s.Answers(node)
 }
 
-// Pass lets time pass where that is what happens: while nobody is there whose
-// condition could be waited for.
+// Pass sleeps. It is for steps in which time must pass and there is no condition to wait for.
 func (s *Stage) Pass(d time.Duration) {
 	s.t.Helper()
 	s.Tell("%v pass", d)

@@ -12,8 +12,8 @@ import (
 	"quorate/test/lab"
 )
 
-// Line connects two labs as the routers of two sites do: in each, ports of the administrator's machine lead
-// to the nodes of the other one.
+// Line connects two labs like the routers of two sites: in each lab, ports on the administrator's workstation
+// forward to the nodes of the other.
 type Line struct {
 	carried atomic.Int64
 	wg      sync.WaitGroup
@@ -43,7 +43,7 @@ func (s *Stage) Beside(nodes int) (*Stage, *Line) {
 	return other, line
 }
 
-// AddressesAcross are those under which the other end of a line reaches this lab's nodes, separated by commas.
+// AddressesAcross returns the comma-separated addresses at which the other lab reaches this lab's nodes.
 func (s *Stage) AddressesAcross() string {
 	var all []string
 	for i := range s.Lab.Nodes() {
@@ -104,12 +104,12 @@ func (l *Line) Cut() {
 	}
 }
 
-// Mend lets it carry connections again.
+// Mend undoes Cut.
 func (l *Line) Mend() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.cut = false
 }
 
-// Carried is how many bytes the connections that have ended have carried, in both directions.
+// Carried returns the bytes that closed connections have transferred, in both directions.
 func (l *Line) Carried() int64 { return l.carried.Load() }

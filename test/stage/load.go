@@ -7,9 +7,8 @@ import (
 	"quorate/test/lab/box"
 )
 
-// busyScript shows a node another /proc/stat, as lxcfs does for a container: the nodes of
-// the lab share the processors of one machine. It counts on from where that was, as if the
-// processors were busy for $1 percent of the time, until its file is gone.
+// busyScript gives a node a fake /proc/stat, as lxcfs does for a container, because the lab's nodes share the
+// host's CPUs. It continues the counters as if the CPUs were $1 percent busy, until its file is removed.
 const busyScript = `
 cat /proc/stat >/run/stat && mount --bind /run/stat /proc/stat || exit 1
 set -- "$1" $(head -n 1 /run/stat)
@@ -22,8 +21,8 @@ while [ -e /run/stat.busy ]; do
 done
 umount /proc/stat`
 
-// Busy has a node's processors be busy with other things than machines, for so many percent
-// of the time, as far as clusterd sees. It is undone by the function that it returns.
+// Busy makes clusterd see the given percentage of non-VM CPU load on a node, until the returned function is
+// called.
 func (s *Stage) Busy(node string, percent int) (undo func()) {
 	s.t.Helper()
 	s.Tell("%s: its processors are busy for %d %% of the time", node, percent)

@@ -13,7 +13,7 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// watch follows the machine's console on a node while the node has power.
+// watch follows the VM's console on a node while the node has power.
 func (s *Stage) watch(node string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.mu.Lock()
@@ -32,7 +32,7 @@ func (s *Stage) watch(node string) {
 	})
 }
 
-// Console is all that the machine said so far.
+// Console returns the VM's console output so far.
 func (s *Stage) Console() guest.Console {
 	s.t.Helper()
 	s.mu.Lock()
@@ -50,7 +50,7 @@ func (s *Stage) Console() guest.Console {
 	return guest.Merge(parts...)
 }
 
-// Counts waits until the machine has written something more.
+// Counts waits until the VM has acknowledged more writes.
 func (s *Stage) Counts() {
 	s.t.Helper()
 	from := s.Console().Last()
@@ -62,12 +62,11 @@ func (s *Stage) Counts() {
 	})
 }
 
-// The counter's region on the machine's disk, in MiB (see package guest).
+// The counter's region on the VM's disk, in MiB (see package guest).
 const regionAt, regionLen = 64, 16
 
-// Acknowledged reads the running machine's disk on every node, past all caches, and
-// finds there what the machine has said until then. A node that has just come back
-// may not have the volume yet, and is waited for.
+// Acknowledged reads the running VM's disk on every node, bypassing caches, and checks that it has all writes
+// acknowledged so far. It waits for a node that has just returned to mount the volume.
 func (s *Stage) Acknowledged() {
 	s.t.Helper()
 	for _, n := range s.Lab.Nodes() {
@@ -96,11 +95,10 @@ func (s *Stage) Acknowledged() {
 	}
 }
 
-// disk0 is the machine's disk.
+// disk0 is the VM's disk.
 const disk0 = "/ClusterStorage/Volume1/" + Machine + "/disk0.raw"
 
-// Verify stops the machine and compares what it said was acknowledged with what
-// its disk holds.
+// Verify stops the VM and checks that its disk has all acknowledged writes.
 func (s *Stage) Verify() {
 	s.t.Helper()
 	s.Must("s1", "vm", "stop", Machine)

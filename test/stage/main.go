@@ -14,8 +14,8 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// bin holds the programs under test, image the guest's disk, guests the folder where
-// such are kept; all are Main's.
+// Main sets these: bin holds the programs under test, image is the guest's disk, and guests is the image
+// cache directory.
 var bin, image, guests string
 
 // Main is the body of a package's TestMain: it builds the programs and the guest,

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// FenceAgent is the program by which nodes switch one another off on the lab. It understands
-// plug, the node, and strip, the folder where it leaves its wish for the test.
+// FenceAgent is the lab's fence agent. Its options are plug, the node to switch, and strip, the directory in
+// which it leaves requests for the test.
 const FenceAgent = "fence_lab"
 
 const fenceAgent = `#!/bin/sh
@@ -32,8 +32,8 @@ echo "$action" > "$plug.$$" && mv "$plug.$$" "$plug.wish" || exit 1
 while [ -e "$plug.wish" ]; do sleep 0.05; done
 `
 
-// PowerStrip gives each node a fence agent, as a server's management controller is one, and
-// switches what they wish until the test ends. more are further flags of `fence set`.
+// PowerStrip gives each node a fence agent, like a server's management controller, and executes their
+// requests until the test ends. more holds additional flags for `fence set`.
 func (s *Stage) PowerStrip(more ...string) {
 	s.t.Helper()
 	strip := filepath.Join(s.dir, "strip")
@@ -57,7 +57,7 @@ func (s *Stage) PowerStrip(more ...string) {
 	}()
 }
 
-// fulfil does what was wished for a node, if anything was.
+// fulfil executes the pending power request for a node, if any.
 func (s *Stage) fulfil(ctx context.Context, node, plug string) error {
 	wish, err := os.ReadFile(plug + ".wish")
 	if os.IsNotExist(err) {

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// pulseEvery is how often the consoles are looked at: a pause is known to about that,
-// and to the 20 ms between two writes.
+// pulseEvery is the poll interval for the consoles. Together with the 20 ms between writes, it limits the
+// precision of a measured pause.
 const pulseEvery = 5 * time.Millisecond
 
-// Pulse tells by the host's clock for how long the machine acknowledged no write.
+// Pulse measures, by the host's clock, how long the VM acknowledged no write.
 type Pulse struct {
 	s *Stage
 
@@ -22,7 +22,7 @@ type Pulse struct {
 	longest time.Duration
 }
 
-// Pulse begins to follow the machine; it ends with the test.
+// Pulse starts measuring the VM's pauses, until the test ends.
 func (s *Stage) Pulse() *Pulse {
 	p := &Pulse{s: s, last: time.Now()}
 	stop := make(chan struct{})
@@ -41,7 +41,7 @@ func (s *Stage) Pulse() *Pulse {
 	return p
 }
 
-// look reads what the consoles have that was not read before.
+// look reads the new console output.
 func (p *Pulse) look(read map[string]int64) {
 	p.s.mu.Lock()
 	files := slices.Clone(p.s.consoles)
@@ -70,7 +70,7 @@ func (p *Pulse) beat(now time.Time) {
 	p.last = now
 }
 
-// Longest is the longest pause since it was asked for last.
+// Longest returns the longest pause since the last call.
 func (p *Pulse) Longest() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -18,17 +18,17 @@ import (
 )
 
 const (
-	// Machine is the name of the machine that runs on the stage.
+	// Machine is the name of the stage's VM.
 	Machine = "sql"
-	// Settle is how long the cluster is given to get over a fault.
+	// Settle is the time within which the cluster must recover from a fault.
 	Settle = 60 * time.Second
 	// Cluster is the cluster's name.
 	Cluster = "ws08r2-cl01"
-	// Address is the cluster's own.
+	// Address is the cluster's IP address.
 	Address = "192.168.100.200"
 )
 
-// Stage is a lab with what is watched of it.
+// Stage is a lab together with the test's observations of it.
 type Stage struct {
 	t     *testing.T
 	Lab   *lab.Lab
@@ -39,22 +39,22 @@ type Stage struct {
 	*watched
 }
 
-// watched is what the machine says, on every node.
+// watched holds the VM's console output from every node.
 type watched struct {
 	mu       sync.Mutex
-	consoles []string // files, each what one node said while it had power
+	consoles []string // files, one for each period in which a node had power
 	watching map[string]context.CancelFunc
 	wg       sync.WaitGroup
 	closed   sync.Once
 }
 
-// Raise brings a lab up; it goes down with the test.
+// Raise starts a lab, which is taken down when the test ends.
 func Raise(t *testing.T, nodes int) *Stage {
 	t.Helper()
 	return RaiseWith(t, nodes, bin)
 }
 
-// RaiseWith is Raise with the programs in a folder.
+// RaiseWith is like Raise, with the programs in the given directory.
 func RaiseWith(t *testing.T, nodes int, bin string) *Stage {
 	t.Helper()
 	return raise(t, lab.Options{Nodes: nodes, Bin: bin})
@@ -104,14 +104,14 @@ func (s *Stage) Close() {
 	})
 }
 
-// In is the stage as a subtest sees it.
+// In returns a copy of the stage for a subtest.
 func (s *Stage) In(t *testing.T) *Stage {
 	c := *s
 	c.t = t
 	return &c
 }
 
-// Tell adds a line to the story, with the time since the curtain rose.
+// Tell logs a progress line with the time since the lab started.
 func (s *Stage) Tell(format string, a ...any) {
 	s.t.Helper()
 	s.t.Logf("%7.1f s  %s", time.Since(s.began).Seconds(), fmt.Sprintf(format, a...))
@@ -123,13 +123,13 @@ func (s *Stage) Fatalf(format string, a ...any) {
 	s.t.Fatalf(format, a...)
 }
 
-// Skip ends the test as one that cannot be played here.
+// Skip skips a test that cannot run on this host.
 func (s *Stage) Skip(why string) {
 	s.t.Helper()
 	s.t.Skip(why)
 }
 
-// Check ends the test at an error of the lab.
+// Check fails the test if a lab operation returned an error.
 func (s *Stage) Check(err error) {
 	s.t.Helper()
 	if err != nil {
@@ -147,7 +147,7 @@ func (s *Stage) Other(node string) string {
 	return ""
 }
 
-// Answers waits until clusterd on a node does.
+// Answers waits until clusterd on a node responds.
 func (s *Stage) Answers(node string) {
 	s.t.Helper()
 	s.Eventually(node+" answers", func() error {
@@ -160,7 +160,7 @@ func (s *Stage) Answers(node string) {
 	})
 }
 
-// dump shows what the daemons said, for whoever looks for the fault.
+// dump logs the daemons' output, for debugging.
 func (s *Stage) dump() {
 	for _, n := range s.Lab.Nodes() {
 		var b bytes.Buffer
@@ -171,11 +171,10 @@ func (s *Stage) dump() {
 	}
 }
 
-// longest is how long one command may take: twenty machines that leave a node whose
-// processors are taken need three minutes.
+// longest is the timeout for one command. Migrating twenty VMs off a node with busy CPUs takes three minutes.
 const longest = 6 * time.Minute
 
-// Ctl runs clusterctl on a node and returns what it said and its exit status.
+// Ctl runs clusterctl on a node and returns its output and exit status.
 func (s *Stage) Ctl(node string, args ...string) (stdout, stderr string, code int) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), longest)
@@ -188,7 +187,7 @@ func (s *Stage) Ctl(node string, args ...string) (stdout, stderr string, code in
 	return out.String(), errs.String(), code
 }
 
-// Must is Ctl for what has to work.
+// Must is like Ctl, but fails the test if the command fails.
 func (s *Stage) Must(node string, args ...string) string {
 	s.t.Helper()
 	out, errs, code := s.Ctl(node, args...)
@@ -198,7 +197,7 @@ func (s *Stage) Must(node string, args ...string) string {
 	return out
 }
 
-// Eventually waits, for Settle, until something is so.
+// Eventually polls a condition for at most Settle.
 func (s *Stage) Eventually(what string, ok func() error) {
 	s.t.Helper()
 	s.within(Settle, what, ok)

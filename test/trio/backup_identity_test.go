@@ -71,7 +71,8 @@ func (b *backupBench) points(vm string) []*apipb.BackupPointInfo {
 	return res.Msg.Points
 }
 
-// night makes a scheduled point, of which two are kept: a schedule with another interval is due at once.
+// night creates a scheduled restore point, of which two are kept. A schedule with a new interval is due
+// immediately.
 func (b *backupBench) night(vm string) *apipb.BackupPointInfo {
 	b.t.Helper()
 	before := b.points(vm)

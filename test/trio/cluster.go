@@ -20,7 +20,7 @@ import (
 // Volume is the name of the cluster's volume.
 const Volume = "Volume1"
 
-// patience is how long a test waits for a condition, also on a computer that is busy with others.
+// patience is the timeout for a condition. It allows for a heavily loaded host.
 const patience = time.Minute
 
 // Cluster is three nodes with a directory that they share.
@@ -32,7 +32,7 @@ type Cluster struct {
 	// number is part of the nodes' addresses. Clusters with the same ones could take each other's ports
 	// between the choice of a port and its use.
 	number uint32
-	// qemu is the program that the nodes know as QEMU. Their machines are twins in any case.
+	// qemu is the path of the nodes' QEMU program. Their VMs are always fakes.
 	qemu string
 	// endlessMigrations makes migrations last until they are cancelled, instead of failing. prepared counts their attempts.
 	endlessMigrations atomic.Bool
@@ -73,13 +73,13 @@ func servers(t testing.TB, qemu string) *Cluster {
 	return c
 }
 
-// Start is Servers, with a cluster of them that has a volume.
+// Start is like Servers, but also creates a cluster with a volume.
 func Start(t testing.TB) *Cluster {
 	t.Helper()
 	return StartWithQEMU(t, noQEMU)
 }
 
-// StartWithQEMU is Start for nodes that have a real QEMU, with which they read machines that are off.
+// StartWithQEMU is like Start, but gives the nodes a real QEMU for reading the disks of stopped VMs.
 func StartWithQEMU(t testing.TB, program string) *Cluster {
 	t.Helper()
 	c := servers(t, program)
@@ -126,8 +126,8 @@ func (c *Cluster) Create() {
 	}
 }
 
-// Administrator reaches one node alone over TLS, as somebody does who has the cluster's
-// configuration on another computer.
+// Administrator returns a TLS client for a single node, as a remote administrator with the cluster's
+// configuration has.
 func (c *Cluster) Administrator(n *Node) *client.Client {
 	c.t.Helper()
 	res, err := n.Root().Cluster.ConfigExport(c.t.Context(), connect.NewRequest(&apipb.ConfigExportRequest{User: "anna"}))
@@ -145,7 +145,7 @@ func (c *Cluster) Administrator(n *Node) *client.Client {
 	return remote
 }
 
-// Machine creates a machine on the volume, adds it to the cluster and starts it, all by one node.
+// Machine creates a VM on the volume, adds it to the cluster and starts it, all through one node.
 func (c *Cluster) Machine(by *Node, name string) {
 	c.t.Helper()
 	api, ctx := by.Root().Cluster, c.t.Context()
@@ -161,7 +161,7 @@ func (c *Cluster) Machine(by *Node, name string) {
 	}
 }
 
-// Running are the nodes on which a machine has a process.
+// Running returns the nodes on which a VM has a process.
 func (c *Cluster) Running(machine string) (on []*Node) {
 	for _, n := range c.Nodes {
 		if n.process(machine) != nil {
@@ -171,12 +171,12 @@ func (c *Cluster) Running(machine string) (on []*Node) {
 	return on
 }
 
-// Status is what a node answers about the cluster.
+// Status returns the cluster's status as a node reports it.
 func (c *Cluster) Status(n *Node) *apipb.StatusResponse {
 	c.t.Helper()
 	res, err := n.Root().Cluster.Status(c.t.Context(), connect.NewRequest(&apipb.StatusRequest{}))
 	if err != nil {
-		c.t.Fatalf("%s: %v", n.Name, err)
+		c.t.Fatalf("get the status from %s: %v", n.Name, err)
 	}
 	return res.Msg
 }

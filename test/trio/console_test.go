@@ -18,8 +18,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// consoleIsReachedFromElsewhere connects an administrator's computer to the screen and to the serial
-// console of a machine, by another node than the machine's. A real QEMU stands beside its twin for that.
+// consoleIsReachedFromElsewhere connects a workstation to a VM's screen and serial console through a node
+// that does not run the VM. It starts a real QEMU next to the fake VM.
 func consoleIsReachedFromElsewhere(t *testing.T, c *Cluster, machine string) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Log("qemu-system-x86_64 is not here, so no console is tested; install Debian's qemu-system-x86")
@@ -54,7 +54,7 @@ func consoleIsReachedFromElsewhere(t *testing.T, c *Cluster, machine string) {
 	}
 }
 
-// screenIsInAPage of a node's web console, whichever node has the machine.
+// screenIsInAPage checks that the web console shows a VM's screen, whichever node runs the VM.
 func screenIsInAPage(t *testing.T, c *Cluster, n *Node, machine string) {
 	t.Helper()
 	res, err := c.Nodes[0].Root().Cluster.ConsoleLogin(t.Context(), connect.NewRequest(&apipb.ConsoleLoginRequest{}))
@@ -77,7 +77,7 @@ func screenIsInAPage(t *testing.T, c *Cluster, n *Node, machine string) {
 	}
 }
 
-// start starts a real machine whose guest writes to its serial port for ever, 18 times a second.
+// start starts a real VM whose guest writes to its serial port 18 times a second.
 func start(t *testing.T, runDir, name string) {
 	t.Helper()
 	sector := make([]byte, 512)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// examplesRun has the programs of contrib/examples ask a node of a cluster in which the machine runs.
+// examplesRun runs the programs in contrib/examples against a cluster with a running VM.
 func examplesRun(t *testing.T, n *Node, machine string) {
 	run := func(dir string, env []string, name string, args ...string) (out string, err error) {
 		cmd := exec.CommandContext(t.Context(), name, args...)
@@ -50,7 +50,7 @@ func outside(t *testing.T, program string) string {
 	edit := exec.CommandContext(t.Context(), "go", "mod", "edit", "-replace=quorate="+root)
 	edit.Dir = dir
 	if out, err := edit.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("prepare the example outside the checkout: %v: %s", err, out)
 	}
 	return dir
 }

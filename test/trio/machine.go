@@ -15,10 +15,10 @@ import (
 	"quorate/resources/vm"
 )
 
-// errAbsent is what machines answer to requests that need a real QEMU.
+// errAbsent is the fake VMs' error for requests that need a real QEMU.
 var errAbsent = fmt.Errorf("there is no QEMU in this test: %w", errors.ErrUnsupported)
 
-// machines are those of a node. What the agent does with their folders is real.
+// machines manages a node's fake VMs. The agent's operations on their directories are real.
 type machines struct {
 	agent.Machines
 	n *Node
@@ -29,7 +29,7 @@ var (
 	_ agent.Machine  = (*machine)(nil)
 )
 
-// firstPID is higher than any process ID of Linux (PID_MAX_LIMIT), so that none is taken for a machine.
+// firstPID is higher than any Linux PID (PID_MAX_LIMIT), so that no real process is mistaken for a VM.
 const firstPID = 1 << 22
 
 var lastPID atomic.Int64
@@ -67,7 +67,7 @@ func (s machines) Start(_ context.Context, folder string) (agent.Machine, error)
 		return nil, fmt.Errorf("%s has a process already", m.Name())
 	}
 	for _, other := range s.n.c.Nodes {
-		// One whose node has no lease any more cannot write, and is being killed.
+		// A VM on a node without a lease cannot write, and is being killed.
 		if other != s.n && other.process(m.Name()) != nil && other.leased() && other.process(m.Name()) != nil {
 			s.n.c.t.Errorf("%s runs on %s and on %s at once", m.Name(), other.Name, s.n.Name)
 		}
@@ -85,7 +85,7 @@ func (machines) Restore(context.Context, string, string, vm.StateInfo) (agent.Ma
 	return nil, errAbsent
 }
 
-// leased tells whether noded has a lease, without which nothing on this node can write.
+// leased reports whether noded has a lease, without which nothing on this node can write.
 func (n *Node) leased() bool {
 	n.mu.Lock()
 	noded := n.noded
@@ -93,14 +93,14 @@ func (n *Node) leased() bool {
 	return noded.Leased()
 }
 
-// process is that of a machine on this node, or nil.
+// process returns a VM's process on this node, or nil.
 func (n *Node) process(machine string) *machine {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.processes[machine]
 }
 
-// killAll kills all machines of the node.
+// killAll kills all VMs on the node.
 func (n *Node) killAll() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -112,7 +112,7 @@ func (n *Node) killAll() int {
 	return killed
 }
 
-// machine stands for the QEMU process of a machine, whose guest shuts down as soon as it is asked to.
+// machine is a fake QEMU process, whose guest shuts down as soon as it is asked to.
 type machine struct {
 	n        *Node
 	settings vm.Settings
@@ -168,7 +168,7 @@ func (m *machine) Wait(ctx context.Context) error {
 	}
 }
 
-// EndedByGuest tells whether shutDown has ended it.
+// EndedByGuest reports whether shutDown has stopped the VM.
 func (m *machine) EndedByGuest() bool { return m.byGuest.Load() }
 
 // shutDown has the guest shut down by itself.
@@ -209,7 +209,7 @@ func (*machine) HoldMirror(context.Context) error { return errAbsent }
 
 func (*machine) EndMirror(context.Context, uint64, string) error { return errAbsent }
 
-// transfers refuse to carry machines to other nodes.
+// transfers rejects all migrations.
 type transfers struct{ c *Cluster }
 
 var _ agent.Transfers = transfers{}

@@ -29,7 +29,7 @@ func TestMonitoring(t *testing.T) {
 	notificationsOutliveTheirLeader(t, c)
 }
 
-// nodesAreMeasured looks at what Prometheus and load balancers get.
+// nodesAreMeasured checks the endpoints for Prometheus and load balancers.
 func nodesAreMeasured(t *testing.T, c *Cluster, machine string) {
 	c.Until("one node says that "+machine+" runs there", func() bool {
 		on := 0
@@ -67,7 +67,7 @@ func nodesAreMeasured(t *testing.T, c *Cluster, machine string) {
 		problems, err := promlint.New(strings.NewReader(text)).Lint()
 		for _, p := range problems {
 			if strings.HasPrefix(p.Metric, "quorate_") {
-				t.Errorf("%s: %s", p.Metric, p.Text)
+				t.Errorf("lint problem in the metric %s: %s", p.Metric, p.Text)
 			}
 		}
 		if err != nil {
@@ -79,13 +79,13 @@ func nodesAreMeasured(t *testing.T, c *Cluster, machine string) {
 	}
 }
 
-// notificationsOutliveTheirLeader: the leader ends after it has told a webhook that a node failed, and before
-// it knows that the webhook has taken that. The next one sends the same message again.
+// notificationsOutliveTheirLeader stops the leader after it has sent a node failure to a webhook, but before
+// the response. The next leader must send the same message again.
 func notificationsOutliveTheirLeader(t *testing.T, c *Cluster) {
 	var mu sync.Mutex
 	var lost string           // the node that fails first
 	ids := []string{}         // of the messages about it
-	told := map[string]bool{} // of which nodes the webhook was told
+	told := map[string]bool{} // the nodes that the webhook was notified about
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var m struct {
 			ID    string
@@ -151,7 +151,7 @@ func notificationsOutliveTheirLeader(t *testing.T, c *Cluster) {
 	}
 }
 
-// logsComeFromEveryNode asks one node for the logs of another, and as somebody who may not have them.
+// logsComeFromEveryNode requests one node's logs through another, also as an unauthorized user.
 func logsComeFromEveryNode(t *testing.T, c *Cluster) {
 	req := &apipb.LogCollectRequest{Node: "S2", SinceMs: 1, UntilMs: time.Now().UnixMilli()}
 	ask := func(by *client.Client) (files []string, err error) {

@@ -36,7 +36,7 @@ type Node struct {
 	c        *Cluster
 	opt      node.Options
 	clusterd *node.Node         // nil: it does not run
-	unplug   context.CancelFunc // ends noded, and with it the machines; nil: the server is off
+	unplug   context.CancelFunc // stops noded and the VMs; nil if the server is off
 	cut      atomic.Bool        // noded reaches no node
 	root     *client.Client
 
@@ -46,12 +46,12 @@ type Node struct {
 	processes map[string]*machine
 }
 
-// server prepares a server that is off. Its folders are below dir.
+// server prepares a server that is off. Its directories are below dir.
 func (c *Cluster) server(i int, dir string) *Node {
 	c.t.Helper()
 	n := &Node{Name: fmt.Sprintf("s%d", i+1), c: c, processes: map[string]*machine{}}
 	host := fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()%254, c.number%256, i+1)
-	// The path of a socket can have 107 characters, so the folder with the sockets is not below dir.
+	// A socket path is limited to 107 bytes, so the socket directory is not below dir.
 	run, err := os.MkdirTemp("", "trio")
 	if err != nil {
 		c.t.Fatal(err)
@@ -158,7 +158,7 @@ func (n *Node) startNoded() error {
 	return nil
 }
 
-// Stop ends clusterd alone. The node's machines run on.
+// Stop stops only clusterd. The node's VMs keep running.
 func (n *Node) Stop() {
 	if n.clusterd != nil {
 		n.clusterd.Stop()
@@ -188,10 +188,10 @@ func (n *Node) PowerOff() {
 	}
 }
 
-// Root is root on this server, who uses the socket.
+// Root returns a client that connects as root through the server's local socket.
 func (n *Node) Root() *client.Client { return n.root }
 
-// Get is what the node answers to Prometheus and load balancers; 0: nothing.
+// Get returns the node's HTTP response to Prometheus and load balancers. The status is 0 if there is none.
 func (n *Node) Get(path string) (status int, text string) {
 	res, err := http.Get("http://" + n.opt.Metrics.Listen + path)
 	if err != nil {

@@ -80,7 +80,7 @@ func TestPlannedStopsRaiseNoAlarm(t *testing.T) {
 	stops := 0
 	for _, e := range eventsAfter(t, first, before[len(before)-1].Id) {
 		if e.Level != "info" {
-			t.Errorf("%s %s: %s", e.Level, e.Kind, e.Text)
+			t.Errorf("unexpected %s event %s: %s", e.Level, e.Kind, e.Text)
 		}
 		if e.Kind == "node-stopped" {
 			stops++

@@ -38,7 +38,7 @@ func (t trashTest) refused(words string) func(any, error) {
 
 func (t trashTest) path(rel string) string { return filepath.Join(t.c.dir, Volume, rel) }
 
-// create makes a highly available machine whose disk begins with a word.
+// create creates a highly available VM whose disk begins with a word.
 func (t trashTest) create(name, word string) {
 	t.must(t.root.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: name, MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20})))
 	t.must(t.root.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: name})))
@@ -104,7 +104,7 @@ func namesakeStays(t trashTest) {
 	res, err := t.restore(&apipb.TrashRestoreRequest{Entry: first, Replace: true})
 	t.must(res, err)
 	t.holds("db/disk0.raw", "first")
-	// The replaced machine's settings are copied, so that it comes back with a UUID that is in use.
+	// Copy the replaced VM's settings, so that it is restored with a UUID that is in use.
 	settings, err := os.ReadFile(t.path(".trash/" + res.Msg.Trash + "/content/db.yaml"))
 	t.must(err, os.WriteFile(t.path("db/db.yaml"), settings, 0o600))
 	res, err = t.restore(&apipb.TrashRestoreRequest{Entry: res.Msg.Trash, NewName: "db2"})

@@ -30,7 +30,7 @@ func TestCluster(t *testing.T) {
 	machineIsDeleted(t, c, "web")
 }
 
-// machineIsCloned makes machines of one that is off, and of a template.
+// machineIsCloned clones a stopped VM and a template.
 func machineIsCloned(t *testing.T, c *Cluster, machine string) {
 	api, ctx := c.Administrator(c.Nodes[0]).Cluster, t.Context()
 	clone := func(name, next string) (*apipb.VmCloneResponse, error) {
@@ -70,7 +70,7 @@ func machineIsCloned(t *testing.T, c *Cluster, machine string) {
 	}
 }
 
-// machineIsRenamed while it is off. A node that fails in between leaves the rest to the next request.
+// machineIsRenamed renames a stopped VM. If a node fails midway, the next request completes the rename.
 func machineIsRenamed(t *testing.T, c *Cluster, machine, running string) {
 	api, ctx := c.Administrator(c.Nodes[0]).Cluster, t.Context()
 	rename := func(name, next string) error {
@@ -101,7 +101,8 @@ func machineIsRenamed(t *testing.T, c *Cluster, machine, running string) {
 	}
 }
 
-// machineShutsItselfDown starts again, or stays off, as its settings say by then. Neither is an error.
+// machineShutsItselfDown checks that a VM whose guest shuts down restarts or stays off according to its
+// current settings, without an error.
 func machineShutsItselfDown(t *testing.T, c *Cluster, machine string) {
 	n := on(t, c, machine)
 	state := func() *apipb.GroupInfo {
@@ -133,7 +134,7 @@ func machineShutsItselfDown(t *testing.T, c *Cluster, machine string) {
 	}
 }
 
-// machineIsDeleted has a node delete a machine: it must be off, and nothing of it stays.
+// machineIsDeleted checks that only a stopped VM can be deleted, and that nothing of it remains.
 func machineIsDeleted(t *testing.T, c *Cluster, machine string) {
 	api, folder := c.Administrator(c.Nodes[2]).Cluster, filepath.Join(c.dir, Volume, machine)
 	remove := func(check bool) (*apipb.VmDeleteResponse, error) {
@@ -168,7 +169,7 @@ func machineIsDeleted(t *testing.T, c *Cluster, machine string) {
 	}
 }
 
-// everyNodeAnswers asks each node about the cluster, and has one that does not lead change it.
+// everyNodeAnswers queries each node, and changes the cluster through a follower.
 func everyNodeAnswers(t *testing.T, c *Cluster) {
 	for _, n := range c.Nodes {
 		c.Until(n.Name+" says that all nodes are up and have votes", func() bool {
@@ -191,7 +192,7 @@ func everyNodeAnswers(t *testing.T, c *Cluster) {
 	}
 }
 
-// events are the texts of the cluster's events, as a node has them.
+// events returns the texts of the cluster's events from a node.
 func events(t *testing.T, n *Node) (texts []string) {
 	t.Helper()
 	s, err := n.Root().Cluster.Events(t.Context(), connect.NewRequest(&apipb.EventsRequest{}))
@@ -217,7 +218,7 @@ func has(c *Cluster, n *Node, state string) {
 	})
 }
 
-// on is the only node on which a machine runs.
+// on returns the only node on which a VM runs.
 func on(t *testing.T, c *Cluster, machine string) *Node {
 	t.Helper()
 	all := c.Running(machine)
@@ -227,8 +228,8 @@ func on(t *testing.T, c *Cluster, machine string) *Node {
 	return all[0]
 }
 
-// machineOutlivesClusterd restarts clusterd where a machine runs. It finds the machine's process, and
-// no other node has started one meanwhile.
+// machineOutlivesClusterd restarts clusterd on a VM's node. The new clusterd must adopt the process, and no
+// other node may start the VM meanwhile.
 func machineOutlivesClusterd(t *testing.T, c *Cluster, machine string) {
 	n := on(t, c, machine)
 	process := n.process(machine)
@@ -241,9 +242,9 @@ func machineOutlivesClusterd(t *testing.T, c *Cluster, machine string) {
 	}
 }
 
-// machineFailsOver loses the machine's node, which then comes back. The machine starts on another node,
-// and stays there. Where the lost node still runs, noded must kill the machine before that: Cluster
-// sees to it that no two nodes with a lease run it at once.
+// machineFailsOver fails the VM's node and brings it back. The VM must start on another node and stay there.
+// If the lost node is still running, noded must kill the VM first: Cluster checks that no two nodes with a
+// lease run it at once.
 func machineFailsOver(t *testing.T, c *Cluster, machine string, lose func(*Node)) {
 	lost := on(t, c, machine)
 	lose(lost)

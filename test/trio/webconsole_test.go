@@ -17,7 +17,7 @@ import (
 	"quorate/cluster/client"
 )
 
-// browser is one that a person uses who has accepted the nodes' certificates.
+// browser is an HTTP client that trusts the nodes' certificates, like a user's browser.
 type browser struct {
 	t *testing.T
 	http.Client
@@ -46,7 +46,8 @@ func (b *browser) page(res *http.Response, err error) string {
 	return string(text)
 }
 
-// peopleUseTheWebConsole sign in by the code of one node on another, and are out when they are revoked.
+// peopleUseTheWebConsole checks that a sign-in code from one node works on another, and that revoked users
+// lose access.
 func peopleUseTheWebConsole(t *testing.T, c *Cluster, machine string) {
 	made, used := c.Nodes[0], "https://"+c.Nodes[1].opt.Console.Listen
 	code := func(cl *client.Client) url.Values {
@@ -67,9 +68,9 @@ func peopleUseTheWebConsole(t *testing.T, c *Cluster, machine string) {
 	if text := admin.page(admin.PostForm(used+"/signin", code(anna))); !strings.Contains(text, machine) {
 		t.Errorf("an administrator sees:\n%s", text)
 	}
-	// What a person does is in the events with the name.
+	// Events record the name of the user who acted.
 	for _, act := range []string{"stop", "start"} {
-		// A button says in which state it was shown.
+		// A button's request includes the state in which the button was shown.
 		button := regexp.MustCompile(`name="act" value="` + act + `">.*?name="was" value="([^"]*)"`)
 		var shown []string
 		c.Until("the page has the button "+act, func() bool {

@@ -60,7 +60,7 @@ type Rig struct {
 	Image, TargetDir string
 }
 
-// Up raises a lab and creates the cluster, without VMs.
+// Up starts a lab and creates the cluster, without VMs.
 func Up(ctx context.Context, o Options) (*Rig, error) {
 	dir, err := os.MkdirTemp("/var/tmp", "ql") // short, because it will contain sockets
 	if err != nil {

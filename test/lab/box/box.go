@@ -37,14 +37,13 @@ const (
 	killLimit = 20 * time.Second // for everything to be gone after SIGKILL
 )
 
-// Spec is what a box is made of.
+// Spec describes a box.
 type Spec struct {
-	// Dir is the box's folder; its path is the box's name to others.
+	// Dir is the box's directory, whose path identifies the box.
 	Dir string `json:"dir"`
 	// Hostname is the name inside.
 	Hostname string `json:"hostname"`
-	// Binds puts files and folders of the host at paths inside, over
-	// whatever the host has there.
+	// Binds mounts host files and directories at paths inside the box, hiding the host's own.
 	Binds map[string]string `json:"binds"`
 	// Env is added to the environment of everything inside.
 	Env []string `json:"env"`
@@ -53,10 +52,10 @@ type Spec struct {
 // Box is a box that runs, or ran.
 type Box struct{ dir string }
 
-// At is the box whose folder is dir.
+// At returns the box whose directory is dir.
 func At(dir string) Box { return Box{dir: dir} }
 
-// Dir is the box's folder.
+// Dir returns the box's directory.
 func (b Box) Dir() string { return b.dir }
 
 func (b Box) socket() string { return filepath.Join(b.dir, "init.sock") }
@@ -121,12 +120,12 @@ func (b Box) spawn() (pid int, err error) {
 	if err := cmd.Start(); err != nil {
 		return 0, fmt.Errorf("make namespaces (this needs root): %w", err)
 	}
-	go func() { _ = cmd.Wait() }() // ends when the box does; nothing else reaps it
+	go func() { _ = cmd.Wait() }() // reaps process 1 when the box ends
 	return cmd.Process.Pid, nil
 }
 
-// await waits until process 1 answers. It is looked at by its id: for a moment after it has begun, its command
-// line, by which boxes are found, is still empty.
+// await waits until process 1 responds. It uses the PID, because the command line, by which boxes are
+// normally found, is briefly empty after the start.
 func (b Box) await(ctx context.Context, pid int) error {
 	ctx, cancel := context.WithTimeout(ctx, bootLimit)
 	defer cancel()

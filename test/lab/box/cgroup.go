@@ -13,13 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A box has a cgroup of its own (version 2), which is the whole tree to what is inside, as
-// a machine's is.
+// Each box has its own cgroup (version 2), which appears as the root of the hierarchy inside the box.
 
-// insideCgroup is where that is mounted inside.
+// insideCgroup is the cgroup mount point inside a box.
 const insideCgroup = "/sys/fs/cgroup"
 
-// cgroup is the box's on the host, or nothing where the host has none.
+// cgroup returns the host path of the box's cgroup, or "" if the host has no cgroup v2.
 func (b Box) cgroup() string {
 	mounts, _ := mounttable.Read()
 	for _, m := range mounts {
@@ -30,7 +29,8 @@ func (b Box) cgroup() string {
 	return ""
 }
 
-// bindCgroup puts the box's cgroup aside in the new root, before the host's is out of reach.
+// bindCgroup binds the box's cgroup at a temporary path in the new root, while the host's hierarchy is still
+// reachable.
 func (r *rootfs) bindCgroup() error {
 	if r.cgroup == "" {
 		return nil
@@ -46,10 +46,10 @@ func (r *rootfs) bindCgroup() error {
 	return unix.Mount(r.cgroup, aside, "", unix.MS_BIND, "")
 }
 
-// aside is where a box's cgroup lies until /sys is there.
+// aside is the temporary mount point of a box's cgroup, until /sys is mounted.
 const aside = ".cgroup"
 
-// mountCgroup puts it where it belongs.
+// mountCgroup moves the cgroup mount to its final place.
 func (r *rootfs) mountCgroup() error {
 	if !r.bound {
 		return nil
@@ -60,7 +60,7 @@ func (r *rootfs) mountCgroup() error {
 	return os.Remove("/" + aside)
 }
 
-// removeCgroup takes the box's cgroup away, when all that was in it is dead.
+// removeCgroup removes the box's cgroup once all its processes have exited.
 func (b Box) removeCgroup() {
 	dir := b.cgroup()
 	if dir == "" {
@@ -71,7 +71,7 @@ func (b Box) removeCgroup() {
 	}
 }
 
-// removeTree removes a cgroup and all below it, and tells whether it is gone.
+// removeTree removes a cgroup and its descendants, and reports whether it is gone.
 func removeTree(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -19,7 +19,7 @@ type Stdio struct {
 	Out, Err io.Writer
 }
 
-// ask puts one question to process 1. The connection ends with ctx.
+// ask sends one request to process 1. The connection is closed when ctx ends.
 func (b Box) ask(ctx context.Context, q request, fds []int, sent func()) (reply, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "unix", b.socket())
@@ -90,14 +90,13 @@ func (b Box) StartDaemon(ctx context.Context, name string, argv, env []string) e
 	return err
 }
 
-// StopDaemon sends the signal to a daemon and waits until it has gone. What the
-// daemon has started stays.
+// StopDaemon sends the signal to a daemon and waits until it has exited. Its children keep running.
 func (b Box) StopDaemon(ctx context.Context, name string, sig syscall.Signal) error {
 	_, err := b.ask(ctx, request{Op: opStop, Name: name, Signal: int(sig)}, nil, nil)
 	return err
 }
 
-// Daemons lists what StartDaemon has started since the box did.
+// Daemons lists the daemons that StartDaemon has started since the box booted.
 func (b Box) Daemons(ctx context.Context) ([]Daemon, error) {
 	a, err := b.ask(ctx, request{Op: opDaemons}, nil, nil)
 	return a.Daemons, err
@@ -122,7 +121,7 @@ func (p *plumbing) input(r io.Reader) (*os.File, error) {
 		return nil, err
 	}
 	p.theirs = append(p.theirs, read)
-	go func() { // ends with r; what r is waiting for may never come
+	go func() { // ends with r, which may block forever
 		defer write.Close()
 		_, _ = io.Copy(write, r)
 	}()
@@ -160,8 +159,7 @@ func (p *plumbing) handedOver() {
 	p.theirs = nil
 }
 
-// wait lets the output arrive; something left running inside may keep it open,
-// which is not waited for long.
+// wait waits for the remaining output, but only briefly, because a background process may keep the pipe open.
 func (p *plumbing) wait(ctx context.Context) {
 	done := make(chan struct{})
 	go func() { p.copies.Wait(); close(done) }()

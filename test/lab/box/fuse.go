@@ -23,14 +23,14 @@ func fuseMounts(pid int) (connections []string) {
 	return connections
 }
 
-// ownFuseMounts leaves out those that the box of a process has only inherited from this machine.
+// ownFuseMounts is like fuseMounts, but omits the mounts that the box inherited from the host.
 func ownFuseMounts(pid int) []string {
 	outside := fuseMounts(os.Getpid())
 	return slices.DeleteFunc(fuseMounts(pid), func(c string) bool { return slices.Contains(outside, c) })
 }
 
-// abortFuse ends connections whose servers were killed. A server that was unmounting a file
-// system on a file of its own waits for itself, and would keep every sync of this machine.
+// abortFuse aborts the FUSE connections of killed servers. A server that was unmounting a file system backed
+// by one of its own files deadlocks, and would block every sync on the host.
 func abortFuse(connections []string) {
 	if len(connections) == 0 {
 		return

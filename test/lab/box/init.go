@@ -14,8 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MaybeInit becomes process 1 of a box where the program was started as that,
-// and does not return then.
+// MaybeInit runs as process 1 of a box, and never returns, if the program was started for that purpose.
 func MaybeInit() {
 	if len(os.Args) != 2 || os.Args[0] != marker {
 		return
@@ -93,7 +92,7 @@ func cut(kv string) (k, v string, ok bool) {
 	return "", "", false
 }
 
-// reap collects every child, those of others that came to process 1 too.
+// reap collects all exited children, including orphans that process 1 has adopted.
 func (p *proc1) reap() {
 	ch := make(chan os.Signal, 64)
 	signal.Notify(ch, syscall.SIGCHLD)

@@ -32,7 +32,7 @@ func pids() ([]int, error) {
 	return out, nil
 }
 
-// Find lists the folders of the boxes that run below dir.
+// Find returns the directories of the running boxes below dir.
 func Find(dir string) (map[string]int, error) {
 	all, err := pids()
 	if err != nil {
@@ -102,15 +102,15 @@ func state(pid int) byte {
 	return 0
 }
 
-// Hung tells whether the box is stopped.
+// Hung reports whether the box is frozen.
 func (b Box) Hung() bool {
 	pid, _ := b.PID()
 	return pid != 0 && state(pid) == 'T'
 }
 
-// Hang stops everything in the box (SIGSTOP), process 1 first, and returns when
-// all of it stands still. What waits in the kernel for an answer of the box itself, as for that of a
-// mount, stands still too: it stops when it has the answer.
+// Hang freezes all processes in the box (SIGSTOP), process 1 first, and returns when none is running. A
+// process that is blocked in the kernel on the box itself, for example on a FUSE mount, is considered frozen:
+// it stops as soon as it wakes.
 func (b Box) Hang(ctx context.Context) error {
 	return b.sweep(ctx, syscall.SIGSTOP, func(s byte) bool { return s == 'T' || s == 'D' || s == 'Z' || s == 0 })
 }
@@ -120,7 +120,7 @@ func (b Box) Wake(ctx context.Context) error {
 	return b.sweep(ctx, syscall.SIGCONT, func(s byte) bool { return s != 'T' })
 }
 
-// sweep sends a signal to each process once at least, and until it has done what that says.
+// sweep sends a signal to each process at least once, and repeats it until it has taken effect.
 func (b Box) sweep(ctx context.Context, sig syscall.Signal, done func(state byte) bool) error {
 	told := map[int]bool{}
 	ctx, cancel := context.WithTimeout(ctx, killLimit)
@@ -149,8 +149,8 @@ func (b Box) sweep(ctx context.Context, sig syscall.Signal, done func(state byte
 	return nil
 }
 
-// Kill is a power cut: everything in the box is gone when it returns. A box
-// that does not run is no error.
+// Kill simulates a power cut: when it returns, all processes in the box are gone. It succeeds if the box is
+// not running.
 func (b Box) Kill() error {
 	pid, err := b.PID()
 	if pid == 0 || err != nil {
@@ -160,15 +160,15 @@ func (b Box) Kill() error {
 	if err != nil {
 		return nil //nolint:nilerr // it has just ended
 	}
-	// The box's mounts outlive its processes until this is closed. Else the last process takes them
-	// away while it dies, and where that is the one that serves a mount it waits for itself.
+	// This descriptor keeps the box's mounts alive after its processes exit. Otherwise the last process would
+	// unmount them, and deadlock if it serves one of them.
 	if mounts, err := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", pid)); err == nil {
 		defer mounts.Close()
 	}
 	served := ownFuseMounts(pid)
 	defer abortFuse(served)
-	// Process 1 loses its command line before the rest of its namespace has
-	// ended, so from here on the namespace is what counts.
+	// Process 1 loses its command line before the other processes have exited, so track the namespace from
+	// here on.
 	_ = syscall.Kill(pid, syscall.SIGKILL)
 	for limit := time.Now().Add(killLimit); ; {
 		left, err := members(ns)

@@ -10,9 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rootfs builds a root from the host's, in a tmpfs: every entry of the host is
-// bound where no bind of the box's own lies at it or below it. So nothing has to
-// be made on the host, and nothing is left there.
+// rootfs builds a root file system in a tmpfs from the host's. Each host entry is bind-mounted unless one of
+// the box's own binds is at or below it, so nothing is created or left on the host.
 type rootfs struct {
 	root  string
 	binds map[string]string
@@ -21,7 +20,7 @@ type rootfs struct {
 	bound  bool
 }
 
-// fresh are mounted anew inside the box.
+// fresh lists the paths that get new mounts inside the box.
 var fresh = map[string]bool{"/proc": true, "/sys": true, "/run": true}
 
 func (r *rootfs) enter() error {
@@ -31,7 +30,7 @@ func (r *rootfs) enter() error {
 	if err := unix.Mount("lab", r.root, "tmpfs", 0, "mode=755,size=16m"); err != nil {
 		return fmt.Errorf("mount a root: %w", err)
 	}
-	// Unbindable, so that binding the folder around it does not repeat it.
+	// Make it unbindable, so that binding a parent directory does not replicate it.
 	if err := unix.Mount("", r.root, "", unix.MS_UNBINDABLE, ""); err != nil {
 		return err
 	}
@@ -63,7 +62,7 @@ func (r *rootfs) fresh() error {
 	if err := unix.Mount("run", "/run", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil {
 		return fmt.Errorf("mount /run: %w", err)
 	}
-	// clusterd finds the LUNs of its kernel by their names there, and those of the host are not a box's.
+	// clusterd finds the kernel's LUNs by their names there, and a box must not see the host's.
 	if err := unix.Mount("disk", "/dev/disk", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil && !errors.Is(err, unix.ENOENT) {
 		return fmt.Errorf("hide /dev/disk: %w", err)
 	}
@@ -73,7 +72,7 @@ func (r *rootfs) fresh() error {
 	return errors.Join(os.MkdirAll("/run/quorate", 0o755), os.MkdirAll("/run/lock", 0o1777))
 }
 
-// compose fills the folder p of the new root.
+// compose populates the directory p of the new root.
 func (r *rootfs) compose(p string) error {
 	entries, err := os.ReadDir(p)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

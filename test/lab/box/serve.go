@@ -17,7 +17,7 @@ func lookPath(name string) (string, error) {
 	return exec.LookPath(name)
 }
 
-// serve answers one connection.
+// serve handles one connection.
 func (p *proc1) serve(c *net.UnixConn) {
 	defer c.Close()
 	var q request
@@ -49,7 +49,7 @@ func (p *proc1) serve(c *net.UnixConn) {
 	_ = send(c, a, nil)
 }
 
-// exec runs a program until it ends, or until the one who asked goes.
+// exec runs a program until it exits or the client disconnects.
 func (p *proc1) exec(c *net.UnixConn, q request, files []*os.File) (reply, error) {
 	if len(files) != 3 {
 		return reply{}, errors.New("stdin, stdout and stderr are needed")
@@ -64,7 +64,7 @@ func (p *proc1) exec(c *net.UnixConn, q request, files []*os.File) (reply, error
 	left := make(chan struct{})
 	go func() {
 		defer close(left)
-		_, _ = c.Read(make([]byte, 1)) // nothing more is sent: it returns when they go
+		_, _ = c.Read(make([]byte, 1)) // the client sends nothing more, so this returns when it disconnects
 	}()
 	select {
 	case exit := <-done:
@@ -124,7 +124,7 @@ func (p *proc1) stop(q request) error {
 		return nil
 	default:
 	}
-	// The process alone: what it has started may outlive it, as on a server.
+	// Signal only the process itself: its children may outlive it, as on a real server.
 	if err := syscall.Kill(d.pid, syscall.Signal(q.Signal)); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return err
 	}

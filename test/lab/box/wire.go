@@ -11,16 +11,15 @@ import (
 	"syscall"
 )
 
-// What process 1 is asked to do.
+// The operations of process 1.
 const (
-	opExec    = "exec"    // run argv on the passed descriptors, answer its exit status
-	opStart   = "start"   // run argv as the daemon of that name, answer at once
-	opStop    = "stop"    // send the signal to the daemon, answer when it has gone
-	opDaemons = "daemons" // list them
+	opExec    = "exec"    // run argv on the passed descriptors, and return its exit status
+	opStart   = "start"   // start argv as the named daemon, and return immediately
+	opStop    = "stop"    // send the signal to the daemon, and return when it has exited
+	opDaemons = "daemons" // list the daemons
 )
 
-// request is one connection's question; it comes with three descriptors for
-// opExec.
+// request is the single request on a connection. For opExec it carries three descriptors.
 type request struct {
 	Op     string   `json:"op"`
 	Name   string   `json:"name,omitempty"`
@@ -29,7 +28,7 @@ type request struct {
 	Signal int      `json:"signal,omitempty"`
 }
 
-// reply is process 1's answer.
+// reply is the response of process 1.
 type reply struct {
 	Error   string   `json:"error,omitempty"`
 	Exit    int      `json:"exit"`

@@ -12,8 +12,7 @@ import (
 
 // Tick is one acknowledged write.
 type Tick struct {
-	// Boot tells one start of the guest from another: it changes when the
-	// guest boots and stays when it is moved.
+	// Boot identifies one boot of the guest. It stays the same across migrations.
 	Boot string
 	// Seq is the number, Sum the checksum of its record.
 	Seq uint64
@@ -22,15 +21,15 @@ type Tick struct {
 
 // Boot is one start of the guest.
 type Boot struct {
-	// ID is what its ticks carry.
+	// ID is the boot ID that the ticks of this boot carry.
 	ID string
 	// Last is the number that it found on the disk.
 	Last uint64
-	// Verified is what it found there: "ok 4096", or "bad" and why.
+	// Verified is the result of the guest's disk check: "ok 4096", or "bad" and the reason.
 	Verified string
 }
 
-// Console is what a guest said.
+// Console is the parsed console output of a guest.
 type Console struct {
 	Ticks []Tick
 	Boots []Boot
@@ -48,9 +47,8 @@ func (c Console) Last() uint64 {
 	return c.Ticks[len(c.Ticks)-1].Seq
 }
 
-// ParseConsole reads the output of a guest's serial console. Lines that are cut
-// off or not the counter's are passed over, so numbers may be missing. Read the
-// logs of several nodes one by one, and Merge them.
+// ParseConsole parses a guest's serial console output. It skips truncated and unrelated lines, so numbers may
+// be missing. Parse the logs of several nodes separately, and Merge them.
 func ParseConsole(r io.Reader) (Console, error) {
 	var c Console
 	lines := bufio.NewReader(r)
@@ -66,7 +64,7 @@ func ParseConsole(r io.Reader) (Console, error) {
 	}
 }
 
-// take reads one line.
+// take parses one line.
 func (c *Console) take(line string) {
 	f := strings.Fields(line)
 	switch {
@@ -93,7 +91,7 @@ func (c *Console) take(line string) {
 	}
 }
 
-// tick takes a number; on one console they only grow.
+// tick records a number. On one console the numbers must increase.
 func (c *Console) tick(t Tick) {
 	if last := c.Last(); t.Seq <= last {
 		c.Faults = append(c.Faults, fmt.Sprintf("number %d was acknowledged after %d", t.Seq, last))
@@ -101,8 +99,8 @@ func (c *Console) tick(t Tick) {
 	c.Ticks = append(c.Ticks, t)
 }
 
-// Merge puts together what a guest said on several nodes, in the order of its
-// numbers, and complains of numbers that were acknowledged twice.
+// Merge combines a guest's output from several nodes in sequence order, and reports numbers that were
+// acknowledged twice.
 func Merge(consoles ...Console) Console {
 	var all Console
 	for _, c := range consoles {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// Where things lie on the image, in bytes.
+// Offsets in the image, in bytes.
 const (
 	sector      = 512
 	fatStart    = 1 << 20

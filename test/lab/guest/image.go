@@ -30,25 +30,23 @@ var initScript []byte
 
 // Options of an image.
 type Options struct {
-	// Dir keeps images and what they were made of. Empty means
-	// $XDG_CACHE_HOME/quorate/guest.
+	// Dir caches images and their inputs. Empty means $XDG_CACHE_HOME/quorate/guest.
 	Dir string
-	// DirtyMiB of HotMiB of memory are changed each second; both 0 for a
-	// guest that rests.
+	// The guest dirties DirtyMiB per second of a working set of HotMiB. Both are 0 for an idle guest.
 	DirtyMiB, HotMiB int
 	// FillMiB of memory are filled at the start with lines of text that differ,
 	// which compress well, before it begins to count.
 	FillMiB int
 	// EveryMS is how many milliseconds pass between two writes; 0 for 20.
 	EveryMS int
-	// Busy keeps its processors at work that gives way to all else.
+	// Busy keeps the guest's vCPUs busy at the lowest priority.
 	Busy bool
 	// Pulse has the guest write an empty line to its console each millisecond.
 	Pulse bool
-	// Program is one more program that the guest has, in /bin. It must need no library.
+	// Program is an additional program for the guest's /bin. It must be statically linked.
 	Program string
-	// Address is what eth0 gets, as in 192.168.100.50/24. Empty asks by DHCP
-	// if there is a card.
+	// Address is the address of eth0, as in 192.168.100.50/24. If it is empty and there is a NIC, the guest
+	// uses DHCP.
 	Address string
 }
 
@@ -135,7 +133,7 @@ func Build(ctx context.Context, o Options) (Image, error) {
 	return img, makeDisk(ctx, img, parts)
 }
 
-// digest names what is made by what goes into it.
+// digest returns a cache key for the given inputs.
 func digest(parts ...[]byte) string {
 	h := sha256.New()
 	for _, p := range parts {

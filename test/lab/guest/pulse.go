@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Pulse listens to the serial console of one process of a guest, and keeps when what
-// came first and what came last arrived here, by this machine's clock: a guest's own
-// stands still with the guest. With Options.Pulse something comes each millisecond.
+// Pulse reads the serial console of one guest process, and records the host time of the first and last
+// output. The guest's own clock cannot be used, because it stops while the guest is paused. With
+// Options.Pulse the guest prints every millisecond.
 type Pulse struct {
 	conn net.Conn
 	done chan struct{}
@@ -48,14 +48,14 @@ func (p *Pulse) read() {
 	}
 }
 
-// Seen is when something arrived first and last; zero if nothing did.
+// Seen returns the times of the first and last output, or zero if there was none.
 func (p *Pulse) Seen() (first, last time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.first, p.last
 }
 
-// Close ends it.
+// Close closes the connection to the console.
 func (p *Pulse) Close() {
 	_ = p.conn.Close() // it was only read from
 	<-p.done

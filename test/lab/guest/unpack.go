@@ -17,7 +17,7 @@ import (
 type parts struct {
 	root    string // where the packages were unpacked
 	kernel  string // its file
-	modules string // the folder of its modules
+	modules string // the directory of its modules
 }
 
 // unpack downloads the packages and unpacks them below dir, once.
@@ -87,7 +87,7 @@ func locate(root string) (parts, error) {
 	return parts{root: root, kernel: kernels[0], modules: modules[0]}, nil
 }
 
-// lock keeps two builders in one folder apart.
+// lock serializes builders that share a directory.
 func lock(path string) (unlock func(), err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {

@@ -16,11 +16,10 @@ const (
 	magic    = "QUORATE1"
 )
 
-// Slots is how many of the latest numbers the region holds: with the next one the
-// counter begins to write over what it wrote.
+// Slots is the number of records that the region holds before the counter wraps around.
 const Slots = slots
 
-// Report is what a disk holds.
+// Report describes the records on a disk.
 type Report struct {
 	// Last is the greatest number on the disk, 0 if there is none.
 	Last uint64
@@ -50,7 +49,7 @@ func Verify(imagePath string) (Report, error) {
 	return verify(region), nil
 }
 
-// verify judges a region.
+// verify checks the records in a region.
 func verify(region []byte) Report {
 	r := Report{Boots: make(map[string]int), sums: make(map[uint64]uint32)}
 	seqs := make([]uint64, slots)
@@ -90,8 +89,8 @@ func newest(last, slot uint64) uint64 {
 	return last - back
 }
 
-// Lost lists what is wrong between what the guest acknowledged on its console
-// and what its disk holds; nothing means that no acknowledged write was lost.
+// Lost lists the writes that the guest acknowledged on its console but that its disk lacks. An empty result
+// means that no acknowledged write was lost.
 func Lost(c Console, r Report) []string {
 	faults := append(append([]string(nil), r.Faults...), c.Faults...)
 	for _, t := range c.Ticks {
@@ -109,9 +108,9 @@ func Lost(c Console, r Report) []string {
 	return faults
 }
 
-// Behind lists what the guest acknowledged on its console and what its region, read
-// while the guest goes on, does not have: each slot has the newest number that was
-// acknowledged for it, or a later one. The console must have been read first.
+// Behind lists the acknowledged writes that are missing from a region that was read while the guest was
+// running. Each slot must have its newest acknowledged number or a later one. The console must be read before
+// the region.
 func Behind(c Console, region []byte) ([]string, error) {
 	if len(region) != regionSize {
 		return nil, fmt.Errorf("guest: the region has %d bytes, not %d", len(region), regionSize)

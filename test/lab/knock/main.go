@@ -20,7 +20,7 @@ import (
 	"quorate/cluster/trust"
 )
 
-// patience is for how long a server that lets somebody in is taken to say nothing.
+// patience is how long a server must stay silent for the connection to be considered accepted.
 const patience = 2 * time.Second
 
 const (

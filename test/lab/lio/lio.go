@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// Ready is what the machine prints on its console when it serves.
+	// Ready is the console marker that the VM prints once the target is serving.
 	Ready = "quorate-lio-ready"
 	// KeysFile is the name of the disk on which the target keeps its registrations,
 	// beside the LUNs' files.
@@ -39,9 +39,8 @@ var modules = []string{
 	"target_core_mod", "target_core_file", "target_core_iblock", "iscsi_target_mod", "md5", "sha1_generic", "sha256_generic",
 }
 
-// Command makes the machine's RAM disk at initrd, and the disk for the keys where it is
-// not there, and returns QEMU's command. Network is the shell script that gives the
-// machine's card, eth0, the address in o.Portal; the caller adds the card.
+// Command creates the VM's RAM disk at initrd and, if missing, the disk for the keys, and returns the QEMU
+// command. Network is the shell script that gives eth0 the address in o.Portal; the caller adds the NIC.
 func Command(ctx context.Context, k minivm.Kernel, o tgt.Options, initrd, network string) ([]string, error) {
 	if err := keysDisk(ctx, o.Path(KeysFile)); err != nil {
 		return nil, err
@@ -117,8 +116,7 @@ func script(o tgt.Options) string {
 		if o.Drops {
 			p("echo 0 > $c/attrib/emulate_tas")
 		}
-		// The kernel writes the registrations down and leaves it to others to
-		// give them back, before the unit is exported.
+		// The kernel stores the registrations, but user space must restore them before the LUN is exported.
 		p(`[ -f /var/target/pr/aptpl_%[1]s ] && awk '/PR_REG_START/{s="";next} /PR_REG_END/{print s;next} {s=s (s==""?"":",") $0}' /var/target/pr/aptpl_%[1]s | while read r; do echo "$r" > $c/pr/res_aptpl_metadata; done`, lun.Serial)
 		p("mkdir -p $p/lun/lun_%d; ln -s $c $p/lun/lun_%d/%s", lun.Number, lun.Number, lun.Name)
 	}
@@ -131,8 +129,8 @@ func script(o tgt.Options) string {
 	p("mkdir -p $p/np/%s; echo 1 > $p/enable", o.Portal)
 	s.WriteString(second(o))
 	p("echo %s", Ready)
-	// What is typed on the console is done, and its end said in two words, so that
-	// the console's echo of the line is not taken for it.
+	// Commands typed on the console are executed. The completion marker is written as two words, so that the
+	// console's echo is not mistaken for it.
 	p(`while read -r line; do eval "$line"; echo %s "$?"; done; while :; do sleep 1000; done`, did)
 	return s.String()
 }

@@ -19,18 +19,17 @@ const (
 	logFile   = "lio.log"
 )
 
-// Target is a machine that runs, with a portal on the loopback network.
+// Target is a running LIO VM, with a portal on the loopback network.
 type Target struct {
 	tgt.Process
 	o    tgt.Options
 	argv []string
 }
 
-// Missing tells what has to be installed, or nil.
+// Missing returns an error that names missing prerequisites, or nil.
 func Missing() error { return minivm.Missing() }
 
-// Start makes the files that are not there, boots the machine and waits until it
-// serves on o.Portal.
+// Start creates missing files, boots the VM and waits until it serves on o.Portal.
 func Start(ctx context.Context, o tgt.Options) (*Target, error) {
 	if err := errors.Join(Missing(), o.Prepare()); err != nil {
 		return nil, err
@@ -47,9 +46,8 @@ func Start(ctx context.Context, o tgt.Options) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The machine has the portal's own address, though it is one of loopback: a
-	// target names its portals by the addresses that it has. So that it answers from
-	// there by its card, its own loopback stays down.
+	// The VM uses the portal's loopback address itself, because a target advertises its own addresses. Its
+	// loopback interface stays down, so that it responds through its NIC.
 	network := fmt.Sprintf("echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet; ip link set eth0 up; ip addr add 10.0.2.15/24 dev eth0; ip addr add %s/32 dev eth0", host)
 	forward := fmt.Sprintf("hostfwd=tcp:%s-%[1]s", o.Portal)
 	if second, _, err := net.SplitHostPort(o.Second); err == nil {
@@ -67,7 +65,7 @@ func Start(ctx context.Context, o tgt.Options) (*Target, error) {
 	return t, nil
 }
 
-// Run boots the machine, again after Kill, and waits until it serves.
+// Run boots the VM, also after Kill, and waits until it serves.
 func (t *Target) Run(ctx context.Context) error {
 	from := t.said()
 	if err := t.Start(t.argv, nil, t.Log()); err != nil {
@@ -79,8 +77,7 @@ func (t *Target) Run(ctx context.Context) error {
 	return err
 }
 
-// Do has the machine's shell do one line. $t is the target's configuration in configfs,
-// $p that of its portal group.
+// Do runs one line in the VM's shell. $t is the target's configfs directory, and $p that of its portal group.
 func (t *Target) Do(ctx context.Context, line string) error {
 	from := t.said()
 	if _, err := fmt.Fprintln(t.Input, line); err != nil {
@@ -93,7 +90,7 @@ func (t *Target) Do(ctx context.Context, line string) error {
 	return err
 }
 
-// said is how much the console has printed so far, in bytes.
+// said returns the current size of the console log, in bytes.
 func (t *Target) said() int64 {
 	st, err := os.Stat(t.Log())
 	if err != nil {
@@ -140,7 +137,7 @@ func (t *Target) Restart(ctx context.Context) error {
 	return t.Run(ctx)
 }
 
-// Stop ends the machine. The LUNs' files stay.
+// Stop stops the VM. The LUNs' files are kept.
 func (t *Target) Stop() error {
 	t.Kill()
 	return nil
@@ -149,5 +146,5 @@ func (t *Target) Stop() error {
 // File is the path of a LUN's backing file.
 func (t *Target) File(number int) string { return t.o.File(number) }
 
-// Log is the path of the machine's console.
+// Log returns the path of the VM's console log.
 func (t *Target) Log() string { return t.o.Path(logFile) }

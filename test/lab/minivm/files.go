@@ -12,18 +12,18 @@ import (
 	"strings"
 )
 
-// libraries is where Debian's programs find theirs.
+// libraries lists the directories of Debian's shared libraries.
 const libraries = "usr/lib/x86_64-linux-gnu"
 
-// Files gathers the files of a machine, by their paths there.
+// Files collects the files for a VM, by their paths in the VM.
 type Files struct {
-	// Roots are the folders here that packages were unpacked below. What programs need is taken
-	// from there, and else from this machine.
+	// Roots are host directories with unpacked packages. Libraries are taken from there, or else from the
+	// host.
 	Roots []string
 	All   map[string][]byte
 }
 
-// Put puts a file into the machine, and the libraries that a program needs.
+// Put adds a file to the VM, with the libraries that it needs if it is a program.
 func (m *Files) Put(name, path string) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -68,7 +68,7 @@ func (m *Files) Put(name, path string) error {
 	return nil
 }
 
-// Build puts a program into the machine that go makes: by "build", PACKAGE, or by "test", "-c", PACKAGE.
+// Build compiles a Go program for the VM. The arguments are "build", PACKAGE or "test", "-c", PACKAGE.
 func (m *Files) Build(ctx context.Context, name string, args ...string) error {
 	dir, err := os.MkdirTemp("", "minivm-")
 	if err != nil {
@@ -82,7 +82,7 @@ func (m *Files) Build(ctx context.Context, name string, args ...string) error {
 	return m.Put(name, path)
 }
 
-// library finds one here.
+// library locates a shared library on the host.
 func (m *Files) library(name string) (string, error) {
 	for _, root := range append(m.Roots[:len(m.Roots):len(m.Roots)], "/") {
 		for _, dir := range []string{"lib/x86_64-linux-gnu", libraries, libraries + "/systemd"} {

@@ -13,7 +13,7 @@ import (
 type Initrd struct {
 	// Modules are loaded, with what they depend on, before the script runs.
 	Modules []string
-	// Files are put at the paths, in folders that are made; programs are executable.
+	// Files maps paths to contents. Directories are created as needed, and programs are executable.
 	Files map[string][]byte
 	// Script is the body of a busybox shell script, with /proc, /sys and /dev
 	// mounted.

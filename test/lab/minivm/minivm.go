@@ -25,7 +25,7 @@ import (
 
 // Kernel is what was unpacked.
 type Kernel struct {
-	// Image is the kernel's file, Modules the folder of its modules.
+	// Image is the kernel's file, and Modules the directory of its modules.
 	Image, Modules string
 	// Parameters are added to its command line.
 	Parameters string
@@ -158,7 +158,7 @@ func lock(path string) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// Missing tells what has to be installed, or nil.
+// Missing returns an error that names missing prerequisites, or nil.
 func Missing() error {
 	var faults []error
 	for program, pkg := range map[string]string{"qemu-system-x86_64": "qemu-system-x86", "apt-get": "apt", "dpkg-deb": "dpkg", "busybox": "busybox-static"} {
@@ -169,8 +169,8 @@ func Missing() error {
 	return errors.Join(faults...)
 }
 
-// Args are QEMU's arguments for a machine of that kernel and RAM disk, with its
-// console on standard output; the caller adds devices.
+// Args returns the QEMU arguments for a VM with this kernel and RAM disk, and its console on standard output.
+// The caller adds devices.
 func (k Kernel) Args(initrd string, memoryMiB int) []string {
 	return []string{
 		"-nodefaults", "-no-user-config", "-no-reboot", "-display", "none", "-serial", "stdio",

@@ -13,8 +13,8 @@ import (
 // recentSource has newer kernels than Debian 12 itself.
 const recentSource = "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian trixie-backports main\n"
 
-// FetchRecent is Fetch for the cloud kernel of the backports for Debian 13. The list of those packages
-// stays in the cache: this machine's apt learns nothing of them.
+// FetchRecent is like Fetch for the cloud kernel from the Debian 13 backports. Their package list stays in
+// the cache, so the host's apt is unaffected.
 func FetchRecent(ctx context.Context, cache string) (Kernel, error) {
 	root := filepath.Join(cache, "kernel-recent")
 	if _, err := os.Stat(root); err != nil {

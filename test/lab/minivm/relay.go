@@ -11,12 +11,11 @@ import (
 	"testing"
 )
 
-// Ended is what a machine's script prints when the tests in it have ended, with their status
-// behind it.
+// Ended is the marker that a VM's script prints after its tests, followed by their exit status.
 const Ended = "quorate-tests-ended"
 
-// ForTest is the kernel for a machine in which a test runs, and the folder where packages are kept.
-// Where it cannot be had the test is skipped.
+// ForTest returns the kernel for a test VM and the package cache directory. It skips the test if they are
+// unavailable.
 func ForTest(ctx context.Context, t *testing.T) (k Kernel, cache string) {
 	t.Helper()
 	if err := Missing(); err != nil {
@@ -33,7 +32,7 @@ func ForTest(ctx context.Context, t *testing.T) (k Kernel, cache string) {
 	return k, cache
 }
 
-// Run boots a machine in which a test runs, with two processors, and relays what it says.
+// Run boots a test VM with two vCPUs and relays its output.
 func (k Kernel) Run(ctx context.Context, t *testing.T, memoryMiB int, in Initrd) {
 	t.Helper()
 	initrd := filepath.Join(t.TempDir(), "initrd")
@@ -54,8 +53,7 @@ func (k Kernel) Run(ctx context.Context, t *testing.T, memoryMiB int, in Initrd)
 	}
 }
 
-// relay says what a machine says in which a test runs (go test -v), and has each case there as
-// one here, until the machine is off.
+// relay logs the output of `go test -v` in a VM and mirrors each test as a subtest, until the VM powers off.
 func relay(t *testing.T, out io.Reader) {
 	t.Helper()
 	status := ""

@@ -1,8 +1,8 @@
 package minivm
 
-// KeepsText is a script that keeps a text in the TPM and says again and again whether it is there. It says
-// first what hardware it finds. The bytes are TPM2_NV_Read, and once TPM2_NV_DefineSpace and
-// TPM2_NV_Write (TPM 2.0 Library, Part 3, 31).
+// KeepsText is a script that lists the VM's hardware, stores a text in the TPM, and reports repeatedly
+// whether it is still there. The bytes are TPM2_NV_Read, and once TPM2_NV_DefineSpace and TPM2_NV_Write (TPM
+// 2.0 Library, Part 3, 31).
 const KeepsText = `
 ask() { printf "$1" | dd bs=64 2>/dev/null >&3; dd bs=4096 count=1 <&3 2>/dev/null; }
 auth='\0\0\0\011\100\0\0\011\0\0\0\0\0'

@@ -29,17 +29,17 @@ import (
 )
 
 const (
-	hostEnv   = "QUORATE_GUEST"    // set on the host to boot the machine
+	hostEnv   = "QUORATE_GUEST"    // set on the host to boot the VM
 	insideEnv = "QUORATE_IN_GUEST" // set inside it
 	iqn       = "iqn.2026-11.test.quorate:block"
 	order     = "scsivm, please: " // what the test inside prints for the host
 )
 
-// Options say what is started.
+// Options configures the VM.
 type Options struct {
 	// Test is the name of the test to run inside.
 	Test string
-	// Paths is how many there are.
+	// Paths is the number of paths to the LUN.
 	Paths int
 	// Size of the LUN in bytes.
 	Size int64
@@ -58,7 +58,7 @@ func Inside(t *testing.T) {
 	}
 }
 
-// Cut cuts a path, counted from 0, or makes it whole: soon after it returns.
+// Cut cuts or restores a path, counted from 0. It takes effect shortly after Cut returns.
 func Cut(path int, cut bool) { fmt.Printf("\n%scut %d %v\n", order, path, cut) }
 
 // Path is the device of a path, such as /dev/sda: the kernel names them as it finds them.
@@ -74,7 +74,7 @@ func Path(t *testing.T, path int) string {
 	return ""
 }
 
-// Run boots the machine and fails where the test inside does.
+// Run boots the VM, and fails if the test inside fails.
 func Run(t *testing.T, o Options) {
 	t.Helper()
 	if os.Getenv(hostEnv) == "" {
@@ -103,7 +103,7 @@ func Run(t *testing.T, o Options) {
 	}
 }
 
-// listen logs what the machine says and does what it asks for, until it is off.
+// listen logs the VM's output and executes its requests until it powers off.
 func listen(t *testing.T, out io.Reader, wires []*wire, pass string) (passed bool) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {

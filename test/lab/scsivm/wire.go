@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// wire carries connections to a target, and can be cut: what is on its way then waits, and
-// arrives when it is whole again, whoever still wants it.
+// wire relays connections to a target and can be cut. Data in transit is then held, and delivered when the
+// wire is restored, even if the sender has given up.
 type wire struct {
 	l      net.Listener
 	target string
@@ -63,7 +63,7 @@ func (w *wire) serve() {
 	}
 }
 
-// pass waits until the wire is whole.
+// pass blocks while the wire is cut.
 func (w *wire) pass() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

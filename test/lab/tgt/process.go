@@ -16,8 +16,7 @@ type Process struct {
 	ended chan struct{} // nil before Start
 }
 
-// Start runs a command with additions to the environment; what it says is added to the
-// file log.
+// Start runs a command with additional environment variables, and appends its output to the file log.
 func (p *Process) Start(argv, env []string, log string) error {
 	f, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -27,8 +26,8 @@ func (p *Process) Start(argv, env []string, log string) error {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Stdout, cmd.Stderr = f, f
-	// A test that is killed leaves nothing behind: the signal comes when the thread that
-	// started the process ends, so that one is kept until then.
+	// Pdeathsig kills the target if the test is killed. It fires when the starting thread exits, so keep that
+	// thread alive.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if p.Input, err = cmd.StdinPipe(); err != nil {
 		return err
@@ -60,7 +59,7 @@ func (p *Process) Kill() {
 		return
 	}
 	select {
-	case <-p.ended: // its number may be another's by now
+	case <-p.ended: // its PID may have been reused
 	default:
 		_ = syscall.Kill(-p.pid, syscall.SIGKILL)
 		<-p.ended

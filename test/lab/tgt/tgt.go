@@ -24,7 +24,7 @@ import (
 type LUN struct {
 	// Number is 1 or more: tgt keeps 0 for its controller.
 	Number int
-	// Name is the file's, and the product's in INQUIRY.
+	// Name is the file name, and the product name in INQUIRY.
 	Name string
 	// Size is in bytes.
 	Size int64
@@ -35,7 +35,7 @@ type LUN struct {
 	Sync bool
 }
 
-// Options tell what to run.
+// Options configures a target.
 type Options struct {
 	// Dir is for the files, the control socket and the log. It must be there.
 	Dir string
@@ -50,9 +50,9 @@ type Options struct {
 	LUNs     []LUN
 	// User and Password are for CHAP; none where User is empty.
 	User, Password string
-	// Drops has a LOGICAL UNIT RESET drop the commands of all other nodes without an answer
-	// (TAS=0 in the control mode page). Linux's own target (package lio) does so; tgt itself
-	// answers every command, and package tgttest keeps the answers back.
+	// Drops makes a LOGICAL UNIT RESET silently drop the commands of all other nodes (TAS=0 in the control
+	// mode page). LIO (package lio) does that natively. tgt responds to every command, so package tgttest
+	// withholds the responses.
 	Drops bool
 }
 
@@ -64,7 +64,7 @@ type Target struct {
 
 const upLimit = 10 * time.Second // for tgtd to answer
 
-// Missing tells what has to be installed, or nil.
+// Missing returns an error that names missing prerequisites, or nil.
 func Missing() error {
 	for _, b := range []string{"tgtd", "tgtadm"} {
 		if find(b) == "" {
@@ -77,7 +77,7 @@ func Missing() error {
 	return nil
 }
 
-// find looks in the system's folders too, which may not be in the PATH.
+// find also searches the system directories, which may not be in the PATH.
 func find(name string) string {
 	if p, err := exec.LookPath(name); err == nil {
 		return p
@@ -231,7 +231,7 @@ func (o Options) Setup() [][]string {
 	return steps
 }
 
-// lun is how one LUN is made, without the program's name.
+// lun returns the arguments that create one LUN, without the program's name.
 func (o Options) lun(l LUN) [][]string {
 	lun := strconv.Itoa(l.Number)
 	step := []string{"--op", "new", "--mode", "logicalunit", "--tid", "1", "--lun", lun, "-b", o.file(l)}

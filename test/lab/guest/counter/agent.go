@@ -22,13 +22,12 @@ type question struct {
 	} `json:"arguments"`
 }
 
-// agent answers on the machine's port as QEMU's guest agent does: that it is there, and by running
-// commands.
+// agent emulates QEMU's guest agent on the VM's port: it responds to pings and runs commands.
 func agent() {
 	var ports []string
-	for i := 0; len(ports) == 0; i++ { // it comes some time after its driver
+	for i := 0; len(ports) == 0; i++ { // the port appears some time after its driver is loaded
 		if i == 100 {
-			return // a machine without the port
+			return // the VM has no such port
 		}
 		time.Sleep(50 * time.Millisecond)
 		ports, _ = filepath.Glob("/dev/vport*")
@@ -43,7 +42,7 @@ func agent() {
 	buf := make([]byte, 4096)
 	for {
 		n, err := syscall.Read(fd, buf)
-		if n <= 0 || err != nil { // nobody is there
+		if n <= 0 || err != nil { // no client is connected
 			time.Sleep(50 * time.Millisecond)
 			continue
 		}

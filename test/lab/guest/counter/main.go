@@ -49,7 +49,7 @@ func (r record) encode(p []byte) uint32 {
 	return sum
 }
 
-// decode returns ok for a sound record, and blank for a slot never written.
+// decode returns ok for a valid record, and blank for a slot that was never written.
 func decode(p []byte) (r record, ok, blank bool) {
 	blank = true
 	for _, b := range p[:36] {
@@ -180,7 +180,7 @@ func dirty() {
 	const page, step = 4096, 20 * time.Millisecond
 	set := make([]byte, hot<<20)
 	var seed uint64 = 88172645463325252
-	for i := 0; i < len(set); i += 8 { // noise, that zero pages do not flatter
+	for i := 0; i < len(set); i += 8 { // random data, so that zero pages do not speed up migrations
 		seed ^= seed << 13
 		seed ^= seed >> 7
 		seed ^= seed << 17
@@ -197,7 +197,7 @@ func dirty() {
 	}
 }
 
-// fill takes so much memory and writes lines that differ into it.
+// fill allocates the given amount of memory and fills it with distinct lines.
 func fill(mib int) []byte {
 	set := make([]byte, mib<<20)
 	line := []byte("2026-01-01T00:00:00Z web01 request 0000000000000000 took 12 ms\n\n")
@@ -210,8 +210,7 @@ func fill(mib int) []byte {
 	return set
 }
 
-// busy takes the processor time that nobody else wants. The threads of Go's that run other
-// goroutines keep their priority.
+// busy uses up idle CPU time. The threads that run other goroutines keep their priority.
 func busy() {
 	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
 	runtime.LockOSThread()
@@ -227,7 +226,7 @@ func busy() {
 // terminal keeps together.
 func pulse() {
 	for range time.Tick(time.Millisecond) {
-		_, _ = os.Stdout.WriteString("\n") // nobody to complain to
+		_, _ = os.Stdout.WriteString("\n") // there is nowhere to report an error
 	}
 }
 
@@ -239,7 +238,7 @@ func option(name string) int {
 	}
 	for _, word := range strings.Fields(string(line)) {
 		if v, ok := strings.CutPrefix(word, name+"="); ok {
-			n, _ := strconv.Atoi(v) // nonsense counts as 0
+			n, _ := strconv.Atoi(v) // an invalid value is treated as 0
 			return n
 		}
 	}

@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// Cable is a relay to a portal that can hold everything up, as a switch or a controller that hangs
-// does: what an initiator has sent reaches the target afterwards, even if the initiator has closed
-// its connection meanwhile.
+// Cable is a relay to a portal that can stall all traffic, like a hung switch or controller. Data that an
+// initiator has sent reaches the target later, even if the initiator has closed its connection meanwhile.
 type Cable struct {
 	// Portal is where initiators connect.
 	Portal string
@@ -55,7 +54,7 @@ func NewCable(t testing.TB, portal string, group byte) *Cable {
 	return c
 }
 
-// Hold passes nothing on until Mend.
+// Hold stalls all traffic until Mend.
 func (c *Cable) Hold() { c.set(true, false) }
 
 // Break ends all connections, and new ones until Mend, as a controller that restarts does.
@@ -76,7 +75,8 @@ func (c *Cable) set(held, broken bool) {
 	c.cond.Broadcast()
 }
 
-// Writes tells how many WRITE commands wait in the cable, and how many have left it.
+// Writes returns the number of WRITE commands that are held in the cable, and the number that it has
+// forwarded.
 func (c *Cable) Writes() (waiting, passed int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

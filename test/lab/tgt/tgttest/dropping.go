@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// dropping is a relay to a tgt by which a LOGICAL UNIT RESET drops the commands of other nodes
-// without an answer, as SPC-4 7.5.8 has it for TAS=0: it keeps the answers back.
+// dropping is a relay to tgt that makes a LOGICAL UNIT RESET silently drop the commands of other nodes, as
+// SPC-4 7.5.8 specifies for TAS=0, by withholding the responses.
 func dropping(t testing.TB, portal string) string {
 	t.Helper()
 	return relayTo(t, portal, true)
@@ -61,7 +61,7 @@ type relay struct {
 	over bool
 }
 
-// way is one connection of an initiator's. What is not its ends is guarded by the relay's mu.
+// way is one initiator connection. All fields except its two ends are guarded by the relay's mu.
 type way struct {
 	initiator, target net.Conn
 	commands          map[uint32]*command // without an answer, by their Initiator Task Tag
@@ -70,8 +70,8 @@ type way struct {
 type command struct {
 	unit uint64
 	sn   uint32 // CmdSN: their order
-	// reset says that a reset came after it. Whether it came first at the target shows later:
-	// until then its answer is held back.
+	// reset means that a reset was sent after this command. Its response is held until it is known which
+	// reached the target first.
 	reset bool
 	held  []byte
 }
@@ -113,7 +113,7 @@ const (
 	checkCondition                            = 0x02
 )
 
-// asked takes in what an initiator sends, and returns what the target gets.
+// asked records a PDU from an initiator, and returns the data to forward to the target.
 func (r *relay) asked(w *way, pdu []byte) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -131,9 +131,8 @@ func (r *relay) asked(w *way, pdu []byte) []byte {
 	return pdu
 }
 
-// answered takes in what the target sends, and returns what the initiator gets. The first command
-// that the target took in after the reset is answered with the unit attention: it and all behind
-// it were not dropped.
+// answered records a PDU from the target, and returns the data to forward to the initiator. The first command
+// that the target received after the reset gets the unit attention; it and all later ones were not dropped.
 func (r *relay) answered(w *way, pdu []byte) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -20,13 +20,13 @@ import (
 	"quorate/test/lab/tgt"
 )
 
-// Target is what a test can do to its target.
+// Target controls a test's iSCSI target.
 type Target interface {
 	// Restart is a loss of power; Kill and Run are its halves.
 	Restart(ctx context.Context) error
 	Kill()
 	Run(ctx context.Context) error
-	// Pause has nothing answered until Resume.
+	// Pause stops all responses until Resume.
 	Pause() error
 	Resume() error
 	// TakeLUN deletes a LUN while the target runs.
@@ -43,7 +43,7 @@ var (
 	_ Target = (*lio.Target)(nil)
 )
 
-// LIO tells whether targets are Linux's own.
+// LIO reports whether tests use LIO instead of tgt.
 func LIO() bool { return os.Getenv("QUORATE_LIO") != "" }
 
 func start(ctx context.Context, o tgt.Options) (Target, error) {
@@ -53,8 +53,8 @@ func start(ctx context.Context, o tgt.Options) (Target, error) {
 	return tgt.Start(ctx, o)
 }
 
-// Start runs a target with o's LUNs. Dir and Portal of o are chosen here; then
-// change may have its way with them, and Portal is returned.
+// Start runs a target with o's LUNs and returns its portal. It chooses o.Dir and o.Portal, and then lets
+// change modify the options.
 func Start(t testing.TB, o tgt.Options, change ...func(*tgt.Options)) (target Target, portal string) {
 	t.Helper()
 	missing := tgt.Missing
@@ -102,8 +102,8 @@ func SecondPortal(t testing.TB, portal *string) func(*tgt.Options) {
 	return func(o *tgt.Options) { o.Second = *portal }
 }
 
-// freePortal draws an address out of 127.0.0.0/8. A free port of 127.0.0.1 could
-// be taken by somebody else's connection while tgtd starts, or starts again.
+// freePortal picks a random address in 127.0.0.0/8. A free port on 127.0.0.1 could be taken by another
+// connection while tgtd starts or restarts.
 func freePortal(t testing.TB) string {
 	t.Helper()
 	var err error
