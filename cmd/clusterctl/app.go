@@ -29,9 +29,9 @@ type app struct {
 	socket string
 	// clusterName is the name or address of a remote cluster.
 	clusterName string
-	access      *client.Config // the access file for it; nil on a node
+	access      *client.Config // access file of the remote cluster; nil on a node
 	timeout     time.Duration
-	// started tells a failure of the command itself from wrong usage.
+	// started is set once the command runs. It distinguishes command failures from usage errors.
 	started bool
 }
 
@@ -53,21 +53,21 @@ func (a *app) execute(ctx context.Context, args []string) int {
 	var status *statusError
 	switch {
 	case errors.As(err, &status):
-		a.complain(status.text)
+		a.printError(status.text)
 		return status.status
 	case !a.started:
-		a.complain(err.Error())
+		a.printError(err.Error())
 		fmt.Fprintf(a.err, "Usage: %s\nSee `%s --help`.\n", called.UseLine(), called.CommandPath())
 		return client.ExitUsage
 	}
 	code, text := client.Explain(err)
-	a.complain(text)
+	a.printError(text)
 	return code
 }
 
-func (a *app) complain(text string) { _ = printText(a.err, "clusterctl: "+text+"\n") }
+func (a *app) printError(text string) { _ = printText(a.err, "clusterctl: "+text+"\n") }
 
-// statusError ends the program with its own exit status.
+// statusError is an error that carries the program's exit status.
 type statusError struct {
 	status int
 	text   string
@@ -83,12 +83,12 @@ func usage(format string, args ...any) error {
 // runner is the part of a command that runs once there is a connection to clusterd.
 type runner func(ctx context.Context, c *client.Client, args []string) error
 
-// once makes cobra's RunE from a runner that sends one request.
+// once returns a cobra RunE for a runner that sends a single request, with the default timeout.
 func (a *app) once(run runner) func(*cobra.Command, []string) error {
 	return a.with(callTimeout, run)
 }
 
-// long makes cobra's RunE from a runner that shows progress, and so has no time limit.
+// long returns a cobra RunE for a runner that shows progress and therefore has no default timeout.
 func (a *app) long(run runner) func(*cobra.Command, []string) error { return a.with(0, run) }
 
 func (a *app) with(limit time.Duration, run runner) func(*cobra.Command, []string) error {
@@ -118,7 +118,7 @@ func (a *app) with(limit time.Duration, run runner) func(*cobra.Command, []strin
 	}
 }
 
-// terminal returns the file descriptor of w if w is a terminal.
+// terminal returns the file descriptor of x and reports whether x is a terminal.
 func terminal(x any) (int, bool) {
 	if l, ok := x.(*lines); ok {
 		return terminal(l.w)

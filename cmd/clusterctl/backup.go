@@ -18,17 +18,17 @@ import (
 
 func init() { commands = append(commands, func(a *app) maker { return nounBackup{a} }) }
 
-// nounBackup groups the commands for backups of machines.
+// nounBackup groups the commands for VM backups.
 type nounBackup struct{ app *app }
 
 func (n nounBackup) command() *cobra.Command {
 	a := n.app
-	return noun("backup", "Back machines up, and restore them",
-		`Backs machines up while they run, to a directory that all nodes have. A point is a machine as it was
-at one moment, with all its disks, its settings, its UEFI variables and its TPM. The first point has all
-data, and later ones what has changed.
+	return noun("backup", "Back up and restore VMs",
+		`Backs up running VMs to a directory that all nodes can access. A restore point captures a VM at
+one moment: its disks, settings, UEFI variables and TPM. The first restore point is a full copy;
+later ones are incremental.
 
-For the settings of the cluster itself, see `+"`clusterctl cluster backup`.",
+To back up the cluster's own settings, see `+"`clusterctl cluster backup`"+`.`,
 		`  clusterctl backup target add /mnt/backup
   clusterctl backup schedule --every 1d --keep 7d,4w,12m --window 22:00-05:00
   clusterctl backup run vWS08-SQL01
@@ -43,7 +43,7 @@ func (a *app) targetFlag(cmd *cobra.Command, to *string, otherwise string) {
 	complete(cmd, "target", a.backupTargetNames())
 }
 
-// minute is a time for a table, or empty.
+// minute formats a Unix time in milliseconds for a table, to the minute. It returns "" for 0.
 func (a *app) minute(ms int64) string {
 	if ms == 0 {
 		return ""
@@ -55,8 +55,9 @@ type cmdBackupStatus struct{ app *app }
 
 func (c *cmdBackupStatus) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Show the latest backup of each machine", Args: cobra.NoArgs,
-		Long:    "Shows each machine with its schedules and its latest point. A machine is overdue if a schedule has\nmade no point of it between two of its times.",
+		Use: "status", Short: "Show the latest backup of each VM", Args: cobra.NoArgs,
+		Long: `Shows each VM with its schedules and its latest restore point. A VM is overdue if a schedule has
+created no restore point for it between two scheduled runs.`,
 		Example: "  clusterctl backup status",
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, _ []string) error {
 			res, err := cl.Cluster.BackupStatus(ctx, connect.NewRequest(&apipb.BackupStatusRequest{}))
@@ -68,7 +69,7 @@ func (c *cmdBackupStatus) command() *cobra.Command {
 			}
 			g := grid{head: table.Row{"Machine", "Schedules", "Latest", "Target", "State"}}
 			for _, b := range res.Msg.Machines {
-				g.rows = append(g.rows, row(b.Machine, list(b.Schedules), c.app.minute(b.AtMs), b.Target, standingText(b)))
+				g.rows = append(g.rows, row(b.Machine, list(b.Schedules), c.app.minute(b.AtMs), b.Target, backupStatusText(b)))
 			}
 			c.app.grid(g)
 			return nil
@@ -76,25 +77,25 @@ func (c *cmdBackupStatus) command() *cobra.Command {
 	}
 }
 
-func standingText(b *apipb.BackupStanding) string {
+func backupStatusText(b *apipb.BackupStanding) string {
 	switch {
 	case b.RunsAt != "" && b.Unscheduled != "":
 		return "not backed up: it is in the cluster " + clean(b.RunsAt) + ", which has no schedule for it"
 	case b.RunsAt != "":
 		return "not backed up here: it is in the cluster " + clean(b.RunsAt)
 	case b.Overdue != "":
-		return because("overdue", b.Failed, "")
+		return withReason("overdue", b.Failed, "")
 	case b.Failed != "":
-		return because("failed", b.Failed, "")
+		return withReason("failed", b.Failed, "")
 	case len(b.Schedules) == 0:
 		return "no schedule"
 	case b.Point == "":
-		return "no point yet"
+		return "no restore point yet"
 	}
 	return "ok"
 }
 
-// jobInterval is how often jobs that are followed are asked for.
+// jobInterval is the polling interval for the progress of backup jobs.
 const jobInterval = 300 * time.Millisecond
 
 type cmdBackupRun struct {
@@ -105,16 +106,17 @@ type cmdBackupRun struct {
 
 func (c *cmdBackupRun) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "run [MACHINE...]", Short: "Back machines up now", Args: cobra.ArbitraryArgs,
-		Long: `Makes a point of each machine, running or off, and shows the progress. The command fails if one of
-them gets no point. Interrupting it does not stop the backups; use ` + "`clusterctl backup cancel`" + `.
+		Use: "run [MACHINE...]", Short: "Back up VMs now", Args: cobra.ArbitraryArgs,
+		Long: `Creates a restore point of each VM, running or off, and shows the progress. The command fails if
+any backup fails. Interrupting the command does not stop the backups; use
+` + "`clusterctl backup cancel`" + `.
 
-No schedule removes these points: use ` + "`clusterctl backup remove`.",
+Schedules never remove these restore points: use ` + "`clusterctl backup remove`" + `.`,
 		Example:           "  clusterctl backup run vWS08-SQL01\n  clusterctl backup run --all --no-wait",
 		ValidArgsFunction: c.app.names(machineNames),
 		RunE:              c.app.long(c.run),
 	}
-	cmd.Flags().BoolVar(&c.req.All, "all", false, "back up all machines")
+	cmd.Flags().BoolVar(&c.req.All, "all", false, "back up all VMs")
 	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "return when the backups are queued")
 	c.app.targetFlag(cmd, &c.req.Target, "the only one")
 	return cmd
@@ -122,7 +124,7 @@ No schedule removes these points: use ` + "`clusterctl backup remove`.",
 
 func (c *cmdBackupRun) run(ctx context.Context, cl *client.Client, args []string) error {
 	if c.req.Machines = args; c.req.All == (len(args) > 0) {
-		return usage("name the machines to back up, or use --all")
+		return usage("name the VMs to back up, or use --all")
 	}
 	res, err := cl.Cluster.BackupRun(ctx, connect.NewRequest(&c.req))
 	if err != nil {
@@ -143,16 +145,16 @@ func (c *cmdBackupRun) run(ctx context.Context, cl *client.Client, args []string
 	if err != nil || c.noWait || len(failed) == 0 {
 		return err
 	}
-	text := fmt.Sprintf("%s has no new point: %s", failed[0].Machine, failed[0].Reason)
+	text := fmt.Sprintf("%s was not backed up: %s", failed[0].Machine, failed[0].Reason)
 	if len(failed) > 1 {
-		text += fmt.Sprintf("; nor have %d more machines", len(failed)-1)
+		text += fmt.Sprintf("; the backups of %d more VMs also failed", len(failed)-1)
 	}
 	return &statusError{client.ExitFailed, clean(text)}
 }
 
 func jobEnded(j *apipb.BackupJobInfo) bool { return j.State != "waiting" && j.State != "running" }
 
-// follow shows the progress of jobs, and returns them when all have ended.
+// follow shows the progress of the jobs and returns them once all have finished.
 func (c *cmdBackupRun) follow(ctx context.Context, cl *client.Client, open []*apipb.BackupJobInfo) (ended []*apipb.BackupJobInfo, err error) {
 	line := c.app.live(c.app.out)
 	defer line.clear()
@@ -176,7 +178,7 @@ func (c *cmdBackupRun) follow(ctx context.Context, cl *client.Client, open []*ap
 			texts = append(texts, fmt.Sprintf("%d waiting", waiting))
 		}
 		if !c.app.asJSON() {
-			line.say("", short(strings.Join(texts, ", ")))
+			line.update("", shortenReason(strings.Join(texts, ", ")))
 		}
 		select {
 		case <-ctx.Done():
@@ -185,11 +187,11 @@ func (c *cmdBackupRun) follow(ctx context.Context, cl *client.Client, open []*ap
 		res, err := cl.Cluster.BackupJobs(ctx, connect.NewRequest(ask))
 		if err != nil {
 			line.clear()
-			c.app.complain("the backups go on: see `clusterctl backup jobs`")
+			c.app.printError("the backups continue: see `clusterctl backup jobs`")
 			return nil, err
 		}
 		if open = res.Msg.Jobs; len(open) < len(ask.Ids) {
-			return nil, &statusError{client.ExitFailed, "the cluster no longer knows all of these backups: see `clusterctl backup status`"}
+			return nil, &statusError{client.ExitFailed, "the cluster no longer has a record of some of these backups: see `clusterctl backup status`"}
 		}
 	}
 }
@@ -216,7 +218,7 @@ func jobState(j *apipb.BackupJobInfo) string {
 	if j.State == "running" && j.Total > 0 {
 		return fmt.Sprintf("running: %s of %s", formatSize(j.Read), formatSize(j.Total))
 	}
-	return because(j.State, j.Reason, "done") // `backup list` has the warnings
+	return withReason(j.State, j.Reason, "done") // `backup list` shows the warnings
 }
 
 func (a *app) backupJobs(jobs []*apipb.BackupJobInfo) {
@@ -227,7 +229,7 @@ func (a *app) backupJobs(jobs []*apipb.BackupJobInfo) {
 	a.grid(g)
 }
 
-// endedShown is how many jobs that have ended are shown without --all.
+// endedShown is the number of finished jobs that are shown without --all.
 const endedShown = 20
 
 type cmdBackupJobs struct {
@@ -237,10 +239,10 @@ type cmdBackupJobs struct {
 
 func (c *cmdBackupJobs) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "jobs [MACHINE]", Short: "List the backups that wait, run or have ended", Args: cobra.MaximumNArgs(1),
-		Long:              "Lists the backups that wait or run, with their progress, and the last 20 that have ended.",
+		Use: "jobs [MACHINE]", Short: "List queued, running and finished backups", Args: cobra.MaximumNArgs(1),
+		Long:              "Lists queued and running backups with their progress, and the last 20 finished backups.",
 		Example:           "  clusterctl backup jobs\n  clusterctl backup jobs vWS08-SQL01 --all",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			res, err := cl.Cluster.BackupJobs(ctx, connect.NewRequest(&apipb.BackupJobsRequest{Machine: cmp.Or(args...)}))
 			if err != nil {
@@ -262,7 +264,7 @@ func (c *cmdBackupJobs) command() *cobra.Command {
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVar(&c.all, "all", false, "show all that the cluster remembers: the last 500 that have ended")
+	cmd.Flags().BoolVar(&c.all, "all", false, "show the whole history: the last 500 finished backups")
 	return cmd
 }
 
@@ -273,13 +275,14 @@ type cmdBackupCancel struct {
 
 func (c *cmdBackupCancel) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "cancel [MACHINE]", Short: "Cancel backups that wait or run", Args: cobra.MaximumNArgs(1),
-		Long:              "Cancels the backups of a machine, one job, or all. Earlier points stay as they are, and schedules go on.",
+		Use: "cancel [MACHINE]", Short: "Cancel queued or running backups", Args: cobra.MaximumNArgs(1),
+		Long: `Cancels the backups of a VM, a single job, or all backups. Existing restore points and schedules
+are not affected.`,
 		Example:           "  clusterctl backup cancel vWS08-SQL01\n  clusterctl backup cancel --job 17",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			if c.req.Machine = cmp.Or(args...); c.req.All == (c.req.Machine != "" || c.req.Job != 0) {
-				return usage("name a machine, or use --job or --all")
+				return usage("name a VM, or use --job or --all")
 			}
 			res, err := cl.Cluster.BackupCancel(ctx, connect.NewRequest(&c.req))
 			if err != nil {

@@ -22,8 +22,8 @@ import (
 	"quorate/protection/store"
 )
 
-// openPoint opens a point in this process, with the rights of its user. The cluster only says where it is:
-// so no request makes a node show files, and the key stays here.
+// openPoint opens a restore point in this process, with the user's permissions. The cluster only reports its
+// location, so no request can make a node expose files, and the key never leaves this computer.
 func openPoint(ctx context.Context, cl *client.Client, choice *pointChoice, arg string, since []string) (*store.Opened, error) {
 	key, err := choice.key()
 	if err != nil {
@@ -53,7 +53,7 @@ func openPoint(ctx context.Context, cl *client.Client, choice *pointChoice, arg 
 	}
 	i := slices.IndexFunc(targets, func(t *apipb.BackupTargetInfo) bool { return t.Name == p.Target })
 	if i < 0 {
-		return nil, fmt.Errorf("the backup target %s was removed meanwhile", p.Target)
+		return nil, fmt.Errorf("the backup target %s has just been removed", p.Target)
 	}
 	which := store.Reading{Machine: cmp.Or(p.Directory, p.Machine), ID: p.Id, Identities: key}
 	opened, err := store.New(store.Options{Dir: targets[i].Folder}).Open(ctx, which, since...)
@@ -69,18 +69,19 @@ func openPoint(ctx context.Context, cl *client.Client, choice *pointChoice, arg 
 	return opened, err
 }
 
-// shownDisk is a disk of a point that another program can read.
+// shownDisk is a disk of a restore point that is exposed to other programs.
 type shownDisk struct {
 	Disk string `json:"disk"`
 	Size int64  `json:"size"`
 	// At is a file, or the URL of an NBD export.
 	At string `json:"at"`
-	// Changed are the meta contexts of NBD with the blocks that have changed.
+	// Changed lists the NBD meta contexts that report changed blocks.
 	Changed []string `json:"changed,omitempty"`
 }
 
-// tellDisks prints where the disks of a point are, in one line for scripts, which wait for it.
-func (a *app) tellDisks(o *store.Opened, at func(name string) string, since []string) (first string, err error) {
+// printDisks prints the locations of a restore point's disks. JSON output is a single line, so that scripts
+// can wait for it.
+func (a *app) printDisks(o *store.Opened, at func(name string) string, since []string) (first string, err error) {
 	var disks []shownDisk
 	g := grid{head: table.Row{"Disk", "Size", "At"}}
 	for _, image := range o.Images {
@@ -102,7 +103,7 @@ func (a *app) tellDisks(o *store.Opened, at func(name string) string, since []st
 	return first, nil
 }
 
-// showDisks is `backup restore --files`.
+// showDisks implements `backup restore --files`.
 func (a *app) showDisks(ctx context.Context, cl *client.Client, choice *pointChoice, arg string) error {
 	o, err := openPoint(ctx, cl, choice, arg, nil)
 	if err != nil {
@@ -117,7 +118,7 @@ func (a *app) showDisks(ctx context.Context, cl *client.Client, choice *pointCho
 	if err != nil {
 		return errors.Join(err, os.Remove(folder))
 	}
-	disk, err := a.tellDisks(o, func(name string) string { return filepath.Join(folder, name+".raw") }, nil)
+	disk, err := a.printDisks(o, func(name string) string { return filepath.Join(folder, name+".raw") }, nil)
 	if disk != "" {
 		a.printf("\nIn another terminal, attach a disk and mount one of its partitions:\n  losetup --find --show --read-only --partscan %s\nUnmount it, detach it with `losetup -d`, and then press Ctrl-C here.\n", shell.Quote(disk))
 	}
@@ -136,18 +137,19 @@ type cmdBackupExport struct {
 
 func (c *cmdBackupExport) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "export MACHINE[@POINT]", Short: "Serve a point over NBD to another backup program", Args: cobra.ExactArgs(1),
-		Long: `Serves the disks of a point, by default the latest, for reading over NBD on a unix socket, until you
-press Ctrl-C. With --changed-since, the meta context qemu:dirty-bitmap:POINT has the blocks that
-differ from that earlier point.
+		Use: "export MACHINE[@POINT]", Short: "Serve a restore point over NBD to another backup program", Args: cobra.ExactArgs(1),
+		Long: `Serves the disks of a restore point (by default the latest) read-only over NBD on a unix socket,
+until you press Ctrl-C. With --changed-since, the meta context qemu:dirty-bitmap:POINT reports the
+blocks that differ from that earlier restore point.
 
-Run it as root on a computer that has the target's directory. Only your user can open the socket.`,
+Run this command as root on a computer that can access the target's directory. Only your user can
+open the socket.`,
 		Example: "  clusterctl backup export vWS08-SQL01 --listen /run/sql.sock --changed-since 20261224-220004-17",
 		RunE:    c.app.long(c.run),
 	}
 	c.point.add(c.app, cmd)
 	cmd.Flags().StringVar(&c.socket, "listen", "", "`path` of the socket to create")
-	cmd.Flags().StringSliceVar(&c.since, "changed-since", nil, "earlier `points` to compare with")
+	cmd.Flags().StringSliceVar(&c.since, "changed-since", nil, "earlier restore `points` to compare with")
 	complete(cmd, "changed-since", cobra.NoFileCompletions)
 	must(cmd.MarkFlagRequired("listen"))
 	return cmd
@@ -163,14 +165,14 @@ func (c *cmdBackupExport) run(ctx context.Context, cl *client.Client, args []str
 		return err
 	}
 	defer o.Close()
-	before := syscall.Umask(0o177) // NBD asks for no password
+	before := syscall.Umask(0o177) // NBD has no authentication
 	l, err := net.Listen("unix", path)
 	syscall.Umask(before)
 	if err != nil {
 		return fmt.Errorf("%w: name a new file with a short path in --listen", err)
 	}
 	defer l.Close()
-	if _, err := c.app.tellDisks(o, func(name string) string { return "nbd+unix:///" + name + "?socket=" + path }, c.since); err != nil {
+	if _, err := c.app.printDisks(o, func(name string) string { return "nbd+unix:///" + name + "?socket=" + path }, c.since); err != nil {
 		return err
 	}
 	if err := export.ServeNBD(ctx, l, o.Images); ctx.Err() == nil {

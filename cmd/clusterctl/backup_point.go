@@ -26,12 +26,13 @@ type cmdBackupList struct {
 
 func (c *cmdBackupList) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "list [MACHINE]", Short: "List the points in the backup targets", Args: cobra.MaximumNArgs(1),
-		Long: `Lists the points, also those of machines that the cluster does not have. Guest says what the guest
-knew of the moment: frozen (its agent had flushed its file systems), crash (nothing, as in a power
-cut) or off. The command fails if a target, or the index of a listed point, cannot be read.`,
+		Use: "list [MACHINE]", Short: "List the restore points in the backup targets", Args: cobra.MaximumNArgs(1),
+		Long: `Lists the restore points, including those of VMs that are not in the cluster. The Guest column
+shows the consistency: frozen (the guest agent flushed the file systems), crash (as after a power
+failure) or off. The command fails if a target, or the index of a listed restore point, cannot be
+read.`,
 		Example:           "  clusterctl backup list vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 	c.app.targetFlag(cmd, &c.req.Target, "all")
@@ -66,7 +67,7 @@ func (c *cmdBackupList) run(ctx context.Context, cl *client.Client, args []strin
 func (c *cmdBackupList) notes(p *apipb.BackupPointInfo) string {
 	var notes []string
 	if p.Namesake {
-		notes = append(notes, "another machine of this name")
+		notes = append(notes, "another VM with this name")
 	}
 	if p.Cluster != "" {
 		notes = append(notes, "by another cluster: "+p.Cluster)
@@ -81,18 +82,18 @@ func (c *cmdBackupList) notes(p *apipb.BackupPointInfo) string {
 		notes = append(notes, "held until "+c.app.minute(p.HeldUntilMs))
 	}
 	if p.Warning != "" {
-		notes = append(notes, short(p.Warning))
+		notes = append(notes, shortenReason(p.Warning))
 	}
 	return list(notes)
 }
 
-// pointChoice is the argument MACHINE[@POINT], with the flags that go with it.
+// pointChoice holds the flags that accompany the argument MACHINE[@POINT].
 type pointChoice struct{ target, keyFile string }
 
 func (p *pointChoice) add(a *app, cmd *cobra.Command) {
 	a.targetFlag(cmd, &p.target, "any")
-	cmd.Flags().StringVar(&p.keyFile, "key-file", "", "`file` with the private key of an encrypted point")
-	cmd.ValidArgsFunction = first(a.names(machineNames))
+	cmd.Flags().StringVar(&p.keyFile, "key-file", "", "`file` with the private key of an encrypted restore point")
+	cmd.ValidArgsFunction = firstArgOnly(a.names(machineNames))
 }
 
 func (p *pointChoice) of(arg string) *apipb.BackupChoice {
@@ -112,7 +113,7 @@ func (p *pointChoice) key() (string, error) {
 
 func pointName(p *apipb.BackupPointInfo) string { return clean(p.GetMachine() + "@" + p.GetId()) }
 
-// lastUpdate shows the progress of a verification or a restore, and returns its end.
+// lastUpdate shows the progress of a verification or restore and returns the final update.
 func (a *app) lastUpdate(stream *connect.ServerStreamForClient[apipb.BackupUpdate], err error) (*apipb.BackupUpdate, error) {
 	if err != nil {
 		return nil, err
@@ -126,12 +127,12 @@ func (a *app) lastUpdate(stream *connect.ServerStreamForClient[apipb.BackupUpdat
 			return u, nil
 		case a.asJSON():
 		case u.Total > 0:
-			line.say(u.Phase, fmt.Sprintf("%-9s  %s of %s", u.Phase, formatSize(u.Read), formatSize(u.Total)))
+			line.update(u.Phase, fmt.Sprintf("%-9s  %s of %s", u.Phase, formatSize(u.Read), formatSize(u.Total)))
 		default:
-			line.say(u.Phase, u.Phase)
+			line.update(u.Phase, u.Phase)
 		}
 	}
-	return nil, cmp.Or(stream.Err(), whole(false))
+	return nil, cmp.Or(stream.Err(), checkComplete(false))
 }
 
 type cmdBackupVerify struct {
@@ -143,21 +144,21 @@ type cmdBackupVerify struct {
 
 func (c *cmdBackupVerify) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "verify MACHINE[@POINT]", Short: "Check that a point can be restored", Args: cobra.ExactArgs(1),
-		Long: `Reads back all that a point needs, by default the latest, and compares it with its checksums.
+		Use: "verify MACHINE[@POINT]", Short: "Check that a restore point can be restored", Args: cobra.ExactArgs(1),
+		Long: `Reads all data of a restore point (by default the latest) and verifies its checksums.
 
-With --boot, the point is also restored to a scratch folder on a volume and started there without
-networks, until its guest agent answers or its serial console shows a text. That takes the
-machine's space on the volume, and its memory on this node, until the command ends.`,
+With --boot, the VM is also restored to a scratch directory on a volume and started without
+networking, until its guest agent responds or an expected text appears on its serial console.
+Until the command ends, this uses the VM's disk space on the volume and its memory on this node.`,
 		Example: "  clusterctl backup verify vWS08-SQL01\n  clusterctl backup verify vWS08-SQL01 --boot --expect login:",
 		RunE:    c.app.long(c.run),
 	}
 	c.point.add(c.app, cmd)
 	f := cmd.Flags()
-	f.BoolVar(&c.req.Boot, "boot", false, "also start the point, isolated")
-	f.StringVar(&c.req.ConsoleText, "expect", "", "`text` on the serial console that shows that it has booted (default: its agent answers)")
-	f.DurationVar(&c.limit, "boot-timeout", 0, "`time` that it may take to boot (default 5m)")
-	f.StringVar(&c.req.Volume, "to", "", "`volume` for the scratch folder (default: the machine's)")
+	f.BoolVar(&c.req.Boot, "boot", false, "also boot the restore point, without networking")
+	f.StringVar(&c.req.ConsoleText, "expect", "", "`text` on the serial console that indicates a successful boot (default: the guest agent responds)")
+	f.DurationVar(&c.limit, "boot-timeout", 0, "`time` limit for the boot (default 5m)")
+	f.StringVar(&c.req.Volume, "to", "", "`volume` for the scratch directory (default: the VM's volume)")
 	complete(cmd, "expect", cobra.NoFileCompletions)
 	complete(cmd, "to", c.app.names(volumeNames))
 	return cmd
@@ -165,7 +166,7 @@ machine's space on the volume, and its memory on this node, until the command en
 
 func (c *cmdBackupVerify) run(ctx context.Context, cl *client.Client, args []string) (err error) {
 	if !c.req.Boot && (c.req.ConsoleText != "" || c.limit != 0 || c.req.Volume != "") {
-		return usage("--expect, --boot-timeout and --to are for --boot")
+		return usage("--expect, --boot-timeout and --to require --boot")
 	}
 	c.req.Point, c.req.BootMs = c.point.of(args[0]), c.limit.Milliseconds()
 	if c.req.Key, err = c.point.key(); err != nil {
@@ -178,9 +179,9 @@ func (c *cmdBackupVerify) run(ctx context.Context, cl *client.Client, args []str
 	case c.app.asJSON():
 		return c.app.printJSON(joined{message(end.Point), map[string]bool{"booted": c.req.Boot}})
 	case c.req.Boot:
-		c.app.printf("%s is whole, and boots.\n", pointName(end.Point))
+		c.app.printf("%s is intact and boots.\n", pointName(end.Point))
 	default:
-		c.app.printf("%s is whole.\n", pointName(end.Point))
+		c.app.printf("%s is intact.\n", pointName(end.Point))
 	}
 	return nil
 }
@@ -194,16 +195,18 @@ type cmdBackupRestore struct {
 
 func (c *cmdBackupRestore) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "restore MACHINE[@POINT]", Short: "Make a machine of a point, or take files out of it", Args: cobra.ExactArgs(1),
-		Long: `Makes a highly available machine of a point, by default the latest. It is off afterwards. The
-cluster needs only the target for that. Interrupting the command leaves everything as it was.
+		Use: "restore MACHINE[@POINT]", Short: "Restore a VM or single files from a restore point", Args: cobra.ExactArgs(1),
+		Long: `Creates a highly available VM from a restore point, by default the latest. The VM is off
+afterwards. The cluster needs only the backup target for this. Interrupting the command leaves
+everything unchanged.
 
-With --as, the machine gets a UUID and network addresses of its own, and can run beside the
-original. With --replace, a machine that is off gets the disks and settings of the point; its present
-ones go to the volume's trash when the restore is complete.
+With --as, the VM gets a new UUID and new MAC addresses and can run alongside the original. With
+--replace, an existing VM that is off gets the disks and settings of the restore point; its
+current disks and settings go to the volume's trash when the restore is complete.
 
-With --files, no machine is made: the disks of the point appear as read-only files in a folder until
-you press Ctrl-C, and can be mounted. Run that as root on a computer that has the target's directory.`,
+With --files, no VM is created: the disks of the restore point appear as read-only files in a
+directory until you press Ctrl-C, and can be mounted. Run this as root on a computer that can
+access the target's directory.`,
 		Example: `  clusterctl backup restore vWS08-SQL01 --as SQL01-yesterday --to Volume2
   clusterctl backup restore vWS08-SQL01@20261224-220004-17 --replace
   clusterctl backup restore vWS08-SQL01 --files`,
@@ -211,12 +214,12 @@ you press Ctrl-C, and can be mounted. Run that as root on a computer that has th
 	}
 	c.point.add(c.app, cmd)
 	f := cmd.Flags()
-	f.StringVar(&c.req.NewName, "as", "", "`name` of the restored machine (default: its own)")
-	f.StringVar(&c.req.Volume, "to", "", "`volume` for it (default: the machine's, or the only one)")
-	f.BoolVar(&c.req.KeepIdentity, "keep-identity", false, "keep its UUID and network addresses with --as")
-	f.BoolVar(&c.req.Replace, "replace", false, "replace the machine of that name")
-	f.BoolVar(&c.yes, "yes", false, "do not ask before a machine is replaced")
-	f.BoolVar(&c.files, "files", false, "show the point's disks in a folder instead")
+	f.StringVar(&c.req.NewName, "as", "", "`name` of the restored VM (default: the original name)")
+	f.StringVar(&c.req.Volume, "to", "", "`volume` for the VM (default: the VM's volume, or the only one)")
+	f.BoolVar(&c.req.KeepIdentity, "keep-identity", false, "with --as: keep the UUID and MAC addresses")
+	f.BoolVar(&c.req.Replace, "replace", false, "replace the existing VM with that name")
+	f.BoolVar(&c.yes, "yes", false, "do not ask before replacing a VM")
+	f.BoolVar(&c.files, "files", false, "expose the restore point's disks in a directory instead")
 	complete(cmd, "as", cobra.NoFileCompletions)
 	complete(cmd, "to", c.app.names(volumeNames))
 	return cmd
@@ -224,7 +227,7 @@ you press Ctrl-C, and can be mounted. Run that as root on a computer that has th
 
 func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []string) (err error) {
 	if c.files && (c.req.NewName != "" || c.req.Volume != "" || c.req.Replace || c.req.KeepIdentity) {
-		return usage("--files makes no machine: leave out --as, --to, --replace and --keep-identity")
+		return usage("--files does not create a VM: leave out --as, --to, --replace and --keep-identity")
 	} else if c.files {
 		return c.app.showDisks(ctx, cl, &c.point, args[0])
 	}
@@ -247,7 +250,7 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	c.app.printf("%s is on %s as it was at %s (%s).\n", clean(end.Name), clean(end.Volume), c.app.minute(end.Point.GetAtMs()), pointName(end.Point))
 	c.app.printUndo(end.Trash)
 	if len(end.DroppedDisks) > 0 {
-		c.app.printf("It does not have these disks any more: %s.\n", clean(list(end.DroppedDisks)))
+		c.app.printf("The VM no longer has these disks: %s.\n", clean(list(end.DroppedDisks)))
 	}
 	if end.Warning != "" {
 		c.app.printf("Warning: %s\n", clean(end.Warning))
@@ -257,7 +260,7 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	return nil
 }
 
-// confirm asks before a machine is replaced. The request then names the point that was shown.
+// confirm prompts before a VM is replaced, and pins the request to the restore point that was shown.
 func (c *cmdBackupRestore) confirm(ctx context.Context, cl *client.Client) error {
 	c.req.Check = true
 	plan, err := c.app.lastUpdate(cl.Cluster.BackupRestore(ctx, connect.NewRequest(&c.req)))
@@ -271,14 +274,14 @@ func (c *cmdBackupRestore) confirm(ctx context.Context, cl *client.Client) error
 	if c.app.asJSON() {
 		return usage("nothing was typed, so nothing was replaced: in scripts, use --yes")
 	}
-	c.app.printf("%s goes back to %s (%s). All that it has written since is deleted.\n", clean(plan.Name), c.app.minute(plan.Point.GetAtMs()), pointName(plan.Point))
+	c.app.printf("%s will be restored to %s (%s). All data written since then will be deleted.\n", clean(plan.Name), c.app.minute(plan.Point.GetAtMs()), pointName(plan.Point))
 	if len(plan.DroppedDisks) > 0 {
-		c.app.printf("It loses these disks, which the point does not have: %s.\n", clean(list(plan.DroppedDisks)))
+		c.app.printf("The VM will lose these disks, which are not in the restore point: %s.\n", clean(list(plan.DroppedDisks)))
 	}
 	if plan.TrashKeepMs > 0 {
 		c.app.printf("%s", trashPromise(plan.TrashKeepMs))
 	}
-	c.app.printf("Type the machine's name to continue: ")
+	c.app.printf("Type the VM's name to continue: ")
 	if line, _ := bufio.NewReader(c.app.in).ReadString('\n'); !strings.EqualFold(strings.TrimSpace(line), plan.Name) {
 		return usage("the name does not match, so nothing was replaced: in scripts, use --yes")
 	}
@@ -292,10 +295,11 @@ type cmdBackupRemove struct {
 
 func (c *cmdBackupRemove) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove MACHINE@POINT", Short: "Remove a point", Args: cobra.ExactArgs(1),
-		Long:              "Removes a point from its target. What later points need of it is merged into them first.",
+		Use: "remove MACHINE@POINT", Short: "Remove a restore point", Args: cobra.ExactArgs(1),
+		Long: `Removes a restore point from its target. Data that later restore points depend on is merged into
+them first.`,
 		Example:           "  clusterctl backup remove vWS08-SQL01@20261224-220004-17",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE: c.app.long(func(ctx context.Context, cl *client.Client, args []string) error {
 			res, err := cl.Cluster.BackupRemove(ctx, connect.NewRequest(&apipb.BackupRemoveRequest{Point: c.point.of(args[0])}))
 			if err != nil {
@@ -306,7 +310,7 @@ func (c *cmdBackupRemove) command() *cobra.Command {
 			}
 			c.app.printf("%s was removed from %s.\n", pointName(res.Msg), clean(res.Msg.Target))
 			if res.Msg.Retained != "" {
-				c.app.printf("Not all of its space is free: %s.\n", clean(res.Msg.Retained))
+				c.app.printf("Not all of its space was freed: %s.\n", clean(res.Msg.Retained))
 			}
 			return nil
 		}),

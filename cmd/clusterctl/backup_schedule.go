@@ -23,14 +23,13 @@ type cmdBackupSchedule struct {
 }
 
 func (c *cmdBackupSchedule) command() *cobra.Command {
-	cmd := noun("schedule", "Back machines up regularly", `Adds a schedule, or changes what you give of the one with that name. Without flags, it lists them.
+	cmd := noun("schedule", "Schedule regular backups of VMs", `Adds a schedule, or changes the given settings of an existing one. Without flags, lists the
+schedules. Backups start only within the window, but a running backup is allowed to finish.
+Without a window, the first backup starts immediately.
 
-A backup begins only within the window; one that has begun is finished. Without a window, the first
-begins at once.
-
---keep 7d,4w,12m keeps the newest point of each of the last 7 days, 4 weeks and 12 months that have
-one. The units are h, d, w, m and y; a number alone counts the last points. Points from
-`+"`clusterctl backup run`"+` are not removed.`,
+--keep 7d,4w,12m keeps the newest restore point of each of the last 7 days, 4 weeks and 12 months
+that have one. The units are h, d, w, m and y; a bare number keeps that many of the latest restore
+points. Restore points from `+"`clusterctl backup run`"+` are never removed.`,
 		`  clusterctl backup schedule --every 1d --keep 7d,4w,12m --window 22:00-05:00
   clusterctl backup schedule --name databases --machines vWS08-SQL01 --every 1h --keep 24h`,
 		&cmdBackupScheduleList{c.app}, &cmdBackupScheduleRemove{c.app})
@@ -39,12 +38,12 @@ one. The units are h, d, w, m and y; a number alone counts the last points. Poin
 	c.flags = f
 	f.StringVar(&c.req.Name, "name", "", "`name` of the schedule (default \"default\")")
 	f.String("every", "", "`time` between two backups, as in 1d or 6h")
-	f.String("keep", "", "which `points` stay, as in 7d,4w,12m (default all)")
+	f.String("keep", "", "restore `points` to keep, as in 7d,4w,12m (default all)")
 	f.String("window", "", "`times` of day between which backups begin, as in 22:00-05:00, or always")
 	f.String("time-zone", "", "`zone` of the window, as in Europe/Berlin (default: that of this computer)")
-	f.StringSliceVar(&c.req.Machines, "machines", nil, "only these `machines`, separated by commas")
-	f.BoolVar(&c.req.All, "all", false, "all machines, also those that are added later (the default)")
-	f.StringSliceVar(&c.req.Except, "except", nil, "all but these `machines`")
+	f.StringSliceVar(&c.req.Machines, "machines", nil, "back up only these `VMs`, separated by commas")
+	f.BoolVar(&c.req.All, "all", false, "back up all VMs, including those added later (the default)")
+	f.StringSliceVar(&c.req.Except, "except", nil, "back up all but these `VMs`")
 	c.app.targetFlag(cmd, &c.req.Target, "the only one")
 	for _, flag := range []string{"every", "keep", "window", "time-zone"} {
 		complete(cmd, flag, cobra.NoFileCompletions)
@@ -59,7 +58,7 @@ one. The units are h, d, w, m and y; a number alone counts the last points. Poin
 func ownZone() string {
 	name, set := os.LookupEnv("TZ")
 	if !set {
-		name, _ = os.Readlink("/etc/localtime") // without it, the zone is UTC
+		name, _ = os.Readlink("/etc/localtime") // without the link, the zone is UTC
 	}
 	if _, after, is := strings.Cut(name, "zoneinfo/"); is {
 		return after
@@ -102,7 +101,7 @@ func (a *app) backupSchedules(all ...*apipb.BackupScheduleInfo) {
 
 func (a *app) backupScheduleNames() cobra.CompletionFunc {
 	const only = cobra.ShellCompDirectiveNoFileComp
-	return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
+	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
 		res, err := c.Cluster.BackupScheduleList(ctx, connect.NewRequest(&apipb.BackupScheduleListRequest{}))
 		if err != nil {
 			return nil, err
@@ -138,9 +137,9 @@ type cmdBackupScheduleRemove struct{ app *app }
 func (c *cmdBackupScheduleRemove) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove NAME", Short: "Remove a backup schedule", Args: cobra.ExactArgs(1),
-		Long:              "Removes a schedule. Its points stay until you remove them, and backups that have begun are finished.",
+		Long:              "Removes a schedule. Its restore points are kept until you remove them, and running backups finish.",
 		Example:           "  clusterctl backup schedule remove default",
-		ValidArgsFunction: first(c.app.backupScheduleNames()),
+		ValidArgsFunction: firstArgOnly(c.app.backupScheduleNames()),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			if _, err := cl.Cluster.BackupScheduleRemove(ctx, connect.NewRequest(&apipb.BackupScheduleRemoveRequest{Name: args[0]})); err != nil {
 				return err
@@ -148,7 +147,7 @@ func (c *cmdBackupScheduleRemove) command() *cobra.Command {
 			if c.app.asJSON() {
 				return c.app.printJSON(map[string]string{"removed": args[0]})
 			}
-			c.app.printf("The schedule %s was removed. Its points stay.\n", clean(args[0]))
+			c.app.printf("The schedule %s was removed. Its restore points are kept.\n", clean(args[0]))
 			return nil
 		}),
 	}

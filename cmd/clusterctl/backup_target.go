@@ -28,7 +28,7 @@ type nounBackupTarget struct{ app *app }
 
 func (n nounBackupTarget) command() *cobra.Command {
 	return noun("target", "Choose where backups are stored",
-		"A target is a directory that every node has at the same path, or an export of NFS.",
+		"A backup target is a directory that every node has at the same path, or an NFS export.",
 		"  clusterctl backup target add /mnt/backup",
 		&cmdBackupTargetList{n.app}, &cmdBackupTargetAdd{app: n.app}, &cmdBackupTargetSet{app: n.app}, &cmdBackupTargetRemove{n.app})
 }
@@ -43,7 +43,7 @@ func backupTargets(ctx context.Context, c *client.Client) ([]*apipb.BackupTarget
 
 func (a *app) backupTargetNames() cobra.CompletionFunc {
 	const only = cobra.ShellCompDirectiveNoFileComp
-	return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
+	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
 		all, err := backupTargets(ctx, c)
 		return each(all, (*apipb.BackupTargetInfo).GetName), err
 	})
@@ -93,7 +93,7 @@ type cmdBackupTargetList struct{ app *app }
 func (c *cmdBackupTargetList) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the backup targets", Args: cobra.NoArgs,
-		Long:    "Lists the backup targets, with their free space as the node that is asked sees it.",
+		Long:    "Lists the backup targets, with their free space as seen by the responding node.",
 		Example: "  clusterctl backup target list",
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, _ []string) error {
 			all, err := backupTargets(ctx, cl)
@@ -125,15 +125,15 @@ func (s *targetSettings) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	s.flags = f
 	f.Var(rate{&s.bandwidth}, "bandwidth", "limit for each backup in `bytes` per second, as in 100MiB; 0: none")
-	f.Uint32Var(&s.atOnce, "at-once", 0, "`number` of machines that a node backs up at once (default 2)")
-	f.StringSliceVar(&s.encryptTo, "encrypt-to", nil, "public `keys` to which new points are encrypted, or none (see backup key)")
-	f.DurationVar(&s.hold, "hold", 0, "`time` for which a new point cannot be removed, as in 30d")
-	f.BoolVar(&s.appendOnly, "append-only", false, "never remove points, for a share that forbids it")
-	f.StringVar(&s.archive.Url, "archive", "", "`URL` of a bucket that gets a copy of each point, as in s3://BUCKET/FOLDER, or none")
-	f.StringVar(&s.archive.Endpoint, "s3-endpoint", "", "`URL` of its server (default: Amazon's)")
-	f.StringVar(&s.archive.Region, "s3-region", "", "its `region`")
-	f.StringVar(&s.archive.AccessKey, "s3-access-key", "", "its access `key`")
-	f.StringVar(&s.secretFile, "s3-secret-file", "", "`file` with its secret key")
+	f.Uint32Var(&s.atOnce, "at-once", 0, "`number` of VMs that a node backs up concurrently (default 2)")
+	f.StringSliceVar(&s.encryptTo, "encrypt-to", nil, "public `keys` to encrypt new restore points to, or none (see backup key)")
+	f.DurationVar(&s.hold, "hold", 0, "`time` during which a new restore point cannot be removed, as in 30d")
+	f.BoolVar(&s.appendOnly, "append-only", false, "never remove restore points; for shares that forbid deletion")
+	f.StringVar(&s.archive.Url, "archive", "", "`URL` of a bucket that gets a copy of each restore point, as in s3://BUCKET/PREFIX, or none")
+	f.StringVar(&s.archive.Endpoint, "s3-endpoint", "", "`URL` of the S3 server (default: Amazon S3)")
+	f.StringVar(&s.archive.Region, "s3-region", "", "S3 `region`")
+	f.StringVar(&s.archive.AccessKey, "s3-access-key", "", "S3 access `key`")
+	f.StringVar(&s.secretFile, "s3-secret-file", "", "`file` with the S3 secret key")
 	for _, flag := range []string{"bandwidth", "at-once", "encrypt-to", "hold", "archive", "s3-endpoint", "s3-region", "s3-access-key"} {
 		complete(cmd, flag, cobra.NoFileCompletions)
 	}
@@ -144,7 +144,7 @@ func (s *targetSettings) given() (out *apipb.BackupTargetSettings, err error) {
 	if s.archive.Url != "" {
 		out.Archive = &s.archive
 	} else if proto.Size(&s.archive) > 0 || s.secretFile != "" {
-		return nil, usage("the flags --s3-... are for --archive: give them all together")
+		return nil, usage("the --s3-... flags require --archive: give them all together")
 	}
 	if s.secretFile != "" {
 		s.archive.SecretKey, err = secret.ReadFile(s.secretFile)
@@ -173,9 +173,9 @@ type cmdBackupTargetAdd struct {
 func (c *cmdBackupTargetAdd) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add DIRECTORY", Short: "Add a backup target", Args: cobra.ExactArgs(1),
-		Long: `Makes a directory a backup target. Every node must have it at the same path. Or name an export of
-NFS version 4 as nfs://SERVER/PATH, which the nodes mount themselves. If there are points already,
-also of another cluster, they can be restored.
+		Long: `Adds a directory as a backup target. Every node must have it at the same path. Alternatively, name
+an NFS version 4 export as nfs://SERVER/PATH, and the nodes mount it themselves. Restore points
+that are already there can be restored, even if another cluster created them.
 
 Only root on a node can add a target.`,
 		Example: `  clusterctl backup target add /mnt/backup
@@ -210,7 +210,7 @@ func (c *cmdBackupTargetSet) command() *cobra.Command {
 		Long: `Changes the settings of a target for backups that begin from now on. Only root on a node can use
 --encrypt-to, --hold, --append-only and --archive.`,
 		Example:           "  clusterctl backup target set backup --bandwidth 50MiB --at-once 1",
-		ValidArgsFunction: first(c.app.backupTargetNames()),
+		ValidArgsFunction: firstArgOnly(c.app.backupTargetNames()),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			settings, err := c.settings.given()
 			if err != nil {
@@ -218,7 +218,7 @@ func (c *cmdBackupTargetSet) command() *cobra.Command {
 			}
 			req := &apipb.BackupTargetSetRequest{Name: args[0], Settings: settings}
 			if proto.Size(req.Settings) == 0 {
-				return usage("say what to change: --bandwidth, --at-once, --encrypt-to, --hold, --append-only or --archive")
+				return usage("name a setting: --bandwidth, --at-once, --encrypt-to, --hold, --append-only or --archive")
 			}
 			return c.app.backupTarget(cl.Cluster.BackupTargetSet(ctx, connect.NewRequest(req)))
 		}),
@@ -232,9 +232,10 @@ type cmdBackupTargetRemove struct{ app *app }
 func (c *cmdBackupTargetRemove) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove NAME", Short: "Remove a backup target", Args: cobra.ExactArgs(1),
-		Long:              "Removes a target from the cluster, and cancels the backups to it. Its points stay in its directory.",
+		Long: `Removes a target from the cluster and cancels backups to it. The restore points remain in its
+directory.`,
 		Example:           "  clusterctl backup target remove backup",
-		ValidArgsFunction: first(c.app.backupTargetNames()),
+		ValidArgsFunction: firstArgOnly(c.app.backupTargetNames()),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			if _, err := cl.Cluster.BackupTargetRemove(ctx, connect.NewRequest(&apipb.BackupTargetRemoveRequest{Name: args[0]})); err != nil {
 				return err
@@ -242,7 +243,7 @@ func (c *cmdBackupTargetRemove) command() *cobra.Command {
 			if c.app.asJSON() {
 				return c.app.printJSON(map[string]string{"removed": args[0]})
 			}
-			c.app.printf("%s is no longer a backup target. Its points stay where they are.\n", clean(args[0]))
+			c.app.printf("%s is no longer a backup target. Its restore points were not deleted.\n", clean(args[0]))
 			return nil
 		}),
 	}
@@ -252,11 +253,12 @@ type cmdBackupKey struct{ app *app }
 
 func (c *cmdBackupKey) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "key FILE", Short: "Make a key for encrypted backups", Args: cobra.ExactArgs(1),
-		Long: `Writes a new private key to a file, and shows its public key for --encrypt-to. The nodes need only
-the public key to back up. Keep the file away from them: without it, nobody can restore these points.
+		Use: "key FILE", Short: "Generate a key for encrypted backups", Args: cobra.ExactArgs(1),
+		Long: `Writes a new private key to a file and prints the public key for --encrypt-to. The nodes need only
+the public key to create backups. Store the file safely, away from the nodes: without it, nobody
+can restore the encrypted backups.
 
-It is a key of age, as age-keygen makes it. The command needs no cluster.`,
+The key is an age key, as generated by age-keygen. The command does not need a cluster.`,
 		Example: "  clusterctl backup key backup.key",
 		RunE: func(_ *cobra.Command, args []string) error {
 			c.app.started = true
@@ -266,7 +268,7 @@ It is a key of age, as age-keygen makes it. The command needs no cluster.`,
 			}
 			f, err := os.OpenFile(args[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 			if errors.Is(err, fs.ErrExist) {
-				return &statusError{client.ExitRefused, clean(args[0]) + " exists, and may have a key that points need: choose another file"}
+				return &statusError{client.ExitRefused, clean(args[0]) + " already exists and may contain a key that backups depend on: choose another file"}
 			} else if err != nil {
 				return err
 			}
@@ -291,12 +293,12 @@ type cmdBackupFetch struct {
 
 func (c *cmdBackupFetch) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "fetch MACHINE[@POINT]", Short: "Get a point back from an archive in S3", Args: cobra.ExactArgs(1),
-		Long: `Copies a point, by default the latest, from the archive of a target to that target, from which it can
-then be restored. The target must have no points of the machine: if it has, add an empty directory
-as another target with the same --archive.`,
+		Use: "fetch MACHINE[@POINT]", Short: "Fetch a restore point from an S3 archive", Args: cobra.ExactArgs(1),
+		Long: `Copies a restore point (by default the latest) from a target's archive back to the target, from
+where it can be restored. The target must not contain restore points of the VM. If it does, add an
+empty directory as another target with the same --archive.`,
 		Example:           "  clusterctl backup fetch vWS08-SQL01 --list\n  clusterctl backup fetch vWS08-SQL01@20261224-220004-17",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE: c.app.long(func(ctx context.Context, cl *client.Client, args []string) error {
 			res, err := cl.Cluster.BackupFetch(ctx, connect.NewRequest(&apipb.BackupFetchRequest{Point: c.point.of(args[0]), List: c.list}))
 			switch {
@@ -315,6 +317,6 @@ as another target with the same --archive.`,
 		}),
 	}
 	c.app.targetFlag(cmd, &c.point.target, "the only one")
-	cmd.Flags().BoolVar(&c.list, "list", false, "only list the machine's points in the archive")
+	cmd.Flags().BoolVar(&c.list, "list", false, "only list the VM's restore points in the archive")
 	return cmd
 }

@@ -18,17 +18,17 @@ import (
 
 func init() { commands = append(commands, func(a *app) maker { return nounBalance{a} }) }
 
-// nounBalance groups the commands that balance machines between nodes by load.
+// nounBalance groups the load-balancing commands.
 type nounBalance struct{ app *app }
 
 func (n nounBalance) command() *cobra.Command {
-	return noun("balance", "Balance machines between nodes by load",
-		`Each node measures how busy its processors are, how much of its memory is in use, and for
-how much of the time work waits for them. Machines migrate live from loaded nodes to less
-loaded ones if the difference is large enough and lasts. A machine moves at most once an
-hour. The placement policies apply here too (see group set, rule set and placement set).
+	return noun("balance", "Balance VMs between nodes by load",
+		`Each node measures its CPU usage, its memory usage, and how much of the time tasks wait for these
+resources. VMs are live-migrated from loaded nodes to less loaded ones if the difference is large
+and sustained. A VM is migrated at most once an hour. The placement policies apply here too (see
+group set, rule set and placement set).
 
-Balancing is off until you set a level. balance run shows what would move now.`,
+Balancing is off until you set a level. balance run shows which VMs would be migrated now.`,
 		`  clusterctl balance show
   clusterctl balance run
   clusterctl balance set --level medium --hours 22-6
@@ -36,7 +36,7 @@ Balancing is off until you set a level. balance run shows what would move now.`,
 		&cmdBalanceShow{app: n.app}, &cmdBalanceRun{app: n.app}, &cmdBalanceSet{app: n.app}, &cmdBalanceTest{app: n.app})
 }
 
-// nodeLoadJSON has percentages that are computed from thousandths.
+// nodeLoadJSON is the JSON form of a node's load, with thousandths converted to percentages.
 type nodeLoadJSON struct {
 	Node      string      `json:"node"`
 	Known     bool        `json:"known"`
@@ -70,7 +70,7 @@ func newNodeLoadJSON(n *apipb.NodeLoad) nodeLoadJSON {
 	return out
 }
 
-// balanceJSON has the nodes with their computed percentages.
+// balanceJSON is the JSON form of the balancer's settings and the load of the nodes.
 type balanceJSON struct {
 	Level   string         `json:"level"`
 	Hours   string         `json:"hours"`
@@ -89,14 +89,14 @@ type cmdBalanceShow struct {
 func (c *cmdBalanceShow) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show", Short: "Show the load of the nodes, or record it", Args: cobra.NoArgs,
-		Long: `Shows the settings, and the load of the nodes and their machines, averaged over a minute.
-"Waits for" is the share of the time in which some work waited for processors, memory or I/O.
-"Loaded" is the load by which the balancer compares nodes: that of the processors or of the
-memory, whichever is higher. It exceeds 100% if work waits.
+		Long: `Shows the settings, and the load of the nodes and their VMs, averaged over a minute. "Waits for"
+is the share of time in which some task waited for CPU, memory or I/O. "Loaded" is the value by
+which the balancer compares nodes: the CPU load or the memory load, whichever is higher. It
+exceeds 100% if tasks have to wait.
 
-With --record it writes the load to a file every ten seconds, or at the interval --every,
-until the time --for is over or you interrupt it. balance test tries out settings on such a
-file of up to 64 MiB: a day of about 100 machines, or of 600 with --every 1m.`,
+With --record, writes the load to a file every ten seconds (or as set by --every) until --for has
+elapsed or you interrupt the command. balance test tries out settings on such a file of up to 64
+MiB: one day for about 100 VMs, or for 600 with --every 1m.`,
 		Example: "  clusterctl balance show\n  clusterctl balance show --record monday.load --for 24h",
 	}
 	cmd.Flags().StringVar(&c.record, "record", "", "write the load to this `file`, one sample per line")
@@ -119,11 +119,11 @@ func (c *cmdBalanceShow) run(ctx context.Context, cl *client.Client, _ []string)
 	if err != nil {
 		return err
 	}
-	return c.app.balance(res.Msg)
+	return c.app.printBalance(res.Msg)
 }
 
-// recordEvery is the default interval between the samples of a recording. The balancer
-// itself looks as often.
+// recordEvery is the default interval between the samples of a recording. The balancer samples at the same
+// rate.
 const recordEvery = 10 * time.Second
 
 func (c *cmdBalanceShow) follow(ctx context.Context, cl *client.Client, _ []string) (err error) {
@@ -132,7 +132,7 @@ func (c *cmdBalanceShow) follow(ctx context.Context, cl *client.Client, _ []stri
 	}
 	f, err := os.OpenFile(c.record, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("create the file of the recording, which must not exist yet: %w", err)
+		return fmt.Errorf("create the recording file, which must not exist yet: %w", err)
 	}
 	defer func() { err = cmp.Or(err, f.Close()) }()
 	lines, began := 0, time.Now()
@@ -164,7 +164,7 @@ func (c *cmdBalanceShow) follow(ctx context.Context, cl *client.Client, _ []stri
 	}
 }
 
-func (a *app) balance(b *apipb.BalanceInfo) error {
+func (a *app) printBalance(b *apipb.BalanceInfo) error {
 	if a.asJSON() {
 		return a.printJSON(balanceJSON{b.Level, b.Hours, b.AfterMs, orEmpty(b.Rules), each(b.Nodes, newNodeLoadJSON)})
 	}
@@ -210,14 +210,14 @@ type cmdBalanceRun struct {
 
 func (c *cmdBalanceRun) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "run", Short: "Show which machines would move now, or move them", Args: cobra.NoArgs,
-		Long: `Shows which machines would move because of the present load. It ignores how long the load
-has lasted, and the hours in which machines may move. With --apply the machines move. If
-balancing is off, it calculates with the level medium.`,
+		Use: "run", Short: "Show which VMs would be migrated now, or migrate them", Args: cobra.NoArgs,
+		Long: `Shows which VMs would be migrated because of the current load, ignoring how long the load has
+lasted and the allowed hours. With --apply the VMs are migrated. If balancing is off, the level
+medium is assumed.`,
 		Example: "  clusterctl balance run\n  clusterctl balance run --apply",
 		RunE:    c.app.once(c.run),
 	}
-	cmd.Flags().BoolVar(&c.apply, "apply", false, "move the machines (default: only show them)")
+	cmd.Flags().BoolVar(&c.apply, "apply", false, "migrate the VMs (default: only show them)")
 	return cmd
 }
 
@@ -231,7 +231,7 @@ func (c *cmdBalanceRun) run(ctx context.Context, cl *client.Client, _ []string) 
 		return c.app.printJSON(joined{map[string]bool{"applied": c.apply}, message(res.Msg)})
 	}
 	if len(moves) == 0 {
-		c.app.printf("The load is balanced: no machine would move.\n")
+		c.app.printf("The load is balanced: no VM would be migrated.\n")
 		return nil
 	}
 	g := grid{head: table.Row{"Machine", "From", "To", "Why"}}
@@ -246,7 +246,7 @@ func (c *cmdBalanceRun) run(ctx context.Context, cl *client.Client, _ []string) 
 	if c.apply {
 		c.app.printf("\nThe migrations have started: see `clusterctl migration list`.\n")
 	} else {
-		c.app.printf("\nNothing was changed. Use --apply to move these machines.\n")
+		c.app.printf("\nNothing was changed. Use --apply to migrate these VMs.\n")
 	}
 	return nil
 }

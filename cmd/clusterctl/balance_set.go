@@ -24,9 +24,9 @@ type balanceFlags struct {
 
 func (b *balanceFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&b.level, "level", "", "when machines move: off, rules (only by your rules), low, medium or high")
-	f.StringVar(&b.hours, "hours", "", "`hours` (UTC) in which machines may move automatically, as in 22-6,12-13, or any")
-	f.DurationVar(&b.after, "after", 0, "how long a load must last before machines move; 0: as the level says")
+	f.StringVar(&b.level, "level", "", "when to migrate VMs: off, rules (only by your rules), low, medium or high")
+	f.StringVar(&b.hours, "hours", "", "`hours` (UTC) in which VMs may be migrated automatically, as in 22-6,12-13, or any")
+	f.DurationVar(&b.after, "after", 0, "how long a load must last before VMs are migrated; 0: the level's default")
 	f.StringVar(&b.rules, "rules", "", "`file` with all rules, one per line; - reads standard input, none removes all rules")
 	complete(cmd, "level", cobra.FixedCompletions([]string{"off", "rules", "low", "medium", "high"}, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "hours", cobra.NoFileCompletions)
@@ -53,7 +53,7 @@ func (b *balanceFlags) request(a *app, cmd *cobra.Command) (*apipb.BalanceSetReq
 		r.Rules = &text
 	}
 	if b.level == "" && set("level") || b.hours == "" && set("hours") {
-		return nil, usage("the level or the hours are empty: give a value, as in --level medium --hours any")
+		return nil, usage("--level or --hours is empty: give a value, as in --level medium --hours any")
 	}
 	return r, nil
 }
@@ -76,22 +76,22 @@ type cmdBalanceSet struct {
 
 func (c *cmdBalanceSet) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set", Short: "Set when machines move because of load", Args: cobra.NoArgs,
+		Use: "set", Short: "Set when VMs are migrated because of load", Args: cobra.NoArgs,
 		Long: `Changes the settings that you name and keeps the others.
 
-  level   machines leave a node that is   if the target is then less loaded by
+  level   VMs leave a node that is        if the target is then less loaded by
   low     above 80%, for ten minutes      20%
   medium  above 70%, for five minutes     15%
   high    5% above the average of all,    8%
           for three minutes
 
-You can add rules of your own, one per line:
+You can add your own rules, one per line:
 
   NAME: when MACHINE processor|memory|pressure over|under N% for TIME move to CLASS
 
-MACHINE is a name, or a pattern such as sql*. Processor and memory are those of the machine;
-pressure is the share of the time in which work on its node waits. CLASS is a class of nodes
-(see node set --class). A machine that runs on a node of that class is not moved out of the
+MACHINE is a VM's name, or a pattern such as sql*. processor and memory are the VM's CPU and
+memory usage; pressure is the share of time in which tasks on its node wait. CLASS is a class of
+nodes (see node set --class). A VM that runs on a node of that class is never migrated out of the
 class because of load. If balancing is off, setting rules also sets the level to rules.`,
 		Example: `  clusterctl balance set --level medium --hours 22-6
   clusterctl node set s3 --class big
@@ -110,7 +110,7 @@ class because of load. If balancing is off, setting rules also sets the level to
 		if err != nil {
 			return err
 		}
-		return c.app.balance(res.Msg)
+		return c.app.printBalance(res.Msg)
 	})
 	return cmd
 }
@@ -125,13 +125,12 @@ type cmdBalanceTest struct {
 
 func (c *cmdBalanceTest) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "test FILE", Short: "Show which machines would have moved during a recording", Args: cobra.ExactArgs(1),
-		Long: `Runs the balancer on a recording of balance show --record, and shows which machines would
-have moved, when and why. It is the code that moves machines in the cluster. Nothing is
-changed.
+		Use: "test FILE", Short: "Show which VMs would have been migrated during a recording", Args: cobra.ExactArgs(1),
+		Long: `Runs the cluster's balancer code on a recording from balance show --record, and shows which VMs
+would have been migrated, when and why. Nothing is changed.
 
-The recording contains the cluster's settings. Flags replace them. If neither has a level,
-the level is medium.`,
+The recording contains the cluster's settings; flags override them. If neither sets a level, the
+level is medium.`,
 		Example: "  clusterctl balance test monday.load\n  clusterctl balance test monday.load --level high\n  clusterctl balance test monday.load --rules rules.txt",
 	}
 	c.add(cmd)

@@ -58,8 +58,8 @@ func (f *fake) BalanceTest(context.Context, *connect.Request[apipb.BalanceTestRe
 	return connect.NewResponse(&apipb.BalanceTestResponse{FromMs: 1_800_000_000_000, UntilMs: 1_800_000_600_000, Moves: []*apipb.BalanceMove{planned(1_800_000_180_000)}}), nil
 }
 
-// TestBalanceSetSaysWhatIsMeant: what is named is set, and nothing else.
-func TestBalanceSetSaysWhatIsMeant(t *testing.T) {
+// TestBalanceSetSendsOnlyGivenFlags checks that `balance set` changes only the given settings.
+func TestBalanceSetSendsOnlyGivenFlags(t *testing.T) {
 	rules := filepath.Join(t.TempDir(), "rules")
 	if err := os.WriteFile(rules, []byte("hot: when db"), 0o644); err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func TestBalanceSetSaysWhatIsMeant(t *testing.T) {
 	}
 }
 
-// TestLoadIsRecorded into a file of its own.
+// TestLoadIsRecorded checks that the load is recorded to a new file, and never overwrites one.
 func TestLoadIsRecorded(t *testing.T) {
 	f, file := newFake(t), filepath.Join(t.TempDir(), "load")
 	r := f.run(t, "balance", "show", "--record", file, "--for", "1s")

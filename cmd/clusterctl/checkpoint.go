@@ -20,26 +20,26 @@ func init() { commands = append(commands, func(a *app) maker { return nounCheckp
 type nounCheckpoint struct{ app *app }
 
 func (n nounCheckpoint) command() *cobra.Command {
-	return noun("checkpoint", "Keep the state of a machine, and return to it",
-		`A checkpoint keeps the state of a machine's disks, and of its memory if you ask for that, so that you
-can return to it: after an update that failed, for example. The machine moves and fails over with
-its checkpoints.
+	return noun("checkpoint", "Save the state of a VM as a checkpoint, and revert to it",
+		`A checkpoint preserves the state of a VM's disks, and optionally its memory, so that you can
+revert to it, for example after a failed update. Checkpoints follow the VM through migrations and
+failovers.
 
-A checkpoint is no backup: it lies on the machine's volume, and needs the machine's own files.`,
+A checkpoint is not a backup: it is stored on the VM's volume and depends on the VM's own files.`,
 		`  clusterctl checkpoint create vWS08-SQL01 --name before-update
   clusterctl checkpoint revert vWS08-SQL01 before-update
   clusterctl checkpoint delete vWS08-SQL01 before-update`,
 		&cmdCheckpointList{n.app}, &cmdCheckpointCreate{app: n.app}, &cmdCheckpointRevert{app: n.app}, &cmdCheckpointDelete{app: n.app})
 }
 
-// checkpointNames completes the names of the checkpoints of the machine that is the first argument.
+// checkpointNames completes a VM name as the first argument, then the names of that VM's checkpoints.
 func (a *app) checkpointNames() cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		if len(args) == 0 {
 			return a.names(machineNames)(cmd, args, word)
 		}
 		const only = cobra.ShellCompDirectiveNoFileComp
-		return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) (names []string, err error) {
+		return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) (names []string, err error) {
 			res, err := c.Cluster.CheckpointList(ctx, connect.NewRequest(&apipb.CheckpointListRequest{Name: args[0]}))
 			if err != nil {
 				return nil, err
@@ -58,13 +58,14 @@ type cmdCheckpointList struct{ app *app }
 
 func (c *cmdCheckpointList) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "list MACHINE", Short: "List the checkpoints of a machine", Args: cobra.ExactArgs(1),
-		Long: `Lists the checkpoints of a machine, the oldest first. * marks the one on which the machine's present
-state is based. The size is that of its memory and of what was written since its parent.
+		Use: "list MACHINE", Short: "List the checkpoints of a VM", Args: cobra.ExactArgs(1),
+		Long: `Lists the checkpoints of a VM, oldest first. * marks the checkpoint on which the VM's current
+state is based. The size covers the saved memory and the data written since the parent checkpoint.
 
-A deleted checkpoint is listed until it is merged. It stays as long as several others are based on it.`,
+A deleted checkpoint is listed until it is merged. It remains as long as several others are based
+on it.`,
 		Example:           "  clusterctl checkpoint list vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -96,15 +97,15 @@ func (c *cmdCheckpointList) run(ctx context.Context, cl *client.Client, args []s
 	return nil
 }
 
-// mergeText says how far deleted checkpoints are merged.
+// mergeText describes the progress of merging deleted checkpoints.
 func mergeText(l *apipb.CheckpointListResponse) string {
 	switch {
 	case l.MergeBytes > 0:
 		return fmt.Sprintf("Merging: %s of %s, %d%%", formatSize(l.MergedBytes), formatSize(l.MergeBytes), l.MergedBytes*100/l.MergeBytes)
 	case l.Fault != "":
-		return "The merge has failed, and is tried again every minute: " + l.Fault
+		return "The merge failed and is retried every minute: " + l.Fault
 	}
-	return "Merging: waiting for the machine's node"
+	return "Merging: waiting for the VM's node"
 }
 
 type cmdCheckpointCreate struct {
@@ -114,18 +115,18 @@ type cmdCheckpointCreate struct {
 
 func (c *cmdCheckpointCreate) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "create MACHINE", Short: "Make a checkpoint of a machine", Args: cobra.ExactArgs(1),
-		Long: `Keeps the state of all disks of a machine at one moment, with its UEFI variables and its TPM. The machine
-may run or be off. After a revert it boots from that state, as after a loss of power.
+		Use: "create MACHINE", Short: "Create a checkpoint of a VM", Args: cobra.ExactArgs(1),
+		Long: `Preserves the state of all disks of a VM at one moment, with its UEFI variables and TPM. The VM
+may be running or off. After a revert, the VM boots from that state, as after a power failure.
 
-With --memory it continues from that very moment instead. Its volume needs as much free space as it
-has memory.`,
+With --memory, the VM resumes from that exact moment instead. The volume needs as much free space
+as the VM has memory.`,
 		Example:           "  clusterctl checkpoint create vWS08-SQL01\n  clusterctl checkpoint create vWS08-SQL01 --name before-update --memory",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.long(c.run),
 	}
 	cmd.Flags().StringVar(&c.req.Checkpoint, "name", "", "`name` of the checkpoint (default checkpoint-1, and so on)")
-	cmd.Flags().BoolVar(&c.req.Memory, "memory", false, "keep the memory of the running machine too")
+	cmd.Flags().BoolVar(&c.req.Memory, "memory", false, "also save the memory of the running VM")
 	complete(cmd, "name", cobra.NoFileCompletions)
 	return cmd
 }
@@ -139,7 +140,7 @@ func (c *cmdCheckpointCreate) run(ctx context.Context, cl *client.Client, args [
 	if c.app.asJSON() {
 		return c.app.printJSON(message(res.Msg))
 	}
-	c.app.printf("The checkpoint %s of %s is made; return to it with `clusterctl checkpoint revert %s %s`.\n",
+	c.app.printf("The checkpoint %s of %s was created; revert to it with `clusterctl checkpoint revert %s %s`.\n",
 		clean(res.Msg.Name), clean(args[0]), shell.Quote(clean(args[0])), shell.Quote(clean(res.Msg.Name)))
 	return nil
 }
@@ -152,20 +153,20 @@ type cmdCheckpointRevert struct {
 
 func (c *cmdCheckpointRevert) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "revert MACHINE [CHECKPOINT]", Short: "Return a machine to a checkpoint", Args: cobra.RangeArgs(1, 2),
-		Long: `Cuts the machine's power and returns it to a checkpoint: by default the one on which its present state
-is based. What it wrote since its latest checkpoint goes to the volume's trash, and its present memory
-is lost. All checkpoints stay, and so do the machine's settings. Nothing is changed if the machine
-could not run afterwards.
+		Use: "revert MACHINE [CHECKPOINT]", Short: "Revert a VM to a checkpoint", Args: cobra.RangeArgs(1, 2),
+		Long: `Powers off the VM and reverts it to a checkpoint, by default the one on which its current state is
+based. Data written since the latest checkpoint goes to the volume's trash, and the current memory
+is lost. All checkpoints and the VM's settings are kept. Nothing is changed if the VM could not
+run afterwards.
 
-A machine that ran starts again. One that was off stays off, or is saved if the checkpoint has its
-memory. The command asks you to type the machine's name.`,
+A VM that was running starts again. A VM that was off stays off, or becomes saved if the
+checkpoint includes memory. The command asks you to type the VM's name.`,
 		Example:           "  clusterctl checkpoint revert vWS08-SQL01 before-update",
 		ValidArgsFunction: c.app.checkpointNames(),
 		RunE:              c.app.long(c.run),
 	}
-	cmd.Flags().BoolVar(&c.req.WithoutMemory, "without-memory", false, "boot from the checkpoint's disks, even if it has the memory")
-	cmd.Flags().BoolVar(&c.req.StayOff, "stay-off", false, "do not start the machine again")
+	cmd.Flags().BoolVar(&c.req.WithoutMemory, "without-memory", false, "boot from the checkpoint's disks, even if it includes memory")
+	cmd.Flags().BoolVar(&c.req.StayOff, "stay-off", false, "do not start the VM again")
 	cmd.Flags().BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
 	return cmd
 }
@@ -173,7 +174,7 @@ memory. The command asks you to type the machine's name.`,
 func (c *cmdCheckpointRevert) run(ctx context.Context, cl *client.Client, args []string) error {
 	if c.req.Name = args[0]; len(args) > 1 {
 		if c.req.Checkpoint = args[1]; args[1] == "" {
-			return usage("the name of the checkpoint is empty: leave it out for the current one")
+			return usage("the checkpoint name is empty: leave it out to use the current checkpoint")
 		}
 	}
 	if err := c.confirm(ctx, cl); err != nil {
@@ -196,15 +197,15 @@ func (c *cmdCheckpointRevert) run(ctx context.Context, cl *client.Client, args [
 	return nil
 }
 
-// confirm names what will be lost, and asks.
+// confirm explains which data will be lost and prompts for confirmation.
 func (c *cmdCheckpointRevert) confirm(ctx context.Context, cl *client.Client) error {
 	if c.yes && !c.req.WithoutMemory {
 		return nil
 	}
-	text := "The power of " + clean(c.req.Name) + " will be cut, and what it wrote since its latest checkpoint will be "
+	text := "The power of " + clean(c.req.Name) + " will be cut, and the data written since its latest checkpoint will be "
 	res, err := cl.Cluster.CheckpointRevertCheck(ctx, connect.NewRequest(&c.req))
 	switch {
-	case connect.CodeOf(err) == connect.CodeUnimplemented && !c.req.WithoutMemory: // a node of an older version, which would ignore that flag
+	case connect.CodeOf(err) == connect.CodeUnimplemented && !c.req.WithoutMemory: // the node runs an older version, which would ignore --without-memory
 		text += "lost.\n"
 	case err != nil || c.yes:
 		return err
@@ -213,7 +214,7 @@ func (c *cmdCheckpointRevert) confirm(ctx context.Context, cl *client.Client) er
 	default:
 		text += "discarded.\n" + trashPromise(res.Msg.TrashKeepMs)
 		if res.Msg.LosesMemory {
-			text += "It does not keep the machine's present memory.\n"
+			text += "The trash does not keep the VM's current memory.\n"
 		}
 	}
 	return c.app.confirmMachine(c.req.Name, text)
@@ -227,25 +228,25 @@ type cmdCheckpointDelete struct {
 
 func (c *cmdCheckpointDelete) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete MACHINE [CHECKPOINT...]", Short: "Delete checkpoints of a machine", Args: cobra.MinimumNArgs(1),
-		Long: `Deletes checkpoints. The machine keeps its present state and its other checkpoints: what was written after
-a deleted one is merged into it, while the machine runs or is off. A state in the trash that is based on a
-deleted checkpoint is deleted with it.
+		Use: "delete MACHINE [CHECKPOINT...]", Short: "Delete checkpoints of a VM", Args: cobra.MinimumNArgs(1),
+		Long: `Deletes checkpoints. The VM keeps its current state and its other checkpoints: data written after
+a deleted checkpoint is merged into it, whether the VM is running or off. Trash entries that are
+based on a deleted checkpoint are deleted too.
 
-The command shows how far the merge is. It continues if you interrupt the command, and after a move
-or a failover.`,
+The command shows the progress of the merge. The merge continues if you interrupt the command, and
+after a migration or failover.`,
 		Example:           "  clusterctl checkpoint delete vWS08-SQL01 before-update\n  clusterctl checkpoint delete vWS08-SQL01 --all",
 		ValidArgsFunction: c.app.checkpointNames(),
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if c.req.All == (len(args) > 1) {
-				return usage("name the checkpoints that are to be deleted, or use --all")
+				return usage("name the checkpoints to delete, or use --all")
 			}
 			return nil
 		},
 		RunE: c.app.long(c.run),
 	}
-	cmd.Flags().BoolVar(&c.req.All, "all", false, "delete all checkpoints of the machine")
-	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "do not wait until they are merged")
+	cmd.Flags().BoolVar(&c.req.All, "all", false, "delete all checkpoints of the VM")
+	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "do not wait for the merge")
 	return cmd
 }
 
@@ -253,7 +254,7 @@ func (c *cmdCheckpointDelete) run(ctx context.Context, cl *client.Client, args [
 	c.req.Name, c.req.Checkpoints = args[0], args[1:]
 	res, err := cl.Cluster.CheckpointDelete(ctx, connect.NewRequest(&c.req))
 	if err == nil && !c.noWait {
-		err = c.merged(ctx, cl)
+		err = c.waitForMerge(ctx, cl)
 	}
 	switch {
 	case err != nil:
@@ -271,14 +272,14 @@ func (c *cmdCheckpointDelete) run(ctx context.Context, cl *client.Client, args [
 	return nil
 }
 
-// mergeShown is how often the progress of a merge is requested.
-const mergeShown = 200 * time.Millisecond
+// mergePollInterval is the polling interval for the progress of a merge.
+const mergePollInterval = 200 * time.Millisecond
 
-// merged waits until the deleted checkpoints are merged, and shows how far that is.
-func (c *cmdCheckpointDelete) merged(ctx context.Context, cl *client.Client) error {
+// waitForMerge waits until the deleted checkpoints are merged, and shows the progress.
+func (c *cmdCheckpointDelete) waitForMerge(ctx context.Context, cl *client.Client) error {
 	line := c.app.live(c.app.err)
 	defer line.clear()
-	tick := time.NewTicker(mergeShown)
+	tick := time.NewTicker(mergePollInterval)
 	defer tick.Stop()
 	for {
 		res, err := cl.Cluster.CheckpointList(ctx, connect.NewRequest(&apipb.CheckpointListRequest{Name: c.req.Name}))
@@ -290,7 +291,7 @@ func (c *cmdCheckpointDelete) merged(ctx context.Context, cl *client.Client) err
 		case res.Msg.Fault != "" && res.Msg.MergeBytes == 0:
 			return fmt.Errorf("the checkpoints are deleted, but their space is not free yet. %s", mergeText(res.Msg))
 		case !c.app.asJSON() && (line.terminal || res.Msg.MergeBytes > 0):
-			line.say("merge", mergeText(res.Msg))
+			line.update("merge", mergeText(res.Msg))
 		}
 		select {
 		case <-ctx.Done():

@@ -15,16 +15,16 @@ import (
 
 func init() { commands = append(commands, func(a *app) maker { return nounCluster{a} }) }
 
-// nounCluster is the cluster itself.
+// nounCluster groups the commands for cluster-wide settings.
 type nounCluster struct{ app *app }
 
 func (n nounCluster) command() *cobra.Command {
 	return noun("cluster", "Show, set, back up and restore the cluster's settings",
-		`The cluster has an address of its own. One node serves it, and another node takes it over
-if that node fails. clusterctl --cluster connects to it. The sensitivity is a set of timings
-that decides how soon a node counts as failed. The format is the version of the cluster's
-database; raise it with cluster upgrade when all nodes are upgraded. The processor model is
-what machines see as their CPU, so that they can migrate to every node.`,
+		`The cluster has its own IP address. One node serves it, and another node takes over if that node
+fails. clusterctl --cluster connects to this address. The sensitivity is a set of timings that
+determines how soon a node is considered failed. The format is the version of the cluster's
+database; raise it with cluster upgrade when all nodes are upgraded. The CPU model is the CPU that
+VMs see, chosen so that they can migrate to every node.`,
 		"  clusterctl cluster show\n  clusterctl cluster set --ip 192.168.100.200\n  clusterctl cluster cpu set auto\n  clusterctl cluster backup /mnt/backup/ws08r2-cl01.json",
 		&cmdClusterShow{n.app}, &cmdClusterSet{app: n.app}, &cmdClusterUpgrade{n.app}, nounClusterCPU(n),
 		&cmdClusterRename{n.app}, &cmdClusterBackup{app: n.app}, &cmdClusterRestore{app: n.app}, &cmdClusterDestroy{app: n.app})
@@ -49,10 +49,10 @@ func (c *cmdClusterShow) run(ctx context.Context, cl *client.Client, _ []string)
 	if err != nil {
 		return err
 	}
-	return c.app.cluster(s)
+	return c.app.printCluster(s)
 }
 
-func (a *app) cluster(s *apipb.StatusResponse) error {
+func (a *app) printCluster(s *apipb.StatusResponse) error {
 	var j clusterDetailJSON
 	for _, g := range s.Groups {
 		if g.Name == clusterGroup {
@@ -69,14 +69,14 @@ func (a *app) cluster(s *apipb.StatusResponse) error {
 	}
 	printPairs(a.out,
 		row("Name", s.Cluster.GetName()), row("Identity", s.Cluster.GetId()), row("Address", s.Cluster.GetAddress()),
-		row("Address state", because(j.State, j.Detail, "online")), row("Served by", j.Owner), row("Sensitivity", sensitivity(p)),
+		row("Address state", withReason(j.State, j.Detail, "online")), row("Served by", j.Owner), row("Sensitivity", sensitivity(p)),
 		row("Heartbeat, election", ms(p.GetRaftHeartbeatMs(), p.GetElectionMs())), row("Lease renewal, lease", ms(p.GetLeaseHeartbeatMs(), p.GetLeaseMs())),
 		row("Witness heartbeat, challenge", ms(p.GetWitnessHeartbeatMs(), p.GetChallengeMs())),
 		row("Database format", formatText(j)), row("Formats of the nodes", nodeFormats(j.FormatOfNodes)))
 	return nil
 }
 
-// formatText is the database's format, and what to do to raise it.
+// formatText describes the database format and how to raise it.
 func formatText(j clusterDetailJSON) string {
 	text := fmt.Sprint(j.Format)
 	if j.FormatReachable > j.Format {
@@ -101,7 +101,7 @@ func bracketed(text string) string {
 	return "(" + text + ")"
 }
 
-// sensitivity names the profile, and the nodes that do not use it yet.
+// sensitivity describes the timing profile and lists the nodes that have not applied it yet.
 func sensitivity(p *apipb.Profile) string {
 	if len(p.GetPending()) == 0 {
 		return p.GetName()
@@ -111,8 +111,8 @@ func sensitivity(p *apipb.Profile) string {
 
 func ms(every, limit int64) string { return fmt.Sprintf("%d ms, %d ms", every, limit) }
 
-// clusterDetailJSON is what cluster show has after the cluster's name and address: it is composed of the
-// states of the cluster's group, the timings, the database and the nodes.
+// clusterDetailJSON holds the JSON keys of `cluster show` that follow the name and address: the state of the
+// cluster's group, the timings, and the database formats.
 type clusterDetailJSON struct {
 	Owner  string `json:"owner"`
 	State  string `json:"state"`
@@ -122,13 +122,13 @@ type clusterDetailJSON struct {
 	Pending     []string    `json:"pending"` // nodes that do not use the profile yet
 	Timings     messageJSON `json:"timings"`
 
-	Format          uint32           `json:"format"`           // of the database
-	FormatReachable uint32           `json:"format_reachable"` // the newest that all nodes support
-	FormatWaits     []string         `json:"format_waits"`     // nodes that do not support a newer one
+	Format          uint32           `json:"format"`           // current database format
+	FormatReachable uint32           `json:"format_reachable"` // newest format that all nodes support
+	FormatWaits     []string         `json:"format_waits"`     // nodes that do not support a newer format
 	FormatOfNodes   []nodeFormatJSON `json:"format_of_nodes"`
 }
 
-// nodeFormatJSON is the newest database format that a node supports, without the rest of the node.
+// nodeFormatJSON holds a node's version and the newest database format that it supports.
 type nodeFormatJSON struct {
 	Name    string `json:"name"`
 	Version string `json:"version"`
@@ -144,13 +144,13 @@ type cmdClusterSet struct {
 func (c *cmdClusterSet) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set", Short: "Set the cluster's address or timings", Args: cobra.NoArgs,
-		Long: `Sets or changes the cluster's address. It must be in a network of the nodes. An address
-that another machine uses is refused, with that machine's MAC address. --ip none removes
-the address.
+		Long: `Sets or changes the cluster's address, which must be in one of the nodes' networks. An address
+that another host uses is refused, and that host's MAC address is shown. --ip none removes the
+address.
 
-The sensitivity is a named set of timings: fast detects a failed node sooner, wan allows
-long distances between nodes. You can change it at any time. The nodes switch one after the
-other; until all have switched, the longer timings apply.`,
+The sensitivity is a named set of timings: fast detects a failed node sooner, wan allows long
+distances between nodes. You can change it at any time. The nodes switch one after the other;
+until all have switched, the longer timings apply.`,
 		Example: "  clusterctl cluster set --ip 192.168.100.200\n  clusterctl cluster set --sensitivity fast",
 		RunE:    c.app.once(c.run),
 	}
@@ -180,7 +180,7 @@ func (c *cmdClusterSet) run(ctx context.Context, cl *client.Client, _ []string) 
 	if err != nil {
 		return err
 	}
-	return c.app.cluster(s)
+	return c.app.printCluster(s)
 }
 
 type cmdClusterUpgrade struct{ app *app }

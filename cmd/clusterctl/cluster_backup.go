@@ -24,11 +24,12 @@ type cmdClusterBackup struct {
 func (c *cmdClusterBackup) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "backup FILE", Short: "Back up the cluster's settings to a file", Args: cobra.ExactArgs(1),
-		Long: `Writes the settings of the cluster to a file: nodes, networks, volumes, machines, groups, rules
-and policies. Keep it where it survives the loss of all nodes. The disks and settings of machines
-are on the shared volumes and not in it.
+		Long: `Writes the cluster's settings to a file: nodes, networks, volumes, VMs, groups, rules and
+policies. Store the file where it survives the loss of all nodes. The disks and settings of VMs
+are on the shared volumes and are not included.
 
 With a passphrase the file is encrypted, and also contains the passwords of fence agents.
+
 Run this command as root on a node.`,
 		Example: "  clusterctl cluster backup /mnt/backup/ws08r2-cl01.json\n  clusterctl cluster backup ws08r2-cl01.age --passphrase-file /root/passphrase",
 		RunE:    c.app.once(c.run),
@@ -60,7 +61,7 @@ func (c *cmdClusterBackup) run(ctx context.Context, cl *client.Client, args []st
 	return nil
 }
 
-// backupJSON is about the file that this command has written, which the API does not know.
+// backupJSON describes the file that `cluster backup` wrote. The API has no message for it.
 type backupJSON struct {
 	File      string `json:"file"`
 	Size      int    `json:"size"`
@@ -76,23 +77,24 @@ type cmdClusterRestore struct {
 func (c *cmdClusterRestore) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore FILE", Short: "Restore a cluster from a backup of its settings", Args: cobra.ExactArgs(1),
-		Long: `Gives the cluster everything that is in a backup and that the cluster lacks: volumes with their
-machines, groups, networks, rules and policies. What the cluster already has stays as it is. What ran
-when the backup was made is started, unless you use --stopped.
+		Long: `Restores everything in a backup that the cluster lacks: volumes with their VMs, groups, networks,
+rules and policies. Existing objects are not changed. VMs and groups that were running at the time
+of the backup are started, unless you use --stopped.
 
-If all nodes were lost, install Quorate on the new servers and run this command on one of them, with
---node for each server as in clusterctl create. The cluster gets its old name, address and witness.
-The volumes still belong to the lost cluster: make sure that its servers are off, and use --force.
+If all nodes were lost, install Quorate on the new servers and run this command on one of them,
+with --node for each server as in clusterctl create. The cluster gets its old name, address and
+witness. The volumes still belong to the lost cluster: make sure that its servers are off, and use
+--force.
 
-If the command fails, solve the reported problem and run it again: it makes only what is missing.
-Run it as root on a node.`,
+If the command fails, fix the reported problem and run it again: it creates only the missing
+objects. Run it as root on a node.`,
 		Example: "  clusterctl cluster restore ws08r2-cl01.json --node s1 --node s2 --force\n  clusterctl cluster restore ws08r2-cl01.age --passphrase-file /root/passphrase",
 		RunE:    c.app.long(c.run),
 	}
 	f := cmd.Flags()
 	f.StringArrayVar(&c.req.Nodes, "node", nil, "`node` of a new cluster: enrolment line, name or address; can be repeated")
-	f.BoolVar(&c.req.Force, "force", false, "take LUNs that belong to the lost cluster, and end what its nodes still write there")
-	f.BoolVar(&c.req.Stopped, "stopped", false, "start no machines and groups")
+	f.BoolVar(&c.req.Force, "force", false, "take over LUNs that belong to the lost cluster, and stop its nodes from writing to them")
+	f.BoolVar(&c.req.Stopped, "stopped", false, "do not start VMs and groups")
 	passphraseFlag(cmd, &c.passphrase)
 	complete(cmd, "node", cobra.NoFileCompletions)
 	return cmd
@@ -111,7 +113,7 @@ func (c *cmdClusterRestore) run(ctx context.Context, cl *client.Client, args []s
 		return err
 	}
 	if len(c.req.File) > backup.MaxSize {
-		return errors.New(clean(fmt.Sprintf("%s is no backup of a cluster: it is larger than %s", args[0], formatSize(backup.MaxSize))))
+		return errors.New(clean(fmt.Sprintf("%s is not a cluster backup: it is larger than %s", args[0], formatSize(backup.MaxSize))))
 	}
 	stream, err := cl.Cluster.ClusterRestore(ctx, connect.NewRequest(&c.req))
 	if err != nil {

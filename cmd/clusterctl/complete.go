@@ -24,7 +24,7 @@ func complete(cmd *cobra.Command, flag string, f cobra.CompletionFunc) {
 // names completes a word with names from the cluster's status.
 func (a *app) names(of func(*apipb.StatusResponse) []string) cobra.CompletionFunc {
 	const only = cobra.ShellCompDirectiveNoFileComp
-	return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
+	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
 		res, err := c.Cluster.Status(ctx, connect.NewRequest(&apipb.StatusRequest{}))
 		if err != nil {
 			return nil, err
@@ -33,9 +33,9 @@ func (a *app) names(of func(*apipb.StatusResponse) []string) cobra.CompletionFun
 	})
 }
 
-// asked completes a word with names from an answer of the cluster. found and failed tell the shell what
-// else to offer.
-func (a *app) asked(found, failed cobra.ShellCompDirective, ask func(context.Context, *client.Client) ([]string, error)) cobra.CompletionFunc {
+// completeFromCluster completes a word with names that ask fetches from the cluster. found and failed are the
+// shell directives for success and failure.
+func (a *app) completeFromCluster(found, failed cobra.ShellCompDirective, ask func(context.Context, *client.Client) ([]string, error)) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		ctx := cmd.Context()
 		if ctx == nil {
@@ -56,8 +56,8 @@ func (a *app) asked(found, failed cobra.ShellCompDirective, ask func(context.Con
 	}
 }
 
-// first completes only the first argument.
-func first(f cobra.CompletionFunc) cobra.CompletionFunc {
+// firstArgOnly restricts a completion function to the first argument.
+func firstArgOnly(f cobra.CompletionFunc) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
@@ -75,8 +75,10 @@ func machineNames(s *apipb.StatusResponse) (out []string) {
 	return out
 }
 
-// groupNames are the names of machines and of groups of resources.
-func groupNames(s *apipb.StatusResponse) []string { return append(machineNames(s), roleNames(s)...) }
+// groupNames returns the names of all VMs and resource groups.
+func groupNames(s *apipb.StatusResponse) []string {
+	return append(machineNames(s), resourceGroupNames(s)...)
+}
 
 func nodeNames(s *apipb.StatusResponse) (out []string) {
 	for _, n := range s.Nodes {

@@ -35,10 +35,12 @@ type cmdConfigExport struct {
 func (c *cmdConfigExport) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "export", Short: "Print an access file for an administrator", Args: cobra.NoArgs,
-		Long: `Does the same as clusterctl user add with the role admin. It prints a file with the cluster's address and a new administrator certificate, which is valid
-for a year. The file contains a private key: whoever has it can manage the cluster, except
-for what only root on a node may do, such as adding nodes. Save it as
-~/.config/quorate/NAME.yaml, readable only by its owner, and use clusterctl --cluster NAME.
+		Long: `Does the same as clusterctl user add with the role admin. It prints a file with the cluster's
+address and a new administrator certificate, which is valid for a year. The file contains a
+private key: anyone who has it can manage the cluster, except for operations that require root on
+a node, such as adding nodes. Save it as ~/.config/quorate/NAME.yaml, readable only by its owner,
+and use clusterctl --cluster NAME.
+
 Run this command as root on a node.`,
 		Example: "  clusterctl config export --user anna --out anna.yaml",
 		RunE:    c.app.once(c.run),
@@ -55,11 +57,11 @@ func (c *cmdConfigExport) run(ctx context.Context, cl *client.Client, _ []string
 	if err != nil {
 		return err
 	}
-	return c.app.accessFile(res.Msg, c.out)
+	return c.app.writeAccessFile(res.Msg, c.out)
 }
 
-// accessFile writes what a user needs to reach the cluster from another computer.
-func (a *app) accessFile(m *apipb.ConfigExportResponse, out string) error {
+// writeAccessFile writes the file with which a user reaches the cluster from another computer.
+func (a *app) writeAccessFile(m *apipb.ConfigExportResponse, out string) error {
 	text, err := client.Config{
 		Cluster: m.Cluster, Address: m.Address, Nodes: m.Nodes, CA: string(m.Ca), Certificate: string(m.Certificate), Key: string(m.Key),
 	}.Encode()

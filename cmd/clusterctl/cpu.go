@@ -14,19 +14,18 @@ import (
 	"quorate/migration"
 )
 
-// nounClusterCPU groups the commands for the processor model of machines.
+// nounClusterCPU groups the commands for the CPU model of VMs.
 type nounClusterCPU struct{ app *app }
 
 func (n nounClusterCPU) command() *cobra.Command {
-	return noun("cpu", "Show and set the processor model of machines",
-		`The cluster's processor model is the CPU that machines see if their settings have
-cpu_model: cluster, as those of new machines do. They get it when they start. It is one of:
+	return noun("cpu", "Show and set the CPU model of VMs",
+		`The cluster's CPU model is the CPU that VMs see if their settings have cpu_model: cluster, the
+default for new VMs. It applies when a VM starts, and is one of:
 
-  auto   the newest model that all nodes support at that time, so that a running machine can
+  auto   the newest model that all nodes support at that time, so that a running VM can
          migrate to every node
   MODEL  a model that you name
-  host   the processor of the node itself: the machine can migrate only to nodes with the
-         same processor`,
+  host   the node's own CPU: the VM can migrate only to nodes with the same CPU`,
 		"  clusterctl cluster cpu show\n  clusterctl cluster cpu set auto",
 		&cmdClusterCPUShow{n.app}, &cmdClusterCPUSet{app: n.app})
 }
@@ -35,10 +34,10 @@ type cmdClusterCPUShow struct{ app *app }
 
 func (c *cmdClusterCPUShow) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "show", Short: "Show the nodes' processors and the models that they support", Args: cobra.NoArgs,
-		Long: `Shows the processor of each node, the newest model that the node supports, and which
-features it lacks for the next newer one that another node supports. Also shows the model that
-all nodes support, the model that machines get, and the model with which each machine started.`,
+		Use: "show", Short: "Show the nodes' CPUs and the models that they support", Args: cobra.NoArgs,
+		Long: `Shows the CPU of each node, the newest model that the node supports, and the features it lacks for
+the next newer model that another node supports. Also shows the model that all nodes support, the
+model that VMs get, and the model with which each VM started.`,
 		Example: "  clusterctl cluster cpu show",
 		RunE:    c.app.once(c.run),
 	}
@@ -49,7 +48,7 @@ func (c *cmdClusterCPUShow) run(ctx context.Context, cl *client.Client, _ []stri
 	if err != nil {
 		return err
 	}
-	return c.app.cpu(res.Msg)
+	return c.app.printCPUs(res.Msg)
 }
 
 type cmdClusterCPUSet struct {
@@ -59,12 +58,11 @@ type cmdClusterCPUSet struct {
 
 func (c *cmdClusterCPUSet) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set MODEL|auto|host", Short: "Set the processor model of machines", Args: cobra.ExactArgs(1),
-		Long: `Sets the processor model of machines that use the cluster's model. auto is the newest model
-that every node supports when a machine starts, with the features that guests need against
-processor vulnerabilities. A model that a node does not support is refused without --force.
-Running machines keep their model until you stop and start them; a reboot inside the guest is
-not enough.`,
+		Use: "set MODEL|auto|host", Short: "Set the CPU model of VMs", Args: cobra.ExactArgs(1),
+		Long: `Sets the CPU model of VMs that use the cluster's model. auto is the newest model that every node
+supports when a VM starts, including the features that guests need to mitigate CPU
+vulnerabilities. A model that a node does not support is refused without --force. Running VMs keep
+their model until you stop and start them; a reboot inside the guest is not enough.`,
 		Example: "  clusterctl cluster cpu set auto\n  clusterctl cluster cpu set Haswell-noTSX",
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			return []string{"auto", "host"}, cobra.ShellCompDirectiveNoFileComp
@@ -82,9 +80,9 @@ func (c *cmdClusterCPUSet) run(ctx context.Context, cl *client.Client, args []st
 		return err
 	}
 	if c.app.asJSON() {
-		return c.app.cpu(res.Msg)
+		return c.app.printCPUs(res.Msg)
 	}
-	c.app.printf("Machines get the processor model %s at their next start.\n", modelText(res.Msg))
+	c.app.printf("VMs get the CPU model %s at their next start.\n", modelText(res.Msg))
 	var waiting []string
 	for _, m := range res.Msg.Machines {
 		if m.Waits {
@@ -92,26 +90,26 @@ func (c *cmdClusterCPUSet) run(ctx context.Context, cl *client.Client, args []st
 		}
 	}
 	if len(waiting) > 0 {
-		c.app.printf("These machines keep their present model until you stop and start them: %s.\n", list(waiting))
+		c.app.printf("These VMs keep their current model until you stop and start them: %s.\n", list(waiting))
 	}
 	for _, n := range res.Msg.Nodes {
 		if len(n.LacksOfSet) > 0 {
-			c.app.printf("%s does not support %s: running machines with this model cannot migrate there.\n", n.Name, some(n.LacksOfSet))
+			c.app.printf("%s does not support %s: running VMs with this model cannot migrate there.\n", n.Name, featureList(n.LacksOfSet))
 		}
 	}
 	return nil
 }
 
-// cpu prints the processors of the nodes and the models of the machines.
-func (a *app) cpu(r *apipb.ClusterCpuResponse) error {
+// printCPUs prints the CPUs of the nodes and the CPU models of the VMs.
+func (a *app) printCPUs(r *apipb.ClusterCpuResponse) error {
 	if a.asJSON() {
 		return a.printJSON(message(r))
 	}
-	printPairs(a.out, row("Machines get", modelText(r)), row("All nodes support", because(r.Baseline, r.WhyNone, "none")))
+	printPairs(a.out, row("Model for VMs", modelText(r)), row("All nodes support", withReason(r.Baseline, r.WhyNone, "none")))
 	a.printf("\n")
 	var nodes []table.Row
 	for _, n := range r.Nodes {
-		nodes = append(nodes, row(n.Name, n.Vendor, n.Family, n.Processor, n.Accelerator, n.Most, lacks(n)))
+		nodes = append(nodes, row(n.Name, n.Vendor, n.Family, n.Processor, n.Accelerator, n.Most, missingFeatures(n)))
 	}
 	printTable(a.out, table.Row{"Node", "Vendor", "Family", "Processor", "Accelerator", "Supports", "Lacks"}, nodes)
 	if len(r.Machines) == 0 {
@@ -126,7 +124,7 @@ func (a *app) cpu(r *apipb.ClusterCpuResponse) error {
 	return nil
 }
 
-// processorText is the processor model of one machine, now and after its next start.
+// processorText describes a VM's CPU model, now and after its next start.
 func processorText(started, next string) string {
 	switch {
 	case started == "" && next != "":
@@ -137,7 +135,7 @@ func processorText(started, next string) string {
 	return started
 }
 
-// modelText is the processor model that machines get.
+// modelText describes the CPU model that VMs get when they start.
 func modelText(r *apipb.ClusterCpuResponse) string {
 	switch {
 	case r.Auto:
@@ -148,15 +146,15 @@ func modelText(r *apipb.ClusterCpuResponse) string {
 	return r.Model
 }
 
-// lacks lists the features that a node lacks for the cluster's model, and for the newest
+// missingFeatures lists the features that a node lacks for the cluster's model, and for the newest
 // model that another node supports.
-func lacks(n *apipb.CpuNode) string {
+func missingFeatures(n *apipb.CpuNode) string {
 	var out []string
 	if len(n.LacksOfSet) > 0 {
-		out = append(out, "for the cluster's model: "+some(n.LacksOfSet))
+		out = append(out, "for the cluster's model: "+featureList(n.LacksOfSet))
 	}
 	if n.LacksOf != "" {
-		out = append(out, fmt.Sprintf("for %s: %s", n.LacksOf, some(n.Lacks)))
+		out = append(out, fmt.Sprintf("for %s: %s", n.LacksOf, featureList(n.Lacks)))
 	}
 	return strings.Join(out, "; ")
 }
@@ -164,7 +162,7 @@ func lacks(n *apipb.CpuNode) string {
 // maxLacking limits how many features a table lists.
 const maxLacking = 8
 
-func some(features []string) string {
+func featureList(features []string) string {
 	if n := len(features) - maxLacking; n > 0 {
 		return fmt.Sprintf("%s and %d more", list(features[:maxLacking]), n)
 	}

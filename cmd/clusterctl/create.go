@@ -95,11 +95,11 @@ func (a *app) progress(stream *connect.ServerStreamForClient[apipb.Progress]) er
 	if err := stream.Err(); err != nil {
 		return err
 	}
-	return whole(done)
+	return checkComplete(done)
 }
 
-// whole returns an error if a stream ended before the command was complete.
-func whole(done bool) error {
+// checkComplete returns an error if a stream ended before the command was complete.
+func checkComplete(done bool) error {
 	if !done {
 		return &statusError{client.ExitFailed, "the connection to clusterd ended before the command was complete: see `clusterctl status` for what was done"}
 	}

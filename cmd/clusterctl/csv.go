@@ -18,7 +18,7 @@ type nounCsv struct{ app *app }
 
 func (n nounCsv) command() *cobra.Command {
 	return noun("csv", "Manage cluster shared volumes",
-		"A cluster shared volume stores machines. All nodes have it mounted at the same time,\nat /ClusterStorage/NAME.",
+		`A cluster shared volume stores VMs. All nodes mount it at the same time, at /ClusterStorage/NAME.`,
 		"  clusterctl csv enable\n  clusterctl csv add", &cmdCsvEnable{app: n.app}, &cmdCsvAdd{app: n.app}, &cmdCsvList{n.app}, &cmdCsvShow{app: n.app}, &cmdCsvMove{app: n.app}, &cmdCsvCheck{app: n.app}, &cmdCsvGrow{app: n.app},
 		&cmdCsvMaintenance{app: n.app}, &cmdCsvRemove{n.app}, &cmdCsvSet{app: n.app})
 }
@@ -34,7 +34,7 @@ func (c *cmdCsvEnable) command() *cobra.Command {
 		Long: "Enables shared volumes in this cluster. You need this only once.", Example: "  clusterctl csv enable",
 		RunE: c.app.once(c.run),
 	}
-	cmd.Flags().BoolVar(&c.off, "off", false, "disable shared volumes; refused while there is one")
+	cmd.Flags().BoolVar(&c.off, "off", false, "disable shared volumes; refused while any volume exists")
 	return cmd
 }
 
@@ -74,7 +74,7 @@ its files. Every node checks that it is the same directory, that it sees what th
 write, and that file locks work between nodes. Only NFSv4, GFS2, OCFS2 and CephFS are
 supported. The volume appears at /ClusterStorage/NAME, and each node monitors it.`,
 		Example:           "  clusterctl csv add\n  clusterctl csv add \"Cluster Disk 2\" --name Volume1\n  clusterctl csv add \"Cluster Disk 2\" --keep\n  clusterctl csv add --path /mnt/shared --name Shared",
-		ValidArgsFunction: first(c.app.names(diskNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(diskNames)),
 		RunE:              c.app.once(c.run),
 	}
 	f := cmd.Flags()
@@ -130,7 +130,7 @@ func (c *cmdCsvList) run(ctx context.Context, cl *client.Client, _ []string) err
 	g := grid{head: table.Row{"Volume", "Node", "Access"}}
 	for _, v := range s.Volumes {
 		for _, on := range v.On {
-			g.rows = append(g.rows, row(v.Name, on.Node, because(on.State, on.Reason, "direct")))
+			g.rows = append(g.rows, row(v.Name, on.Node, withReason(on.State, on.Reason, "direct")))
 		}
 	}
 	if len(g.rows) > 0 {

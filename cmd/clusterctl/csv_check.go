@@ -19,19 +19,18 @@ type cmdCsvCheck struct {
 func (c *cmdCsvCheck) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "check VOLUME", Short: "Check a shared volume's metadata, and repair it", Args: cobra.ExactArgs(1),
-		Long: `Checks all metadata of a shared volume while it is in use: the checksum of every block, and
-whether the structures agree with each other. The contents of files have no checksums and are
-not checked. Operations that need the coordinator wait during the check; machines can still
-read and write their disks.
+		Long: `Checks all metadata of a shared volume while it is in use: the checksum of every block, and the
+consistency of the structures. File contents have no checksums and are not checked. Operations
+that need the coordinator wait during the check; VMs can still read and write their disks.
 
-With --repair it rewrites damaged copies and corrects counters. It names the files that it
-cannot repair: restore these from a backup. The exit status is 0 if there is no error or all
-were repaired, and 1 otherwise.`,
+With --repair, rewrites damaged copies and corrects counters. Files that cannot be repaired are
+listed: restore them from a backup. The exit status is 0 if there are no errors or all were
+repaired, and 1 otherwise.`,
 		Example:           "  clusterctl csv check Volume1\n  clusterctl csv check Volume1 --repair",
-		ValidArgsFunction: first(c.app.names(volumeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(volumeNames)),
 		RunE:              c.app.once(c.run),
 	}
-	cmd.Flags().BoolVar(&c.req.Repair, "repair", false, "repair what can be repaired")
+	cmd.Flags().BoolVar(&c.req.Repair, "repair", false, "repair errors where possible")
 	return cmd
 }
 

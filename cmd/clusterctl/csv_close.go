@@ -19,13 +19,13 @@ type cmdCsvMaintenance struct {
 func (c *cmdCsvMaintenance) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "maintenance on|off VOLUME", Short: "Take a shared volume offline for SAN maintenance, and back online", Args: cobra.ExactArgs(2),
-		Long: `on takes a shared volume offline on every node, so that you can work on the SAN: it is
+		Long: `on takes a shared volume offline on every node, so that you can work on the SAN: the volume is
 unmounted, has no coordinator, and no node has a registration key on its LUN. Nodes that start
 meanwhile leave it offline. ` + "`csv check`" + ` still works: it reads the LUN directly.
 
-If machines run on the volume, the command lists them and changes nothing. With --stop it
-shuts them down first; with --save it saves their memory; with both it saves those that can be
-saved and stops the others. They start again when you end the maintenance with off.`,
+If VMs are running on the volume, the command lists them and changes nothing. With --stop it shuts
+them down first; with --save it saves their memory; with both it saves those that can be saved and
+stops the others. The VMs start again when you end the maintenance with off.`,
 		Example: "  clusterctl csv maintenance on Volume1 --stop\n  clusterctl csv maintenance off Volume1",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			switch len(args) {
@@ -38,8 +38,8 @@ saved and stops the others. They start again when you end the maintenance with o
 		},
 		RunE: c.app.long(c.run),
 	}
-	cmd.Flags().BoolVar(&c.req.Stop, "stop", false, "shut down the machines on the volume first")
-	cmd.Flags().BoolVar(&c.req.Save, "save", false, "save the machines on the volume first; they resume afterwards")
+	cmd.Flags().BoolVar(&c.req.Stop, "stop", false, "shut down the VMs on the volume first")
+	cmd.Flags().BoolVar(&c.req.Save, "save", false, "save the VMs on the volume first; they resume afterwards")
 	return cmd
 }
 
@@ -49,7 +49,7 @@ func (c *cmdCsvMaintenance) run(ctx context.Context, cl *client.Client, args []s
 		c.req.On = true
 	case "off":
 		if c.req.Stop || c.req.Save {
-			return usage("--stop and --save need on: off starts the machines that were stopped or saved")
+			return usage("--stop and --save apply only to on: off starts the VMs that were stopped or saved")
 		}
 	default:
 		return usage("write on or off before the volume, not %q", args[0])
@@ -66,15 +66,15 @@ func (c *cmdCsvMaintenance) run(ctx context.Context, cl *client.Client, args []s
 	case !c.req.On:
 		c.app.printf("%s is online; its coordinator is %s.\n", v.Name, v.Coordinator)
 	case len(v.Held) > 0:
-		c.app.printf("%s is offline on every node. %s until the maintenance ends: %s.\n", v.Name, c.held(), list(v.Held))
+		c.app.printf("%s is offline on every node. %s until the maintenance ends: %s.\n", v.Name, c.heldText(), list(v.Held))
 	default:
 		c.app.printf("%s is offline on every node.\n", v.Name)
 	}
 	return nil
 }
 
-// held says what happened to the machines on the volume.
-func (c *cmdCsvMaintenance) held() string {
+// heldText describes whether the VMs on the volume were stopped or saved.
+func (c *cmdCsvMaintenance) heldText() string {
 	switch {
 	case c.req.Save && c.req.Stop:
 		return "Saved or stopped"
@@ -89,12 +89,12 @@ type cmdCsvRemove struct{ app *app }
 func (c *cmdCsvRemove) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove VOLUME", Short: "Remove a shared volume from the cluster", Args: cobra.ExactArgs(1),
-		Long: `Unmounts a shared volume on every node and removes it from the cluster. Its disk becomes
-available and keeps all data: ` + "`csv add DISK --keep`" + ` adds the volume again, to this or to
-another cluster. If there are machines on the volume, the command lists them and changes
-nothing: remove them from the cluster first.`,
+		Long: `Unmounts a shared volume on every node and removes it from the cluster. Its disk becomes available
+and keeps all data: ` + "`csv add DISK --keep`" + ` adds the volume again, to this or another cluster. If
+there are VMs on the volume, the command lists them and changes nothing: remove them from the
+cluster first.`,
 		Example:           "  clusterctl csv remove Volume1",
-		ValidArgsFunction: first(c.app.names(volumeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(volumeNames)),
 		RunE:              c.app.once(c.run),
 	}
 }

@@ -18,11 +18,11 @@ type cmdCsvGrow struct {
 func (c *cmdCsvGrow) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "grow VOLUME", Short: "Extend a shared volume after its LUN was extended", Args: cobra.ExactArgs(1),
-		Long: `Extends a shared volume to the size of its LUN. Extend the LUN on the SAN first. Machines
-keep running; metadata operations pause for a moment. If a node still sees the old size of the
-LUN, the command names the node and changes nothing. A volume cannot be shrunk.`,
+		Long: `Extends a shared volume to the size of its LUN. Extend the LUN on the SAN first. VMs keep running;
+metadata operations pause briefly. If a node still sees the old size of the LUN, the command names
+the node and changes nothing. A volume cannot be shrunk.`,
 		Example:           "  clusterctl csv grow Volume1",
-		ValidArgsFunction: first(c.app.names(volumeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(volumeNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -38,7 +38,7 @@ func (c *cmdCsvGrow) run(ctx context.Context, cl *client.Client, args []string) 
 	}
 	c.app.printf("%s was extended by %s to %s.\n", args[0], formatSize(res.Msg.To-res.Msg.From), formatSize(res.Msg.To))
 	if len(res.Msg.Unasked) > 0 {
-		c.app.printf("These nodes have no path to the LUN now and check its size when they have one: %s.\n", list(res.Msg.Unasked))
+		c.app.printf("These nodes currently have no path to the LUN and will check its size when they reconnect: %s.\n", list(res.Msg.Unasked))
 	}
 	return nil
 }

@@ -14,20 +14,19 @@ type volumeAccessJSON struct {
 	Coordinates bool   `json:"coordinates"`
 }
 
-// nodeVolumesJSON is composed of a node and its part in each volume.
+// nodeVolumesJSON describes a node and how it accesses each volume.
 type nodeVolumesJSON struct {
 	Node    string             `json:"node"`
 	State   string             `json:"state"`
 	Volumes []volumeAccessJSON `json:"volumes"`
 }
 
-// byNode lists for each node how it accesses the volumes. A volume of which a node reports
-// nothing is not mounted there.
+// byNode lists how each node accesses the volumes. A volume that a node does not report is not mounted there.
 func byNode(s *apipb.StatusResponse, volumes []*apipb.VolumeInfo) []nodeVolumesJSON {
 	return each(s.Nodes, func(n *apipb.NodeInfo) nodeVolumesJSON {
 		return nodeVolumesJSON{n.Name, n.State, each(volumes, func(v *apipb.VolumeInfo) volumeAccessJSON {
 			out := volumeAccessJSON{Volume: v.Name, State: "detached", Coordinates: v.Coordinator == n.Name}
-			if !here(n) {
+			if !isPresent(n) {
 				out.Reason = "the node is " + n.State
 			}
 			for _, on := range v.On {
@@ -40,8 +39,8 @@ func byNode(s *apipb.StatusResponse, volumes []*apipb.VolumeInfo) []nodeVolumesJ
 	})
 }
 
-// here tells whether a node in this state has its volumes mounted.
-func here(n *apipb.NodeInfo) bool {
+// isPresent reports whether the node is in a state in which its volumes are mounted.
+func isPresent(n *apipb.NodeInfo) bool {
 	switch n.State {
 	case "up", "unmonitored", "draining", "drained", "silent":
 		return true

@@ -21,10 +21,10 @@ type cmdCsvSet struct {
 func (c *cmdCsvSet) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set VOLUME --warn PERCENT[,PERCENT...]", Short: "Set when a shared volume warns about its free space", Args: cobra.ExactArgs(1),
-		Long: `Sets at which percentages of used space there is a warning event. Each event is sent once,
-and again after the usage was 2% below that percentage.`,
+		Long: `Sets the percentages of used space that trigger a warning event. Each event is sent once, and
+again only after the usage has dropped 2% below that threshold.`,
 		Example:           "  clusterctl csv set Volume1 --warn 80,90\n  clusterctl csv set Volume1 --warn default",
-		ValidArgsFunction: first(c.app.names(volumeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(volumeNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().StringVar(&c.warn, "warn", "", "`percentages` in ascending order, or default: 80,90,95,99")

@@ -28,7 +28,7 @@ long operations waited while the coordinator changed.
 With --by-node it shows for each node how it accesses the volume, and why: direct, redirected,
 paused and so on. Without a name it shows all volumes.`,
 		Example:           "  clusterctl csv show Volume1\n  clusterctl csv show --by-node",
-		ValidArgsFunction: first(c.app.names(volumeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(volumeNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().BoolVar(&c.byNode, "by-node", false, "show for each node how it accesses the volumes")
@@ -117,10 +117,10 @@ type cmdCsvMove struct {
 func (c *cmdCsvMove) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "move VOLUME --to NODE", Short: "Move the coordinator of a shared volume to another node", Args: cobra.ExactArgs(1),
-		Long: `Makes another node the coordinator of a shared volume. Machines stay where they are and keep
-reading and writing; metadata operations pause for a moment.`,
+		Long: `Makes another node the coordinator of a shared volume. VMs stay where they are and keep reading
+and writing; metadata operations pause briefly.`,
 		Example:           "  clusterctl csv move Volume1 --to s2",
-		ValidArgsFunction: first(c.app.names(volumeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(volumeNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().StringVar(&c.req.To, "to", "", "the new coordinator `node`")

@@ -22,19 +22,18 @@ type cmdDisarm struct {
 func (c *cmdDisarm) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "disarm --for TIME", Short: "Pause all automatic actions of the cluster for a while", Args: cobra.NoArgs,
-		Long: `Pauses everything that the cluster does automatically, for work on the network or the SAN: no
-node is declared failed or fenced, nothing fails over, starts or restarts, drains pause, and no
-votes are removed. Running machines keep running, and commands of administrators still work.
-It ends after the given time or with ` + "`clusterctl arm`" + `. The cluster then does what
-is still necessary.
+		Long: `Pauses all automatic actions of the cluster, for work on the network or the SAN: no node is
+declared failed or fenced, nothing fails over, starts or restarts, drains pause, and no votes are
+removed. Running VMs keep running, and administrators' commands still work. The pause ends after
+the given time or with ` + "`clusterctl arm`" + `. The cluster then catches up on any actions that are still
+necessary.
 
-One thing cannot be paused: a node that loses contact with the cluster for longer than its
-lease (see cluster show) stops its machines, because it cannot know whether another node has
-started them. They start again after clusterctl arm, or when you start them. If you expect
-only short interruptions, choose a sensitivity with a longer lease (cluster set --sensitivity
-wan).
+One thing cannot be paused: a node that loses contact with the cluster for longer than its lease
+(see cluster show) stops its VMs, because it cannot know whether another node has started them.
+They start again after clusterctl arm, or when you start them. If you expect only short
+interruptions, choose a sensitivity with a longer lease (cluster set --sensitivity wan).
 
-The time counts only while the cluster has a leader.`,
+The time elapses only while the cluster has a leader.`,
 		Example: "  clusterctl disarm --for 30m --why 'new switch'",
 		RunE:    c.app.once(c.run),
 	}
@@ -47,7 +46,7 @@ The time counts only while the cluster has a leader.`,
 
 func (c *cmdDisarm) run(ctx context.Context, cl *client.Client, _ []string) error {
 	if c.length <= 0 {
-		return usage("say how long, as in --for 30m")
+		return usage("give a duration, as in --for 30m")
 	}
 	res, err := cl.Cluster.Disarm(ctx, connect.NewRequest(&apipb.DisarmRequest{ForMs: c.length.Milliseconds(), Why: c.why}))
 	if err != nil {
@@ -67,7 +66,8 @@ type cmdArm struct{ app *app }
 func (c *cmdArm) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "arm", Short: "Resume the automatic actions of the cluster", Args: cobra.NoArgs,
-		Long:    "Ends `clusterctl disarm` early. The cluster immediately does what is necessary: nodes that do\nnot answer count as failed.",
+		Long: `Ends ` + "`clusterctl disarm`" + ` early. Automatic actions resume immediately: nodes that do not respond
+are considered failed.`,
 		Example: "  clusterctl arm",
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, _ []string) error {
 			if _, err := cl.Cluster.Arm(ctx, connect.NewRequest(&apipb.ArmRequest{})); err != nil {
@@ -82,7 +82,7 @@ func (c *cmdArm) command() *cobra.Command {
 	}
 }
 
-// disarmText says that automatic actions are paused, and for how long.
+// disarmText reports that automatic actions are paused, and for how long.
 func disarmText(d *apipb.DisarmInfo) string {
 	text := "DISARMED for another " + (time.Duration(d.LeftMs) * time.Millisecond).Round(time.Second).String()
 	if d.Why != "" {

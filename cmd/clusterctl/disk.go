@@ -12,7 +12,7 @@ import (
 
 func init() { commands = append(commands, func(a *app) maker { return nounDisk{a} }) }
 
-// nounDisk is the cluster's LUNs.
+// nounDisk groups the commands for the cluster's LUNs.
 type nounDisk struct{ app *app }
 
 func (n nounDisk) command() *cobra.Command {
@@ -48,9 +48,9 @@ type cmdDiskAdd struct{ app *app }
 func (c *cmdDiskAdd) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "add [LUN]", Short: "Add one LUN, or all that every node sees", Args: cobra.MaximumNArgs(1),
-		Long: `Adds a LUN to the cluster's disks, by its URL, path or identity. Without an argument it adds
-all LUNs that every node sees, and says why the others were not added. A LUN of the kernel that
-is not empty is added only if you name it. The command writes nothing to the LUNs.`,
+		Long: `Adds a LUN to the cluster's disks, by its URL, path or identity. Without an argument, adds all
+LUNs that every node sees and explains why others were skipped. A kernel-attached LUN that is not
+empty is added only if you name it. The command writes nothing to the LUNs.`,
 		Example: `  clusterctl disk add
   clusterctl disk add iscsi://192.168.0.1:3260/iqn.2011-08.example:san/2
   clusterctl disk add /dev/disk/by-id/wwn-0x5000c500a1b2c3d4`,

@@ -40,7 +40,7 @@ func TestRestartKeepsAManualDrain(t *testing.T) {
 		cluster := &drainRecorder{drain: c.before}
 		cmd := &cmdNodeDrain{app: newApp(nil, t.Output(), t.Output()), local: true, noWait: true, reason: "restart"}
 		if err := cmd.run(t.Context(), &client.Client{Cluster: cluster}, nil); err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: node drain --for restart = %v, want nil", name, err)
 		}
 		if got := cluster.asked; got.Check || got.Shutdown != c.wantResumed || got.Why != c.wantWhy {
 			t.Errorf("%s: the request is %v, want shutdown=%v and why=%q", name, got, c.wantResumed, c.wantWhy)

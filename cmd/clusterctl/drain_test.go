@@ -22,7 +22,7 @@ var drainPlanned = []*apipb.DrainItem{
 
 var stuckItem = &apipb.DrainItem{Name: "files1", Kind: "machine", How: "cannot", Why: "no node can take it; not s2: 512 MiB are free, 4096 are needed"}
 
-// drainSteps are how a drain stands, one look after the other.
+// drainSteps are the states of a drain that successive polls return.
 var drainSteps = []*apipb.DrainInfo{
 	{State: "draining", Why: "new memory", Force: "save", Left: []string{"vWS08-SQL01", "files1"}, Waits: "files1: no node can take it"},
 	{State: "drained", Why: "new memory", Force: "save", Away: []string{"vWS08-SQL01", "web2", "Volume1"}, Held: []string{"files1"}},
@@ -56,7 +56,7 @@ func (f *fake) Arm(context.Context, *connect.Request[apipb.ArmRequest]) (*connec
 	return connect.NewResponse(&apipb.ArmResponse{}), nil
 }
 
-// maintained puts into a status what drains and disarming make of it. f.mu is held.
+// maintained adds the effects of drains and disarming to a status. The caller holds f.mu.
 func (f *fake) maintained(s *apipb.StatusResponse) *apipb.StatusResponse {
 	s.Disarmed = f.disarmed
 	if f.updateFails {
@@ -82,7 +82,8 @@ func (f *fake) maintained(s *apipb.StatusResponse) *apipb.StatusResponse {
 	return s
 }
 
-// TestDrainedAndDisarmedIsShown: wherever nodes are.
+// TestDrainedAndDisarmedIsShown checks that every command that shows nodes reports a drain and a disarmed
+// cluster.
 func TestDrainedAndDisarmedIsShown(t *testing.T) {
 	f := newFake(t)
 	f.disarmed = &apipb.DisarmInfo{LeftMs: 1_754_000, SinceMs: 5, Why: "new switch"}
@@ -111,7 +112,7 @@ func TestWrongUsageOfMaintenance(t *testing.T) {
 		"node drain s1 --for ever":       "choose shutdown or restart",
 		"node drain s1 --cancel --check": "cannot be combined",
 		"node resume":                    "name a node, or use --local",
-		"disarm":                         "say how long",
+		"disarm":                         "give a duration",
 		"disarm --for -3s":               "is not a time",
 	} {
 		if r := f.run(t, strings.Fields(line)...); r.status != client.ExitUsage || !strings.Contains(r.err, want) {

@@ -27,12 +27,12 @@ type cmdEvents struct {
 func (c *cmdEvents) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "events", Short: "Show the event log: what the cluster did, and why", Args: cobra.NoArgs,
-		Long: `Shows the cluster's events, oldest first: what it did, why, how long each step took, and which
-user asked for it, if somebody did. With --follow it also shows new events until you interrupt
-it. With -o json each event is one object on its own line.
+		Long: `Shows the cluster's events, oldest first: what the cluster did, why, how long each step took, and
+which user requested it, if any. With --follow, also shows new events until you interrupt the
+command. With -o json each event is one object on its own line.
 
-Several filters show the events that match all of them. --group, --node and --volume also show
-events that only name these, such as the move of a machine from or to a node.
+Events must match all given filters. --group, --node and --volume also match events that only
+mention the object, such as the migration of a VM from or to a node.
 
 The cluster keeps the newest 1000 events. Older ones are in the journal of clusterd.`,
 		Example: `  clusterctl events --since 2h --level warning
@@ -50,7 +50,7 @@ The cluster keeps the newest 1000 events. Older ones are in the journal of clust
 func (c *cmdEvents) filters(cmd *cobra.Command) {
 	f := cmd.Flags()
 	sinceFlag(cmd, &c.since, "")
-	f.StringVar(&c.req.Group, "group", "", "show only events about this machine or `group`")
+	f.StringVar(&c.req.Group, "group", "", "show only events about this VM or `group`")
 	f.StringVar(&c.req.Node, "node", "", "show only events about this `node`")
 	f.StringVar(&c.req.Volume, "volume", "", "show only events about this `volume`")
 	f.Var((*levelValue)(&c.req.Level), "level", "show only events of this level and more severe ones: info, warning or error")
@@ -60,7 +60,7 @@ func (c *cmdEvents) filters(cmd *cobra.Command) {
 	complete(cmd, "level", cobra.FixedCompletions(notify.Levels, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// levelValue is the level of events. Other commands have levels with other words.
+// levelValue is the --level flag for events. The --level flags of other commands accept different words.
 type levelValue string
 
 // String implements pflag.Value.
@@ -78,14 +78,14 @@ func (l *levelValue) Set(text string) error {
 // Type implements pflag.Value.
 func (*levelValue) Type() string { return "level" }
 
-// sinceFlag adds --since, whose value before reads.
+// sinceFlag adds the --since flag. parseTimeFlag parses its value.
 func sinceFlag(cmd *cobra.Command, to *string, standard string) {
 	cmd.Flags().StringVar(to, "since", standard, "show only what happened since this `time`: 2h ago, 17:30 or \"2026-12-24 17:30\"")
 	complete(cmd, "since", cobra.NoFileCompletions)
 }
 
-// before reads the value of a flag that names a time, in ms since 1970. An empty one is 0.
-func (a *app) before(flag, text string) (int64, error) {
+// parseTimeFlag parses the value of a time flag into Unix milliseconds. An empty value yields 0.
+func (a *app) parseTimeFlag(flag, text string) (int64, error) {
 	if text == "" {
 		return 0, nil
 	}
@@ -111,19 +111,19 @@ func newEventJSON(e *apipb.Event, zone *time.Location) eventJSON {
 	return eventJSON{e.Id, time.UnixMilli(e.AtMs).In(zone).Format(time.RFC3339Nano), e.AtMs, e.Level, e.Kind, e.Subject, e.Text, e.By}
 }
 
-func (a *app) event(e *apipb.Event) {
+func (a *app) printEvent(e *apipb.Event) {
 	by := ""
 	if e.By != "" {
-		by = fmt.Sprintf(" (asked for by %s)", clean(e.By))
+		by = fmt.Sprintf(" (requested by %s)", clean(e.By))
 	}
 	a.printf("%s  %-7s  %s%s\n", time.UnixMilli(e.AtMs).In(a.zone).Format("2006-01-02 15:04:05.000"), clean(e.Level), clean(e.Text), by)
 }
 
 func (c *cmdEvents) run(ctx context.Context, cl *client.Client, _ []string) (err error) {
-	if c.req.SinceMs, err = c.app.before("since", c.since); err != nil {
+	if c.req.SinceMs, err = c.app.parseTimeFlag("since", c.since); err != nil {
 		return err
 	}
-	// The header says whether the cluster is disarmed.
+	// Fetching the status prints a warning if the cluster is disarmed.
 	_, _ = c.app.status(ctx, cl)
 	stream, err := cl.Cluster.Events(ctx, connect.NewRequest(&c.req))
 	if err != nil {
@@ -132,13 +132,13 @@ func (c *cmdEvents) run(ctx context.Context, cl *client.Client, _ []string) (err
 	defer func() { _ = stream.Close() }()
 	for stream.Receive() {
 		if !c.app.asJSON() {
-			c.app.event(stream.Msg())
+			c.app.printEvent(stream.Msg())
 		} else if err := c.app.lineJSON(newEventJSON(stream.Msg(), c.app.zone)); err != nil {
 			return err
 		}
 	}
 	if c.req.Follow && connect.CodeOf(stream.Err()) == connect.CodeCanceled && ctx.Err() != nil {
-		return nil // a user ends --follow with an interrupt
+		return nil // an interrupt is the normal way to end --follow
 	}
 	return stream.Err()
 }

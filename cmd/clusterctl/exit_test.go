@@ -47,7 +47,7 @@ func TestRefusalsHaveTheirStatus(t *testing.T) {
 	} {
 		f := newFake(t)
 		f.err = refusal(t, c.code, "why it is so")
-		// One that answers once, one that streams, one with bytes both ways.
+		// Cover a unary call, a server stream and a bidirectional stream.
 		for _, line := range []string{"vm start web1", "live-migrate web1", "vm console web1", "create --name x --node s1 -o json"} {
 			r := f.run(t, strings.Fields(line)...)
 			if r.status != c.status || !strings.Contains(r.err, c.text) || r.out != "" {
@@ -57,7 +57,7 @@ func TestRefusalsHaveTheirStatus(t *testing.T) {
 	}
 }
 
-func TestWrongUsageIsTwo(t *testing.T) {
+func TestUsageErrorsExitWithStatus2(t *testing.T) {
 	f := newFake(t)
 	for line, text := range map[string]string{
 		"statsu":                                    `did you mean "status"?`,
@@ -121,15 +121,15 @@ func TestNounsAloneShowHelp(t *testing.T) {
 	f := newFake(t)
 	for _, noun := range []string{"vm", "csv", "disk", "quorum", "san", "node"} {
 		if r := f.run(t, noun); r.status != 0 || !strings.Contains(r.out, "Available Commands:") {
-			t.Errorf("%s: %+v", noun, r)
+			t.Errorf("clusterctl %s = %+v, want status 0 and the list of commands", noun, r)
 		}
 	}
 }
 
-func TestNoSuchNodeNamesThoseThereAre(t *testing.T) {
+func TestUnknownNodeListsAvailableNodes(t *testing.T) {
 	r := newFake(t).run(t, "node", "show", "s9")
 	if r.status != 3 || !strings.Contains(r.err, `there is no node "s9"; available: s1, s2`) {
-		t.Errorf("%+v", r)
+		t.Errorf("node show s9 = %+v, want status 3 and the available nodes", r)
 	}
 }
 
@@ -137,7 +137,7 @@ func TestWithoutClusterd(t *testing.T) {
 	f := &fake{socket: filepath.Join(t.TempDir(), "none")}
 	r := f.run(t, "status")
 	if r.status != 1 || !strings.Contains(r.err, "clusterd does not run on this node") || !strings.Contains(r.err, "systemctl start clusterd") {
-		t.Errorf("%+v", r)
+		t.Errorf("status without clusterd = %+v, want status 1 and a hint to start clusterd", r)
 	}
 	if r := f.run(t, "version"); r.status != 0 || !strings.Contains(r.out, "clusterctl") || !strings.Contains(r.err, "does not run") {
 		t.Errorf("version: %+v", r)
@@ -152,7 +152,7 @@ func TestSilentClusterdTimesOut(t *testing.T) {
 	f.hang = true
 	for _, line := range []string{"status", "live-migrate web1"} {
 		if r := f.run(t, append(strings.Fields(line), "--timeout", "50ms")...); r.status != 7 || !strings.Contains(r.err, "timed out") {
-			t.Errorf("%q: %+v", line, r)
+			t.Errorf("%q with a hung clusterd = %+v, want status 7 and a timeout message", line, r)
 		}
 	}
 	began := time.Now()
@@ -168,7 +168,7 @@ func TestInterruptedIsFailed(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if r := f.runWith(ctx, nil, "vm", "stop", "web1"); r.status != 1 || !strings.Contains(r.err, "interrupted") {
-		t.Errorf("%+v", r)
+		t.Errorf("interrupted vm stop = %+v, want status 1 and \"interrupted\"", r)
 	}
 }
 
@@ -176,42 +176,42 @@ func TestValidationWithoutErrorsIsDone(t *testing.T) {
 	f := newFake(t)
 	f.check = checks[:2]
 	if r := f.run(t, "validate"); r.status != 0 || !strings.Contains(r.out, "0 errors, 1 warning") {
-		t.Errorf("%+v", r)
+		t.Errorf("validate = %+v, want status 0 with 0 errors and 1 warning", r)
 	}
 }
 
-func TestMoveThatWasNotMade(t *testing.T) {
+func TestFailedMigration(t *testing.T) {
 	f := newFake(t)
 	for result, text := range map[string]string{
-		"failed":    "clusterctl: web1 was not moved: s2 has too little memory",
+		"failed":    "clusterctl: web1 was not migrated: s2 has too little memory",
 		"cancelled": "clusterctl: migration of web1: cancelled: s2 has too little memory",
 		"unknown":   "clusterctl: migration of web1: unknown: s2 has too little memory",
 	} {
 		f.set(func() {
 			f.moved = &apipb.MigrationUpdate{Vm: "web1", From: "s1", To: "s2", Done: true, Result: result, Reason: "s2 has too little memory"}
 		})
-		if r := f.run(t, "live-migrate", "web1"); r.status != 1 || !strings.Contains(r.err, text) || strings.Contains(r.out, "moved from") {
-			t.Errorf("%+v", r)
+		if r := f.run(t, "live-migrate", "web1"); r.status != 1 || !strings.Contains(r.err, text) || strings.Contains(r.out, "migrated from") {
+			t.Errorf("live-migrate = %+v, want status 1 and %q", r, text)
 		}
 		r := f.run(t, "live-migrate", "web1", "-o", "json")
 		lines := strings.Split(strings.TrimSpace(r.out), "\n")
 		if last := lines[len(lines)-1]; r.status != 1 || !strings.Contains(last, `"result":"`+result+`","reason":"s2 has`) {
-			t.Errorf("%+v", r)
+			t.Errorf("live-migrate -o json = %+v, want status 1 and result %q in the last line", r, result)
 		}
 	}
 }
 
-func TestAnswersThatAreCutOff(t *testing.T) {
+func TestTruncatedStreams(t *testing.T) {
 	f := newFake(t)
 	f.moved = nil
 	for _, line := range []string{"live-migrate web1", "node add --node cut-off"} {
 		if r := f.run(t, strings.Fields(line)...); r.status != 1 || !strings.Contains(r.err, "before the command was complete") {
-			t.Errorf("%q: %+v", line, r)
+			t.Errorf("%q with a truncated stream = %+v, want status 1 and an incomplete-command error", line, r)
 		}
 	}
 }
 
-func TestWhatIsAsked(t *testing.T) {
+func TestRequestsSent(t *testing.T) {
 	for line, want := range map[string]string{
 		"vm create w --memory 1.5GiB --cpus 2 --disk-size 20GB --image ./x.raw --network lan --volume V": `VmCreateRequest name:"w" volume:"V" memory_mib:1536 cpus:2 disk_size:20000000000 image:"/x.raw" networks:"lan"`,
 		"create --name c --node a,b --node d --portal p:1 --quorum disk-only --witness naa.1 --force":    `CreateRequest name:"c" nodes:"a,b" nodes:"d" portals:"p:1" quorum:"disk-only" witness:"naa.1" force:true`,
@@ -307,8 +307,8 @@ func TestNamesComplete(t *testing.T) {
 	}
 }
 
-// TestDiscardAsksForTheName: what a machine had in memory is given up by who types its
-// name, or says --yes.
+// TestDiscardAsksForTheName checks that a saved state is discarded only if the user types the VM's name or
+// passes --yes.
 func TestDiscardAsksForTheName(t *testing.T) {
 	for typed, asked := range map[string]bool{"": false, "web1\n": false, "web2\n": true, "web2": true} {
 		f := newFake(t)
@@ -316,7 +316,7 @@ func TestDiscardAsksForTheName(t *testing.T) {
 		if got := len(f.asked) > 0; got != asked || asked != (r.status == 0) {
 			t.Errorf("typed %q: asked %v, %+v", typed, f.asked, r)
 		}
-		if !strings.Contains(r.out, "Type the machine's name") {
+		if !strings.Contains(r.out, "Type the VM's name") {
 			t.Errorf("typed %q: %q", typed, r.out)
 		}
 	}
@@ -326,7 +326,7 @@ func TestDiscardAsksForTheName(t *testing.T) {
 	}
 }
 
-// TestDeleteAsksForTheName: a machine's disks are deleted by who types its name, or says --yes.
+// TestDeleteAsksForTheName checks that a VM is deleted only if the user types its name or passes --yes.
 func TestDeleteAsksForTheName(t *testing.T) {
 	for typed, asked := range map[string]int{"": 1, "web1\n": 1, "WEB2\n": 2, "web2": 2} {
 		f := newFake(t)
@@ -334,12 +334,12 @@ func TestDeleteAsksForTheName(t *testing.T) {
 		if len(f.asked) != asked || (asked == 2) != (r.status == 0) || !strings.Contains(f.asked[0], "check:true") {
 			t.Errorf("typed %q: asked %v, %+v", typed, f.asked, r)
 		}
-		if !strings.HasPrefix(r.out, `The folder /ClusterStorage/Volume1/web2 will be deleted with all disks in it, and with the machine's saved memory.
-It also contains files that do not belong to the machine:
+		if !strings.HasPrefix(r.out, `The directory /ClusterStorage/Volume1/web2 will be deleted with all disks in it, and with the VM's saved memory.
+It also contains files that do not belong to the VM:
   notes .txt
   old/
-Type the machine's name to continue: `) {
-			t.Error(r.out)
+Type the VM's name to continue: `) {
+			t.Errorf("vm delete printed %q, want a prompt that lists the unrelated files", r.out)
 		}
 	}
 	f := newFake(t)
@@ -348,7 +348,8 @@ Type the machine's name to continue: `) {
 	}
 }
 
-// TestWitnessThatIsNamedVotes: a mode that has no use for it is refused, or changed.
+// TestWitnessThatIsNamedVotes checks that with --witness, a mode without a witness disk is refused or
+// changed.
 func TestWitnessThatIsNamedVotes(t *testing.T) {
 	was := quorumNow
 	t.Cleanup(func() { quorumNow = was })
@@ -365,6 +366,6 @@ func TestWitnessThatIsNamedVotes(t *testing.T) {
 	}
 	f := newFake(t)
 	if r := f.run(t, "quorum", "set", "Node-Majority", "--witness", "naa.2"); r.status != 2 || len(f.asked) != 0 || !strings.Contains(r.err, "node-majority has no witness disk") {
-		t.Errorf("%+v, %v", r, f.asked)
+		t.Errorf("quorum set node-majority --witness = %+v with requests %v, want status 2 and no request", r, f.asked)
 	}
 }

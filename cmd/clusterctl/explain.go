@@ -20,9 +20,9 @@ func init() { commands = append(commands, func(a *app) maker { return nounExplai
 type nounExplain struct{ app *app }
 
 func (n nounExplain) command() *cobra.Command {
-	return noun("explain", "Explain an event, a machine, a group, a volume or a node",
-		`Explains what happened, the present state of something, and the cluster's decisions. For the
-decisions it runs the code that decides on the present state of the cluster.`,
+	return noun("explain", "Explain an event, a VM, a group, a volume or a node",
+		`Explains events, the current state of an object, and the cluster's decisions. To explain a
+decision, the command runs the cluster's own decision code on the current state.`,
 		"  clusterctl explain event latest\n  clusterctl explain vm vWS08-SQL01\n  clusterctl explain node s1",
 		&cmdExplainVM{n.app}, &cmdExplainGroup{cmdExplainVM(n)}, &cmdExplainVolume{n.app}, &cmdExplainNode{n.app}, &cmdExplainEvent{n.app})
 }
@@ -38,7 +38,7 @@ type explainJSON struct {
 	Why   string        `json:"why"`
 	Nodes []verdictJSON `json:"nodes"`
 	Notes []string      `json:"notes"`
-	// Problems are what is wrong with it, and Events its latest.
+	// Problems lists the group's current problems, and Events its latest events.
 	Problems []messageJSON `json:"problems"`
 	Events   []eventJSON   `json:"events"`
 }
@@ -47,25 +47,25 @@ type cmdExplainVM struct{ app *app }
 
 func (c *cmdExplainVM) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "vm NAME", Short: "Show where a machine would start, and why not on the other nodes", Args: cobra.ExactArgs(1),
-		Long: `Shows on which node a machine would start now, and for each other node why it was not chosen.
-Also shows what else applies to the machine: what prevents its start, its failovers, its
-failback and its rules, what is wrong with it, and its latest events.`,
+		Use: "vm NAME", Short: "Show where a VM would start, and why not on the other nodes", Args: cobra.ExactArgs(1),
+		Long: `Shows on which node a VM would start now, and why each other node was not chosen. Also shows
+anything that prevents the VM from starting, and its failovers, failback, rules, problems and
+latest events.`,
 		Example:           "  clusterctl explain vm vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
 
-// cmdExplainGroup is the same for a group of resources.
+// cmdExplainGroup is the variant of cmdExplainVM for a resource group.
 type cmdExplainGroup struct{ cmdExplainVM }
 
 func (c *cmdExplainGroup) command() *cobra.Command {
 	cmd := c.cmdExplainVM.command()
 	cmd.Use, cmd.Short = "group NAME", "Show where a group would start, and why not on the other nodes"
-	cmd.Long = strings.ReplaceAll(cmd.Long, "machine", "group")
+	cmd.Long = strings.ReplaceAll(cmd.Long, "VM", "group")
 	cmd.Example = "  clusterctl explain group shop"
-	cmd.ValidArgsFunction = first(c.app.names(groupNames))
+	cmd.ValidArgsFunction = firstArgOnly(c.app.names(groupNames))
 	return cmd
 }
 
@@ -79,7 +79,7 @@ func (c *cmdExplainVM) run(ctx context.Context, cl *client.Client, args []string
 	if err != nil {
 		return err
 	}
-	latest, problems, err := c.app.about(ctx, cl, s, e.Group.GetName(), &apipb.EventsRequest{Group: e.Group.GetName()})
+	latest, problems, err := c.app.eventsAndProblems(ctx, cl, s, e.Group.GetName(), &apipb.EventsRequest{Group: e.Group.GetName()})
 	if err != nil {
 		return err
 	}
@@ -88,16 +88,16 @@ func (c *cmdExplainVM) run(ctx context.Context, cl *client.Client, args []string
 			return verdictJSON{v.GetNode(), v.GetWhy()}
 		}), orEmpty(e.Notes), each(problems, message), each(latest, func(e *apipb.Event) eventJSON { return newEventJSON(e, c.app.zone) })})
 	}
-	c.app.decision(e)
+	c.app.printDecision(e)
 	if len(problems) > 0 {
-		c.app.problems(problems)
+		c.app.printProblems(problems)
 	}
 	c.app.eventList("Latest events", latest)
 	return nil
 }
 
-// decision prints where something would start.
-func (a *app) decision(e *apipb.ExplainResponse) {
+// printDecision prints on which node a VM or group would start, and why.
+func (a *app) printDecision(e *apipb.ExplainResponse) {
 	a.printf("%s is %s on %s.\n", clean(e.Group.GetName()), e.Group.GetState(), clean(e.Group.GetOwner()))
 	if e.Best == "" {
 		a.printf("If it started now, no node could run it.\n")
@@ -124,11 +124,11 @@ type cmdExplainNode struct{ app *app }
 
 func (c *cmdExplainNode) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "node NAME", Short: "Show a node's state, and where its machines would go if it failed", Args: cobra.ExactArgs(1),
-		Long: `Shows the state of a node, and for everything on it where that would go if the node failed
-now, and why (as clusterctl plan --kill does).`,
+		Use: "node NAME", Short: "Show a node's state, and where its VMs would go if it failed", Args: cobra.ExactArgs(1),
+		Long: `Shows the state of a node, and where each of its VMs, groups and volumes would go if the node
+failed now, and why (like clusterctl plan --kill).`,
 		Example:           "  clusterctl explain node s1",
-		ValidArgsFunction: first(c.app.names(nodeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -143,8 +143,8 @@ func (c *cmdExplainNode) run(ctx context.Context, cl *client.Client, args []stri
 		if n.Name != name {
 			continue
 		}
-		if !here(n) {
-			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is %s, so nothing is on it: `clusterctl events --node %s` shows where its machines went", n.Name, n.State, shell.Quote(n.Name)))
+		if !isPresent(n) {
+			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is %s, so nothing is on it: `clusterctl events --node %s` shows where its VMs went", n.Name, n.State, shell.Quote(n.Name)))
 		}
 		if !c.app.asJSON() {
 			c.app.printf("%s is %s and has %d MiB of memory.\n", clean(n.Name), n.State, n.MemoryMib)

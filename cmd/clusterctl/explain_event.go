@@ -16,20 +16,20 @@ import (
 	"quorate/cluster/notify"
 )
 
-// around is how long before and after an event others may have to do with it. A failover takes seconds, and a
-// machine that fails again and again is tried for some minutes.
-const around = 5 * time.Minute
+// relatedWindow is the time before and after an event within which other events are considered related. A
+// failover takes seconds, and a VM that keeps failing is retried for some minutes.
+const relatedWindow = 5 * time.Minute
 
 type cmdExplainEvent struct{ app *app }
 
 func (c *cmdExplainEvent) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "event ID", Short: "Show what an event means, and what else happened then", Args: cobra.ExactArgs(1),
+		Use: "event ID", Short: "Show what an event means, and related events", Args: cobra.ExactArgs(1),
 		Long: `Shows an event, what it means, what you can do, and other events about the same thing up to five
 minutes before and after. clusterctl events -o json shows the IDs; "latest" is the latest warning
 or error.`,
 		Example:           "  clusterctl explain event latest\n  clusterctl explain event 812",
-		ValidArgsFunction: first(cobra.FixedCompletions([]string{"latest"}, cobra.ShellCompDirectiveNoFileComp)),
+		ValidArgsFunction: firstArgOnly(cobra.FixedCompletions([]string{"latest"}, cobra.ShellCompDirectiveNoFileComp)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -46,7 +46,7 @@ func (c *cmdExplainEvent) run(ctx context.Context, cl *client.Client, args []str
 	id, err := strconv.ParseUint(typed, 10, 64)
 	latest := strings.EqualFold(typed, "latest")
 	if err != nil && !latest {
-		return usage("%q is no ID of an event: use a number from `clusterctl events -o json`, or latest", args[0])
+		return usage("%q is not an event ID: use a number from `clusterctl events -o json`, or latest", args[0])
 	}
 	all, err := events(ctx, cl, &apipb.EventsRequest{})
 	if err != nil {
@@ -68,32 +68,32 @@ func (c *cmdExplainEvent) run(ctx context.Context, cl *client.Client, args []str
 	meaning := notify.Meanings[event.Kind]
 	out.Means, out.Remedy = meaning.Means, meaning.Remedy
 	if c.app.asJSON() {
-		for _, e := range relatives(all, event) {
+		for _, e := range relatedEvents(all, event) {
 			out.Others = append(out.Others, newEventJSON(e, c.app.zone))
 		}
 		return c.app.printJSON(out)
 	}
-	c.app.event(event)
+	c.app.printEvent(event)
 	for _, text := range []string{out.Means, out.Remedy} {
 		if text != "" {
 			c.app.printf("         %s\n", text)
 		}
 	}
-	c.app.eventList("At that time", relatives(all, event))
+	c.app.eventList("At that time", relatedEvents(all, event))
 	return nil
 }
 
-// relatives are the other events about the same thing at about the same time.
-func relatives(all []*apipb.Event, of *apipb.Event) (out []*apipb.Event) {
+// relatedEvents returns the other events with the same subject at about the same time.
+func relatedEvents(all []*apipb.Event, of *apipb.Event) (out []*apipb.Event) {
 	for _, e := range all {
-		if e.Id != of.Id && e.Subject == of.Subject && max(e.AtMs-of.AtMs, of.AtMs-e.AtMs) <= around.Milliseconds() {
+		if e.Id != of.Id && e.Subject == of.Subject && max(e.AtMs-of.AtMs, of.AtMs-e.AtMs) <= relatedWindow.Milliseconds() {
 			out = append(out, e)
 		}
 	}
 	return out
 }
 
-// events are those that match a request, oldest first.
+// events returns the events that match the request, oldest first.
 func events(ctx context.Context, cl *client.Client, r *apipb.EventsRequest) (out []*apipb.Event, err error) {
 	stream, err := cl.Cluster.Events(ctx, connect.NewRequest(r))
 	if err != nil {
@@ -112,6 +112,6 @@ func (a *app) eventList(title string, all []*apipb.Event) {
 	}
 	a.printf("\n%s\n", title)
 	for _, e := range all {
-		a.event(e)
+		a.printEvent(e)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"quorate/cluster/client"
 )
 
-// latestEvents is how many events an explanation ends with.
+// latestEvents is the number of events shown at the end of an explanation.
 const latestEvents = 10
 
 type cmdExplainVolume struct{ app *app }
@@ -21,10 +21,10 @@ type cmdExplainVolume struct{ app *app }
 func (c *cmdExplainVolume) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "volume NAME", Short: "Show what is wrong with a volume, and how each node accesses it", Args: cobra.ExactArgs(1),
-		Long: `Shows the state of a shared volume, what is wrong with it and what to do, how each node accesses it
-and why, which machines are on it, and its latest events.`,
+		Long: `Shows the state of a shared volume, its problems and their remedies, how each node accesses it and
+why, the VMs stored on it, and its latest events.`,
 		Example:           "  clusterctl explain volume Volume1",
-		ValidArgsFunction: first(c.app.names(volumeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(volumeNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -51,7 +51,7 @@ func (c *cmdExplainVolume) run(ctx context.Context, cl *client.Client, args []st
 	if v == nil {
 		return connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no volume %q: see `clusterctl csv list`", args[0]))
 	}
-	about, problems, err := c.app.about(ctx, cl, s, name, &apipb.EventsRequest{Volume: name})
+	about, problems, err := c.app.eventsAndProblems(ctx, cl, s, name, &apipb.EventsRequest{Volume: name})
 	if err != nil {
 		return err
 	}
@@ -66,20 +66,20 @@ func (c *cmdExplainVolume) run(ctx context.Context, cl *client.Client, args []st
 	}
 	c.app.printf("%s is %s. Its coordinator is %s.\n", clean(v.Name), v.State, clean(cmp.Or(v.Coordinator, "no node")))
 	if len(problems) > 0 {
-		c.app.problems(problems)
+		c.app.printProblems(problems)
 	}
 	g := grid{head: table.Row{"Node", "Access", "Why"}}
 	for _, n := range v.On {
 		g.rows = append(g.rows, row(n.Node, n.State, n.Reason))
 	}
 	c.app.section("Access of the nodes", g)
-	c.app.printf("\nMachines on it: %s\n", clean(cmp.Or(list(on), "none")))
+	c.app.printf("\nVMs on this volume: %s\n", clean(cmp.Or(list(on), "none")))
 	c.app.eventList("Latest events", about)
 	return nil
 }
 
-// about returns the latest events of a request, and what is wrong with what is named so.
-func (a *app) about(ctx context.Context, cl *client.Client, s *apipb.StatusResponse, name string, r *apipb.EventsRequest) (latest []*apipb.Event, problems []*apipb.ProblemInfo, err error) {
+// eventsAndProblems returns the latest events that match r, and the problems whose subject is name.
+func (a *app) eventsAndProblems(ctx context.Context, cl *client.Client, s *apipb.StatusResponse, name string, r *apipb.EventsRequest) (latest []*apipb.Event, problems []*apipb.ProblemInfo, err error) {
 	for _, p := range s.Problems {
 		if p.Subject == name {
 			problems = append(problems, p)

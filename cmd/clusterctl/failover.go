@@ -21,10 +21,10 @@ type nounFailover struct{ app *app }
 
 func (n nounFailover) command() *cobra.Command {
 	return noun("failover", "Show how long failovers took, step by step",
-		`There is a record for each node that failed. It says when the node answered last, when it was
-declared failed and fenced, and when each of its machines got a new owner, was started and
-ran. Each duration is shown with its target, which depends on the cluster's sensitivity. The
-cluster keeps the latest 32 records.`,
+		`The cluster records each node failure: when the node last responded, when it was declared failed
+and fenced, and when each of its VMs got a new owner, was started and was running. Each duration
+is shown with its target, which depends on the cluster's sensitivity. The cluster keeps the latest
+32 records.`,
 		"  clusterctl failover list\n  clusterctl failover show 7",
 		&cmdFailoverList{n.app}, &cmdFailoverShow{n.app})
 }
@@ -34,9 +34,9 @@ type cmdFailoverList struct{ app *app }
 func (c *cmdFailoverList) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the latest failovers, oldest first", Args: cobra.NoArgs,
-		Long: `Lists the latest failovers, oldest first, with the number of machines that failed over and how
-many of them run. For the slowest machine it shows the time from the last answer of the failed
-node until the machine ran, with the target.`,
+		Long: `Lists the latest failovers, oldest first, with the number of VMs that failed over and how many of
+them are running. For the slowest VM it shows the time from the failed node's last response until
+the VM was running, and the target for that time.`,
 		Example: "  clusterctl failover list",
 		RunE:    c.app.once(c.run),
 	}
@@ -68,7 +68,8 @@ func (c *cmdFailoverList) run(ctx context.Context, cl *client.Client, _ []string
 	return nil
 }
 
-// onlineOf is the number of machines known to run, with the number of recorded ones if there were more.
+// onlineOf formats the number of VMs known to be running. If not all VMs were recorded, it adds how many
+// were.
 func onlineOf(online int, f *apipb.FailoverInfo) string {
 	if len(f.Groups) < int(f.Count) {
 		return fmt.Sprintf("%d of the first %d", online, len(f.Groups))
@@ -85,13 +86,13 @@ func (c *cmdFailoverShow) command() *cobra.Command {
 
   arbitrate  until a new leader was elected, if that was necessary
   detect     until the node was declared failed
-  fence      until the node could neither write nor run machines
-  place      until a machine had a new owner
-  start      from the start of the machine until it ran
-  whole      from the last answer of the node until the machine ran
+  fence      until the node could neither write nor run VMs
+  place      until a VM had a new owner
+  start      from the start of the VM until it was running
+  whole      from the node's last response until the VM was running
 
-If a part began on one node and ended on another, its accuracy depends on how well their
-clocks agree. At most 32 machines are shown.`,
+If a part began on one node and ended on another, its accuracy depends on how well their clocks
+agree. At most 32 VMs are shown.`,
 		Example:           "  clusterctl failover show 7",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              c.app.once(c.run),
@@ -111,13 +112,13 @@ func (c *cmdFailoverShow) run(ctx context.Context, cl *client.Client, args []str
 		if c.app.asJSON() {
 			return c.app.printJSON(message(f))
 		}
-		c.app.failover(f)
+		c.app.printFailover(f)
 	}
 	return nil
 }
 
-func (a *app) failover(f *apipb.FailoverInfo) {
-	printPairs(a.out, row("Node", f.Node), row("Why", f.Reason), row("Last answer", a.moment(f.HeardMs)), row("Declared failed", a.moment(f.FoundMs)),
+func (a *app) printFailover(f *apipb.FailoverInfo) {
+	printPairs(a.out, row("Node", f.Node), row("Why", f.Reason), row("Last response", a.moment(f.HeardMs)), row("Declared failed", a.moment(f.FoundMs)),
 		row("Fenced", a.moment(f.FencedMs)), row("Machines", f.Count), row("Targets for", f.Profile))
 	proofs := grid{head: table.Row{"At", "Proof"}}
 	for _, p := range f.Proofs {
@@ -140,7 +141,7 @@ func (a *app) failover(f *apipb.FailoverInfo) {
 	a.section("Parts", parts)
 }
 
-// moment writes a time in milliseconds since 1970; 0 is none.
+// moment formats a Unix time in milliseconds. It returns "" for 0.
 func (a *app) moment(ms int64) string {
 	if ms == 0 {
 		return ""

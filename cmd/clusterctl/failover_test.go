@@ -12,7 +12,7 @@ import (
 	"quorate/cluster/client"
 )
 
-// failovers are one that is over, and one whose node is not fenced yet.
+// failovers returns one completed failover and one whose node is not fenced yet.
 func failovers() []*apipb.FailoverInfo {
 	return []*apipb.FailoverInfo{
 		{
@@ -50,7 +50,7 @@ func (f *fake) FailoverList(_ context.Context, r *connect.Request[apipb.Failover
 	return connect.NewResponse(res), nil
 }
 
-// TestFailoverShowTakesAnID: what is none is wrong usage, one that is not known is not found.
+// TestFailoverShowTakesAnID checks that a malformed ID is a usage error and an unknown ID is not found.
 func TestFailoverShowTakesAnID(t *testing.T) {
 	f := newFake(t)
 	if r := f.run(t, "failover", "show", "s2"); r.status != client.ExitUsage || !strings.Contains(r.err, "is not the ID of a failover") || len(f.asked) > 0 {

@@ -24,37 +24,37 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fake is a clusterd that answers as it was told to.
+// fake is a clusterd that returns canned responses.
 type fake struct {
 	apipbconnect.UnimplementedClusterServiceHandler
 	apipbconnect.UnimplementedNodeServiceHandler
 	socket string
 
 	mu    sync.Mutex
-	err   error // what every call answers, if set
-	stale bool  // no quorum: Status answers from a copy
+	err   error // if set, every call returns this error
+	stale bool  // no quorum: Status returns stale data
 	moved *apipb.MigrationUpdate
 	check []*apipb.Check
-	asked []string // every request, with what it says
-	hang  bool     // calls do not answer
-	// drained is how the drain of s1 stands, disarmed that the cluster is.
+	asked []string // every request received, as text
+	hang  bool     // calls never return
+	// drained holds the successive drain states of s1. disarmed is set if the cluster is disarmed.
 	drained  []*apipb.DrainInfo
 	disarmed *apipb.DisarmInfo
-	// quarantined: s1 is.
+	// quarantined makes s1 quarantined.
 	quarantined bool
 	updateFails bool
-	// stopped is what the next calls to stop a machine say, the last again and again; off is a machine that
-	// has shut down.
+	// stopped holds the responses to the next VmStop calls; the last one repeats. off is a VM that has shut
+	// down.
 	stopped []*apipb.VmStopResponse
 	off     *apipb.GroupInfo
-	// shops: there is a group of resources. resource is what was set of one.
+	// shops adds a resource group to the status. resource is the last ResourceSet request.
 	shops    bool
 	resource *apipb.ResourceSetRequest
-	// bothUp: s2 is up as s1 is.
+	// bothUp makes both s1 and s2 up.
 	bothUp bool
 }
 
-// newFake starts one on a socket of its own.
+// newFake starts a fake clusterd on its own socket.
 func newFake(t *testing.T) *fake {
 	t.Helper()
 	f := &fake{socket: filepath.Join(t.TempDir(), "s"), moved: moveDone, check: checks}
@@ -76,7 +76,7 @@ func newFake(t *testing.T) *fake {
 	return f
 }
 
-// result is how a run of clusterctl ended.
+// result is the outcome of a clusterctl run.
 type result struct {
 	out, err string
 	status   int
@@ -141,12 +141,12 @@ func (f *fake) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.S
 	}
 }
 
-// VmConsole greets, and echoes until it hears "bye".
+// VmConsole sends a greeting and echoes its input until it receives "bye".
 func (f *fake) VmConsole(_ context.Context, s *connect.BidiStream[apipb.Chunk, apipb.Chunk]) error {
 	return echo(s, "console of ")
 }
 
-// VmVnc greets, and echoes until it hears "bye".
+// VmVnc sends a greeting and echoes its input until it receives "bye".
 func (f *fake) VmVnc(_ context.Context, s *connect.BidiStream[apipb.Chunk, apipb.Chunk]) error {
 	return echo(s, "screen of ")
 }

@@ -112,7 +112,7 @@ least 30 seconds. Use --agent-timeout to set another limit.
 Test the agent with ` + "`clusterctl fence test`" + `.`,
 		Example: `  clusterctl fence set s1 fence_ipmilan --option ip=10.0.0.11 --option lanplus=1 --option username=admin --option password=@/root/ipmi
   clusterctl fence set s1 fence_ipmilan --always`,
-		ValidArgsFunction: first(c.app.names(nodeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE:              c.app.once(c.run),
 	}
 	c.cmd.Flags().StringArrayVar(&c.options, "option", nil, "`name=value` of an option; =@FILE reads the value from a file, an empty value removes the option")
@@ -166,7 +166,7 @@ func (c *cmdFenceRemove) command() *cobra.Command {
 		Use: "remove NODE", Short: "Remove the fence agent of a node", Args: cobra.ExactArgs(1),
 		Long:              "Removes a node's fence agent with its options. The node is then fenced only by its\nregistration keys and its lease.",
 		Example:           "  clusterctl fence remove s1",
-		ValidArgsFunction: first(c.app.names(nodeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			if _, err := cl.Cluster.FenceSet(ctx, connect.NewRequest(&apipb.FenceSetRequest{Node: args[0]})); err != nil {
 				return err
@@ -182,7 +182,7 @@ func (c *cmdFenceRemove) command() *cobra.Command {
 
 type cmdFenceTest struct{ app *app }
 
-// powerJSON has the power as a word, which is computed from the answer and its error.
+// powerJSON is the result of one fence test. Power is derived from the agent's response and error.
 type powerJSON struct {
 	Node   string `json:"node"`
 	From   string `json:"from"`
@@ -247,12 +247,11 @@ type cmdFenceNow struct{ app *app }
 func (c *cmdFenceNow) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "now NODE", Short: "Fence a node immediately", Args: cobra.ExactArgs(1),
-		Long: `Declares a node failed, for example because it hangs and the cluster does not notice. The
-cluster fences the node, cuts its power if it has a fence agent, and restarts its machines on
-other nodes. Unsaved data in the machines is lost. To empty a node without loss, use
-` + "`clusterctl node drain`" + `.`,
+		Long: `Declares a node failed, for example because it hangs and the cluster does not notice. The cluster
+fences the node, cuts its power if it has a fence agent, and restarts its VMs on other nodes.
+Unsaved data in the VMs is lost. To empty a node without loss, use ` + "`clusterctl node drain`" + `.`,
 		Example:           "  clusterctl fence now s1",
-		ValidArgsFunction: first(c.app.names(nodeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			res, err := cl.Cluster.FenceNow(ctx, connect.NewRequest(&apipb.FenceNowRequest{Node: args[0]}))
 			if err != nil {

@@ -33,12 +33,13 @@ func (f *fake) FenceNow(_ context.Context, r *connect.Request[apipb.FenceNowRequ
 	return connect.NewResponse(&apipb.FenceNowResponse{Node: r.Msg.Node, Agent: "fence_ipmilan"}), nil
 }
 
-// TestFenceAgentTimeIsSet: 0 takes back what was set, and without the flag it stays.
+// TestFenceAgentTimeIsSet checks that --agent-timeout=0 resets the timeout and that omitting the flag keeps
+// it.
 func TestFenceAgentTimeIsSet(t *testing.T) {
 	for flags, want := range map[string]string{"--agent-timeout=2m30s": "timeout_ms:150000", "--agent-timeout=0": "timeout_ms:0", "--always": ""} {
 		f := newFake(t)
 		if r := f.run(t, "fence", "set", "s2", "fence_ipmilan", flags); r.status != 0 {
-			t.Fatal(r.err)
+			t.Fatalf("fence set %s = %+v, want status 0", flags, r)
 		}
 		asked := strings.ReplaceAll(strings.Join(f.asked, "\n"), " ", "")
 		if !strings.Contains(asked, want) || want == "" && strings.Contains(asked, "timeout") {
@@ -47,7 +48,7 @@ func TestFenceAgentTimeIsSet(t *testing.T) {
 	}
 }
 
-// TestFenceOptionFromFile: a secret need not be on the command line.
+// TestFenceOptionFromFile checks that a secret option can be read from a file instead of the command line.
 func TestFenceOptionFromFile(t *testing.T) {
 	f := newFake(t)
 	file := filepath.Join(t.TempDir(), "password")
@@ -55,7 +56,7 @@ func TestFenceOptionFromFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r := f.run(t, "fence", "set", "s2", "fence_ipmilan", "--option", "password=@"+file); r.status != 0 {
-		t.Fatal(r.err)
+		t.Fatalf("fence set with an option from a file = %+v, want status 0", r)
 	}
 	if asked := strings.Join(f.asked, "\n"); !strings.Contains(asked, `"a=secret"`) {
 		t.Errorf("asked for %s", asked)

@@ -15,9 +15,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// lasting are commands whose output is checked, as a table and as JSON, under
-// the name of the golden file.
-var lasting = map[string]string{
+// goldenCommands maps the name of a golden file to the command whose table and JSON output it holds.
+var goldenCommands = map[string]string{
 	"status":               "status",
 	"version":              "version",
 	"validate":             "validate --node s1 --node s2 --portal 192.168.0.1:3260",
@@ -170,8 +169,8 @@ var lasting = map[string]string{
 	"quorum_force":         "quorum force --cluster-name ws08r2-cl01",
 }
 
-func TestOutputIsAsItWas(t *testing.T) {
-	for name, line := range lasting {
+func TestOutputMatchesGolden(t *testing.T) {
+	for name, line := range goldenCommands {
 		t.Run(name, func(t *testing.T) {
 			f := newFake(t)
 			golden(t, name, show(t, f, line)+"\n"+show(t, f, line+" -o json"))
@@ -179,20 +178,20 @@ func TestOutputIsAsItWas(t *testing.T) {
 	}
 }
 
-func TestOutputWithoutQuorumIsAsItWas(t *testing.T) {
+func TestOutputWithoutQuorumMatchesGolden(t *testing.T) {
 	f := newFake(t)
 	f.stale = true
 	golden(t, "stale", show(t, f, "status")+"\n"+show(t, f, "status -o json")+"\n"+show(t, f, "quorum show"))
 }
 
-func TestHelpIsAsItWas(t *testing.T) {
+func TestHelpMatchesGolden(t *testing.T) {
 	f := newFake(t)
 	for _, name := range []string{"", "create", "vm", "vm create", "vm import", "media", "media add", "media list", "media remove", "vm delete", "vm screenshot", "vm send-keys", "vm clone", "vm template", "vm save", "vm discard-state", "vm move", "vm move-storage", "vm insert", "vm eject", "vm set", "vm disk", "vm disk add", "vm disk grow", "vm disk set", "vm disk remove", "vm nic", "vm nic add", "vm nic set", "quick-migrate", "quorum set", "node drain", "node resume", "node quarantine", "node quarantine clear", "fence", "fence set", "fence test", "fence now", "notify", "notify add", "notify test", "disarm", "arm", "group", "group set", "rule", "rule set", "explain", "explain vm", "explain node", "plan", "placement", "placement set", "balance", "balance show", "balance run", "balance set", "balance test", "node set", "update", "update run", "update show", "update cancel", "failover", "failover list", "failover show", "cluster", "cluster cpu", "cluster cpu set", "cluster backup", "cluster restore", "cluster rename", "cluster destroy", "vnet", "vnet add", "vnet set", "csv", "csv add", "csv show", "csv maintenance", "csv remove", "csv grow", "csv set", "events", "log collect", "explain event", "explain group", "explain volume", "user", "user add"} {
 		golden(t, strings.TrimSpace("help "+name), show(t, f, name+" --help"))
 	}
 }
 
-// show runs a command and writes down all that can be seen of it.
+// show runs a command and returns its output and exit status as text.
 func show(t *testing.T, f *fake, line string) string {
 	t.Helper()
 	r := f.run(t, strings.Fields(line)...)
@@ -209,8 +208,7 @@ func show(t *testing.T, f *fake, line string) string {
 	return text
 }
 
-// isJSON checks that text is JSON, of one value or several, without null where
-// an array belongs.
+// isJSON checks that text consists of one or more JSON values and has no null in place of an array.
 func isJSON(t *testing.T, text string) {
 	t.Helper()
 	d := json.NewDecoder(strings.NewReader(text))

@@ -21,11 +21,11 @@ func init() { commands = append(commands, func(a *app) maker { return nounGroup{
 type nounGroup struct{ app *app }
 
 func (n nounGroup) command() *cobra.Command {
-	return noun("group", "Manage groups of services, and the failover policies of groups and machines",
-		`A group is the unit of failover: a machine, or addresses and services that belong together (see
-clusterctl resource). Its policy sets on which nodes it may run and which of them it prefers,
-its start priority, how often it may fail over, and whether it fails back. Rules keep groups
-together or apart (see clusterctl rule).`,
+	return noun("group", "Manage groups of services, and the failover policies of groups and VMs",
+		`A group is the unit of failover: a VM, or addresses and services that belong together (see
+clusterctl resource). Its policy sets on which nodes it may run and which of them it prefers, its
+start priority, how often it may fail over, and whether it fails back. Rules keep groups together
+or apart (see clusterctl rule).`,
 		`  clusterctl group list
   clusterctl group set vWS08-SQL01 --priority high --preferred s1,s2
   clusterctl group show vWS08-SQL01
@@ -34,8 +34,8 @@ together or apart (see clusterctl rule).`,
 		&cmdGroupCreate{app: n.app}, &cmdGroupStart{app: n.app}, &cmdGroupStop{app: n.app}, &cmdGroupMove{app: n.app}, &cmdGroupRemove{n.app})
 }
 
-// used says how many of the allowed failovers have happened.
-func used(p *apipb.PolicyInfo) string {
+// failoversUsed describes how many of the allowed failovers have happened.
+func failoversUsed(p *apipb.PolicyInfo) string {
 	within := span(time.Duration(p.GetFailoverPeriodMs()) * time.Millisecond)
 	if p.GetMaxFailovers() == 0 {
 		return fmt.Sprintf("%d in %s, unlimited", p.GetFailovers(), within)
@@ -43,8 +43,8 @@ func used(p *apipb.PolicyInfo) string {
 	return fmt.Sprintf("%d of %d in %s", p.GetFailovers(), p.GetMaxFailovers(), within)
 }
 
-// delayed says how long the other groups must have run before a group starts.
-func delayed(ms int64) string {
+// delayText describes how long a group's dependencies must have been running before it starts.
+func delayText(ms int64) string {
 	if ms == 0 {
 		return ""
 	}
@@ -89,7 +89,7 @@ func (c *cmdGroupList) run(ctx context.Context, cl *client.Client, _ []string) e
 			g.rows = append(g.rows, row(i.Name, i.State, i.Owner, "", "", "", "", ""))
 			continue
 		}
-		g.rows = append(g.rows, row(i.Name, i.State, i.Owner, p.Priority, list(p.Preferred), cmp.Or(list(p.Possible), "all"), used(p), p.Failback))
+		g.rows = append(g.rows, row(i.Name, i.State, i.Owner, p.Priority, list(p.Preferred), cmp.Or(list(p.Possible), "all"), failoversUsed(p), p.Failback))
 	}
 	c.app.grid(g)
 	return nil
@@ -100,10 +100,10 @@ type cmdGroupShow struct{ app *app }
 func (c *cmdGroupShow) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "show GROUP", Short: "Show a group, its policy and its resources", Args: cobra.ExactArgs(1),
-		Long: `Shows a group, its policy, the number of failovers in the counted period, and its rules. Use
-clusterctl explain vm to see why a machine runs where it does.`,
+		Long: `Shows a group, its policy, the number of failovers in the current period, and its rules. Use
+clusterctl explain vm to see why a VM runs where it does.`,
 		Example:           "  clusterctl group show vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(groupNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(groupNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -116,13 +116,13 @@ func (c *cmdGroupShow) run(ctx context.Context, cl *client.Client, args []string
 	name := meantGroup(s, args[0])
 	for _, g := range s.Groups {
 		if g.Name == name {
-			return c.app.group(g)
+			return c.app.printGroup(g)
 		}
 	}
 	return connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no group %q: see `clusterctl group list`", args[0]))
 }
 
-func (a *app) group(g *apipb.GroupInfo) error {
+func (a *app) printGroup(g *apipb.GroupInfo) error {
 	if a.asJSON() {
 		return a.printJSON(detail(g))
 	}
@@ -132,12 +132,12 @@ func (a *app) group(g *apipb.GroupInfo) error {
 	}
 	if p := g.Policy; p != nil {
 		rows = append(rows, row("Priority", p.Priority), row("Preferred owners", list(p.Preferred)), row("Possible owners", cmp.Or(list(p.Possible), "all")),
-			row("Failovers", used(p)), row("Failback", p.Failback))
+			row("Failovers", failoversUsed(p)), row("Failback", p.Failback))
 		if p.Away != "" {
 			rows = append(rows, row("Failed over from", p.Away))
 		}
 		if len(p.After) > 0 {
-			rows = append(rows, row("Starts after", list(p.After)+delayed(p.AfterDelayMs)))
+			rows = append(rows, row("Starts after", list(p.After)+delayText(p.AfterDelayMs)))
 		}
 		rows = append(rows, row("Rules", list(p.Rules)))
 		rows = append(rows, watchRows(g.Watch)...)

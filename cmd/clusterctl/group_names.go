@@ -21,12 +21,12 @@ func (c *cmdGroupNames) command() *cobra.Command {
 		Long: `Lists the host names that groups have (resources of type name) with their addresses, or only one
 of them. Use the lines in /etc/hosts on computers whose DNS server does not know the names.`,
 		Example:           "  clusterctl group names\n  clusterctl --cluster cluster1 group names shop.example.com",
-		ValidArgsFunction: first(c.app.names(hostNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(hostNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
 
-// nameJSON is composed of a group and one of its resources.
+// nameJSON describes a name resource and the group that it belongs to.
 type nameJSON struct {
 	Host      string   `json:"host"`
 	Addresses []string `json:"addresses"`
@@ -34,7 +34,7 @@ type nameJSON struct {
 	State     string   `json:"state"` // state of the name: offline, starting, online, stopping, failed
 }
 
-// groupNamesOf are the host names of groups.
+// groupNamesOf returns the host names of all groups.
 func groupNamesOf(s *apipb.StatusResponse) []nameJSON {
 	out := []nameJSON{}
 	for _, g := range s.Groups {

@@ -18,8 +18,8 @@ type cmdGroupCreate struct {
 func (c *cmdGroupCreate) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a group for addresses and services", Args: cobra.ExactArgs(1),
-		Long: `Creates an empty group. Add resources to it with clusterctl resource add, then start it. For a
-machine, clusterctl vm add creates the group.`,
+		Long: `Creates an empty group. Add resources to it with clusterctl resource add, then start it. For a VM,
+clusterctl vm add creates the group.`,
 		Example:           "  clusterctl group create shop\n  clusterctl resource add shop ip --type address ip=192.168.100.50",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              c.app.once(c.run),
@@ -34,7 +34,7 @@ func (c *cmdGroupCreate) run(ctx context.Context, cl *client.Client, args []stri
 	if err != nil {
 		return err
 	}
-	return c.app.machine(res.Msg.Group, "Group %s was created on %s. Add resources with clusterctl resource add.")
+	return c.app.printVM(res.Msg.Group, "Group %s was created on %s. Add resources with clusterctl resource add.")
 }
 
 type cmdGroupStart struct {
@@ -47,7 +47,7 @@ func (c *cmdGroupStart) command() *cobra.Command {
 		Use: "start GROUP", Short: "Start a group of resources", Args: cobra.ExactArgs(1),
 		Long:              "Starts a group on its owner and waits until it runs. From then on the cluster keeps it\nrunning, on this node or another one.",
 		Example:           "  clusterctl group start shop",
-		ValidArgsFunction: first(c.app.names(roleNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(resourceGroupNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "do not wait until it runs")
@@ -69,7 +69,7 @@ func (c *cmdGroupStop) command() *cobra.Command {
 		Long: `Stops the resources of a group in reverse order of their dependencies, and waits until all are
 off. Processes that do not stop in time are killed.`,
 		Example:           "  clusterctl group stop shop",
-		ValidArgsFunction: first(c.app.names(roleNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(resourceGroupNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "do not wait until it is off")
@@ -82,9 +82,9 @@ func (c *cmdGroupStop) run(ctx context.Context, cl *client.Client, args []string
 		return err
 	}
 	if c.noWait {
-		return c.app.machine(res.Msg.Group, "%s is stopping; its owner is %s.")
+		return c.app.printVM(res.Msg.Group, "%s is stopping; its owner is %s.")
 	}
-	return c.app.machine(res.Msg.Group, "%s is off; its owner is %s.")
+	return c.app.printVM(res.Msg.Group, "%s is off; its owner is %s.")
 }
 
 type cmdGroupMove struct {
@@ -95,11 +95,11 @@ type cmdGroupMove struct {
 func (c *cmdGroupMove) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "move GROUP", Short: "Stop a group of resources, and start it on another node", Args: cobra.ExactArgs(1),
-		Long: `Stops a group of resources, starts it on another node, and waits until it runs there. Without
---to the cluster chooses the node. To move a machine without stopping it, use clusterctl
+		Long: `Stops a group of resources, starts it on another node, and waits until it is running there.
+Without --to the cluster chooses the node. To migrate a VM without stopping it, use clusterctl
 live-migrate.`,
 		Example:           "  clusterctl group move shop --to s2",
-		ValidArgsFunction: first(c.app.names(roleNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(resourceGroupNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().StringVar(&c.to, "to", "", "target `node`")
@@ -112,7 +112,7 @@ func (c *cmdGroupMove) run(ctx context.Context, cl *client.Client, args []string
 	if err != nil {
 		return err
 	}
-	return c.app.machine(res.Msg.Group, "%s runs on %s.")
+	return c.app.printVM(res.Msg.Group, "%s runs on %s.")
 }
 
 type cmdGroupRemove struct{ app *app }
@@ -120,15 +120,16 @@ type cmdGroupRemove struct{ app *app }
 func (c *cmdGroupRemove) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove GROUP", Short: "Remove a group of resources", Args: cobra.ExactArgs(1),
-		Long:              "Removes a group and its resources. The group must be off. To remove a machine from the\ncluster, use clusterctl vm remove.",
+		Long: `Removes a group and its resources. The group must be off. To remove a VM from the cluster, use
+clusterctl vm remove.`,
 		Example:           "  clusterctl group remove shop",
-		ValidArgsFunction: first(c.app.names(roleNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(resourceGroupNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
 
 func (c *cmdGroupRemove) run(ctx context.Context, cl *client.Client, args []string) error {
-	if _, err := c.app.role(ctx, cl, args[0]); err != nil {
+	if _, err := c.app.findResourceGroup(ctx, cl, args[0]); err != nil {
 		return err
 	}
 	if _, err := cl.Cluster.VmRemove(ctx, connect.NewRequest(&apipb.VmRemoveRequest{Name: args[0]})); err != nil {

@@ -28,26 +28,24 @@ func (c *cmdGroupSet) command() *cobra.Command {
 		Use: "set GROUP", Short: "Set a group's policy", Args: cobra.ExactArgs(1),
 		Long: `Changes the settings that you name and keeps the others.
 
---priority: if several machines must start, those with a higher priority start first and get
-the free memory first. With no-auto-start, a machine fails over to another node but is not
-started there.
+--priority: if several VMs must start, those with a higher priority start first and get free
+memory first. With no-auto-start, a VM fails over to another node but is not started there.
 
---preferred: the group runs on the first of these nodes that is up and has room, otherwise on
-any other node. --possible: the group never runs on any other node.
+--preferred: the group runs on the first of these nodes that is up and has enough capacity,
+otherwise on any other node. --possible: the group never runs on any other node.
 
---failovers: how many times the group may fail over within --failover-period because it failed
-itself (three failed starts in a row). After that it stays on its node and the cluster retries
-there. Failures of a node do not count. The default is the number of nodes minus one, within
-six hours.
+--failovers: how many times the group may fail over within --failover-period because of its own
+failures (three failed starts in a row). After that it stays on its node and the cluster retries
+there. Node failures do not count. The default is the number of nodes minus one, within six hours.
 
---failback: after a failover, the group migrates back live to its first preferred node that is
-up, or without preferred nodes to its former node: never, at-once (after that node has been up
-for a minute), or only between two hours of the day (UTC). Groups that an administrator has
-moved since then do not fail back.
+--failback: after a failover, the group is live-migrated back to its first preferred node that is
+up, or without preferred nodes to its former node: never, at-once (after that node has been up for
+a minute), or only between two hours of the day (UTC). Groups that an administrator has moved
+since then do not fail back.
 
---after: the group starts when these machines run, and have run for --after-delay. It does not
-wait for machines that are off, or that fail to start and cannot fail over. If one of them
-stops later, the group keeps running.
+--after: the group starts when these VMs have been running for --after-delay. It does not wait for
+VMs that are off, or that fail to start and cannot fail over. If one of them stops later, the
+group keeps running.
 
 ` + watchHelp,
 		Example: `  clusterctl group set vWS08-SQL01 --priority high --preferred s1,s2 --failback 22-6
@@ -55,17 +53,17 @@ stops later, the group keeps running.
   clusterctl group set web1 --possible any --failovers default
   clusterctl group set web1 --after vWS08-SQL01 --after-delay 30s
   clusterctl group set web1 --watch agent,disk --watch-service nginx --watch-action reset`,
-		ValidArgsFunction: first(c.app.names(groupNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(groupNames)),
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.priority, "priority", "", "`high`, medium, low or no-auto-start")
 	f.StringVar(&c.preferred, "preferred", "", "`nodes`, the most preferred first, or none")
-	f.StringVar(&c.possible, "possible", "", "`nodes` that may run it, or any")
+	f.StringVar(&c.possible, "possible", "", "`nodes` that may run the group, or any")
 	f.StringVar(&c.failover, "failovers", "", "`number` of failovers allowed in the period, unlimited, or default")
 	f.DurationVar(&c.period, "failover-period", 0, "`time` in which failovers are counted")
 	f.StringVar(&c.failback, "failback", "", "`never`, at-once, or two hours of the day, UTC, as in 22-6")
-	f.StringVar(&c.after, "after", "", "`machines` that must start before it, or none")
-	f.DurationVar(&c.afterDelay, "after-delay", 0, "`time` that these machines must have run before it starts")
+	f.StringVar(&c.after, "after", "", "`VMs` that must start before the group, or none")
+	f.DurationVar(&c.afterDelay, "after-delay", 0, "`time` that these VMs must have been running before the group starts")
 	c.watch.add(cmd)
 	words := func(of ...string) cobra.CompletionFunc {
 		return cobra.FixedCompletions(of, cobra.ShellCompDirectiveNoFileComp)
@@ -87,7 +85,7 @@ stops later, the group keeps running.
 		if err != nil {
 			return err
 		}
-		return c.app.group(res.Msg.Group)
+		return c.app.printGroup(res.Msg.Group)
 	})
 	return cmd
 }
@@ -111,13 +109,13 @@ func (c *cmdGroupSet) request(cmd *cobra.Command, name string) (*apipb.GroupSetR
 		r.Failback = proto.String(c.failback)
 	}
 	if set("preferred") {
-		r.Preferred = &apipb.NodeNames{Names: named(c.preferred, "none")}
+		r.Preferred = &apipb.NodeNames{Names: splitNames(c.preferred, "none")}
 	}
 	if set("possible") {
-		r.Possible = &apipb.NodeNames{Names: named(c.possible, "any")}
+		r.Possible = &apipb.NodeNames{Names: splitNames(c.possible, "any")}
 	}
 	if set("after") {
-		r.After = &apipb.GroupNames{Names: named(c.after, "none")}
+		r.After = &apipb.GroupNames{Names: splitNames(c.after, "none")}
 	}
 	if set("after-delay") {
 		r.AfterDelayMs = proto.Int64(c.afterDelay.Milliseconds())
@@ -132,7 +130,7 @@ func (c *cmdGroupSet) request(cmd *cobra.Command, name string) (*apipb.GroupSetR
 	case set("failovers"):
 		n, err := strconv.ParseUint(c.failover, 10, 32)
 		if err != nil || n == 0 {
-			return nil, usage("--failovers %q: use a number from 1 on, unlimited or default", c.failover)
+			return nil, usage("--failovers %q: use a number of at least 1, unlimited or default", c.failover)
 		}
 		r.MaxFailovers = proto.Uint32(uint32(n))
 	}
@@ -145,8 +143,9 @@ func (c *cmdGroupSet) request(cmd *cobra.Command, name string) (*apipb.GroupSetR
 	return r, nil
 }
 
-// named splits a list of names at its commas. The word none means an empty list.
-func named(text, nobody string) (out []string) {
+// splitNames splits a comma-separated list of names, dropping the word nobody, which stands for an empty
+// list.
+func splitNames(text, nobody string) (out []string) {
 	for part := range strings.SplitSeq(text, ",") {
 		if part = strings.TrimSpace(part); part != "" && part != nobody {
 			out = append(out, part)

@@ -12,24 +12,24 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// watchFlags set which parts of a machine are monitored, and what happens if they fail.
+// watchFlags configure which parts of a VM are monitored, and the action on failure.
 type watchFlags struct {
 	what, service, action string
 	after, period         time.Duration
 	limit                 uint32
 }
 
-// watchHelp is the part of the help of group set about monitoring.
-const watchHelp = `--watch: what the cluster monitors in a running machine: agent (QEMU's guest agent answers), disk
-(its disk answers), qemu (QEMU itself answers; always included if anything is monitored), or
-none. --watch-service: a systemd unit that must be active in the guest, or a command, starting
-with its path, that must exit with status 0; this needs the guest agent. If a check has failed
-for --watch-after, there is an event. --watch-action can also reset the machine or move it to
-another node: live, or by a restart there if the live migration fails or does not help. This
-happens at most --watch-limit times within --watch-period. A QEMU process that hangs is killed
-and the machine restarts. Checks that have not succeeded since the guest booted do not count.`
+// watchHelp is the section on monitoring in the help of `group set`.
+const watchHelp = `--watch: what the cluster monitors in a running VM: agent (the QEMU guest agent responds), disk
+(the VM's disk responds), qemu (QEMU itself responds; always included if anything is monitored),
+or none. --watch-service: a systemd unit that must be active in the guest, or a command, starting
+with its path, that must exit with status 0; this needs the guest agent. If a check has failed for
+--watch-after, an event is logged. --watch-action can also reset the VM or move it to another
+node: by live migration, or by a restart there if the migration fails or does not help. This
+happens at most --watch-limit times within --watch-period. A hung QEMU process is killed and the
+VM restarts. Checks that have not succeeded since the guest booted are ignored.`
 
-// watchNames are the names of these flags.
+// watchNames lists the names of the monitoring flags.
 var watchNames = []string{"watch", "watch-service", "watch-after", "watch-action", "watch-limit", "watch-period"}
 
 func (w *watchFlags) add(cmd *cobra.Command) {
@@ -52,7 +52,7 @@ func (w *watchFlags) add(cmd *cobra.Command) {
 func (w *watchFlags) request(cmd *cobra.Command, r *apipb.GroupSetRequest) {
 	set := cmd.Flags().Changed
 	if set("watch") {
-		r.Watch = &apipb.GroupNames{Names: named(w.what, "none")}
+		r.Watch = &apipb.GroupNames{Names: splitNames(w.what, "none")}
 	}
 	if set("watch-service") {
 		if w.service == "none" {
@@ -74,7 +74,7 @@ func (w *watchFlags) request(cmd *cobra.Command, r *apipb.GroupSetRequest) {
 	}
 }
 
-// watchRows show what is monitored in a machine.
+// watchRows returns the table rows that describe a VM's monitoring.
 func watchRows(w *apipb.WatchInfo) []table.Row {
 	if w == nil {
 		return nil

@@ -15,12 +15,12 @@ import (
 
 var (
 	codeBlock = regexp.MustCompile("(?ms)^```[a-z]*\n(.*?)^```$")
-	// shellWord is a word of a shell's, parts of which may be within quotes.
+	// shellWord matches a shell word, parts of which may be quoted.
 	shellWord = regexp.MustCompile(`(?:'[^']*'|[^\s'])+`)
 )
 
-// TestExamplesOfGroupsAreUnderstood: all commands of docs/groups.md are, and their settings are
-// those of the resource's type, and of the agent where that is installed.
+// TestExamplesOfGroupsAreUnderstood checks that all commands in docs/groups.md parse, and that their settings
+// are valid for the resource type and, if it is installed, the resource agent.
 func TestExamplesOfGroupsAreUnderstood(t *testing.T) {
 	page, err := os.ReadFile("../../docs/groups.md")
 	if err != nil {
@@ -40,7 +40,7 @@ func TestExamplesOfGroupsAreUnderstood(t *testing.T) {
 			for i := range args {
 				args[i] = strings.ReplaceAll(args[i], "'", "")
 			}
-			// The twin of clusterd has other groups, and may say so.
+			// The fake clusterd has different groups and may return an error for that.
 			if f := newFake(t); f.run(t, args...).status != 0 && len(f.asked) == 0 {
 				t.Errorf("%s is not understood: %s", command, f.run(t, args...).err)
 			}
@@ -55,7 +55,7 @@ func TestExamplesOfGroupsAreUnderstood(t *testing.T) {
 	}
 }
 
-// checkExample looks at the settings in an example that adds a resource.
+// checkExample validates the settings in an example that adds a resource.
 func checkExample(t *testing.T, command, typ string, args []string) {
 	t.Helper()
 	settings := map[string]string{}
@@ -69,7 +69,7 @@ func checkExample(t *testing.T, command, typ string, args []string) {
 		err = has.CheckSettings(settings)
 	}
 	if err != nil {
-		t.Errorf("%s: %v", command, err)
+		t.Errorf("checking the settings of %s: %v, want no error", command, err)
 	}
 	if typ != resources.TypeOCF {
 		return
@@ -82,8 +82,8 @@ func checkExample(t *testing.T, command, typ string, args []string) {
 	}
 }
 
-// agentParameters are those that an agent of Debian's resource-agents has; nil where that is not
-// installed.
+// agentParameters returns the parameters of an agent from Debian's resource-agents, or nil if the package is
+// not installed.
 func agentParameters(t *testing.T, agent string) (names []string) {
 	t.Helper()
 	const root = "/usr/lib/ocf"

@@ -26,8 +26,8 @@ func (a *app) live(w io.Writer) *live {
 	return &live{w: w, terminal: is, now: a.now}
 }
 
-// say shows the text.
-func (l *live) say(topic, text string) {
+// update shows text as the current progress.
+func (l *live) update(topic, text string) {
 	text = strings.TrimRight(clean(text), " ")
 	if l.terminal {
 		fmt.Fprintf(l.w, "\r\x1b[K%s", text)

@@ -36,10 +36,11 @@ func (n nounLog) command() *cobra.Command {
 }
 
 const (
-	// collectAtOnce is from how many nodes logs are received at once: each needs up to 16 MiB of memory here.
+	// collectAtOnce is the number of nodes whose logs are received concurrently. Each needs up to 16 MiB of
+	// memory here.
 	collectAtOnce = 8
-	// collectSilence is for how long a node may send nothing. Reading its journal takes up to 30 s for each of
-	// two daemons.
+	// collectSilence is the idle timeout for a node's log stream. Reading the journal takes up to 30 s for
+	// each of the two daemons.
 	collectSilence = 45 * time.Second
 )
 
@@ -51,14 +52,14 @@ type cmdLogCollect struct {
 func (c *cmdLogCollect) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "collect FILE", Short: "Write the logs of all nodes to one archive, without secrets", Args: cobra.ExactArgs(1),
-		Long: `Writes an archive (.tar.gz) with what explains a failure, for example to attach it to a report:
+		Long: `Writes an archive (.tar.gz) with diagnostic data, for example to attach to a bug report:
 
-  - for each node, the journal of clusterd and noded, QEMU's logs and the configuration files
-  - the state of the cluster and its events, as JSON
+- for each node, the journal of clusterd and noded, QEMU's logs and the configuration files
+- the state of the cluster and its events, as JSON
 
-Passwords and keys are hidden, and what guests print is left out. The names of machines and servers
-and their addresses are in the archive. It has at most the last 16 MiB of each journal. If a node
-does not answer, the archive has all others, and missing.txt says what it lacks.
+Passwords and keys are redacted, and guest output is left out. The archive does contain the names
+and addresses of VMs and servers. It includes at most the last 16 MiB of each journal. If a node
+does not respond, the other nodes are still collected, and missing.txt lists the gaps.
 
 Run this command as root on a node.`,
 		Example: "  clusterctl log collect failure.tar.gz --since 2h\n  clusterctl log collect night.tar.gz --since 02:00 --until 04:30",
@@ -70,7 +71,7 @@ Run this command as root on a node.`,
 	return cmd
 }
 
-// collectedJSON says what a node has sent.
+// collectedJSON summarizes the logs received from one node.
 type collectedJSON struct {
 	Node  string `json:"node"`
 	Files int    `json:"files"`
@@ -80,11 +81,11 @@ type collectedJSON struct {
 func (c *cmdLogCollect) run(ctx context.Context, cl *client.Client, args []string) error {
 	span := apipb.LogCollectRequest{UntilMs: c.app.now().UnixMilli()}
 	var err error
-	if span.SinceMs, err = c.app.before("since", c.since); err != nil {
+	if span.SinceMs, err = c.app.parseTimeFlag("since", c.since); err != nil {
 		return err
 	}
 	if c.until != "" {
-		if span.UntilMs, err = c.app.before("until", c.until); err != nil {
+		if span.UntilMs, err = c.app.parseTimeFlag("until", c.until); err != nil {
 			return err
 		}
 	}
@@ -95,12 +96,12 @@ func (c *cmdLogCollect) run(ctx context.Context, cl *client.Client, args []strin
 	if err != nil {
 		return err
 	}
-	// The archive appears when it is complete.
+	// Write to a temporary file, so that the archive appears only when it is complete.
 	f, err := os.CreateTemp(filepath.Dir(args[0]), "."+filepath.Base(args[0])+"-*")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // it is gone after the rename
+	defer func() { _ = os.Remove(f.Name()) }() // fails harmlessly after the rename
 	defer f.Close()
 	a := newArchive(f, c.app.now())
 	nodes, err := c.fill(ctx, cl, a, status, &span)
@@ -125,7 +126,8 @@ func (c *cmdLogCollect) run(ctx context.Context, cl *client.Client, args []strin
 	return nil
 }
 
-// fill adds everything to the archive. Only a fault of the archive itself is an error.
+// fill adds the status, the events and the logs of all nodes to the archive. Data that cannot be fetched is
+// noted as missing and is not an error.
 func (c *cmdLogCollect) fill(ctx context.Context, cl *client.Client, a *archive, status *apipb.StatusResponse, span *apipb.LogCollectRequest) ([]collectedJSON, error) {
 	state, err := json.MarshalIndent(message(status), "", "  ")
 	if err != nil {
@@ -133,7 +135,7 @@ func (c *cmdLogCollect) fill(ctx context.Context, cl *client.Client, a *archive,
 	}
 	a.add("status.json", state)
 	if events, err := c.events(ctx, cl, span); err != nil {
-		a.miss("events.json", err.Error())
+		a.noteMissing("events.json", err.Error())
 	} else {
 		a.add("events.json", events)
 	}
@@ -148,7 +150,7 @@ func (c *cmdLogCollect) fill(ctx context.Context, cl *client.Client, a *archive,
 			var err error
 			if nodes[i].Files, err = receiveLogs(ctx, cl, a, n.Name, span); err != nil {
 				_, nodes[i].Fault = client.Explain(err)
-				a.miss(n.Name, nodes[i].Fault)
+				a.noteMissing(n.Name, nodes[i].Fault)
 			}
 		})
 	}
@@ -156,7 +158,7 @@ func (c *cmdLogCollect) fill(ctx context.Context, cl *client.Client, a *archive,
 	return nodes, ctx.Err()
 }
 
-// events are the events of the time span, as `events -o json` prints them.
+// events returns the events of the time span in the format of `events -o json`.
 func (c *cmdLogCollect) events(ctx context.Context, cl *client.Client, span *apipb.LogCollectRequest) ([]byte, error) {
 	all, err := events(ctx, cl, &apipb.EventsRequest{SinceMs: span.SinceMs})
 	if err != nil {
@@ -176,7 +178,8 @@ func (c *cmdLogCollect) events(ctx context.Context, cl *client.Client, span *api
 	return out, nil
 }
 
-// receiveLogs adds the files of a node, and returns how many there are. It ends when the node is silent.
+// receiveLogs adds a node's files to the archive and returns their number. It gives up if the node sends
+// nothing for collectSilence.
 func receiveLogs(ctx context.Context, cl *client.Client, a *archive, node string, span *apipb.LogCollectRequest) (files int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -204,7 +207,7 @@ func receiveLogs(ctx context.Context, cl *client.Client, a *archive, node string
 		}
 		data = append(data, m.Data...)
 		if m.Fault != "" {
-			a.miss(path.Join(node, name), m.Fault)
+			a.noteMissing(path.Join(node, name), m.Fault)
 		}
 	}
 	end()
@@ -217,7 +220,7 @@ func receiveLogs(ctx context.Context, cl *client.Client, a *archive, node string
 // archive is a .tar.gz to which several nodes add files.
 type archive struct {
 	mu      sync.Mutex
-	zip     *gzip.Writer // guarded by the mutex, as all below
+	zip     *gzip.Writer // mu guards this and the following fields
 	tar     *tar.Writer
 	at      time.Time
 	missing []string
@@ -229,10 +232,10 @@ func newArchive(w io.Writer, at time.Time) *archive {
 	return &archive{zip: z, tar: tar.NewWriter(z), at: at}
 }
 
-// add adds a file. A name that would leave the folder into which somebody unpacks the archive is refused.
+// add adds a file to the archive. It rejects names that would escape the extraction directory.
 func (a *archive) add(name string, data []byte) {
 	if !filepath.IsLocal(name) {
-		a.miss("a file", fmt.Sprintf("its name %q leads out of the archive", name))
+		a.noteMissing("a file", fmt.Sprintf("its name %q leads out of the archive", name))
 		return
 	}
 	a.mu.Lock()
@@ -245,8 +248,8 @@ func (a *archive) add(name string, data []byte) {
 	}
 }
 
-// miss notes what is not in the archive.
-func (a *archive) miss(what, why string) {
+// noteMissing records an item that could not be added to the archive.
+func (a *archive) noteMissing(what, why string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.missing = append(a.missing, clean(what+": "+why)+"\n")

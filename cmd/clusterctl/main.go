@@ -1,10 +1,9 @@
-// Command clusterctl is the administrator's tool: it validates servers, makes
-// clusters of them, and shows and changes what a cluster does.
+// Command clusterctl is the administrator's tool: it validates servers, creates clusters from them, and shows
+// and changes the state of a cluster.
 //
-// It talks to the clusterd of the node that it runs on, through cluster/client
-// and nothing else. One file holds one noun, one struct one command. What it
-// prints for people may change; its exit statuses, and what it prints with
-// -o json, may not. Progress and warnings beside a JSON answer go to stderr.
+// It talks to clusterd only through cluster/client. Each file holds one noun, and each struct one command.
+// Human-readable output may change between releases; exit statuses and -o json output may not. With JSON
+// output, progress and warnings go to stderr.
 package main
 
 import (

@@ -11,7 +11,7 @@ import (
 
 func init() { commands = append(commands, func(*app) maker { return cmdManpages{} }) }
 
-// cmdManpages writes the man pages of all commands. Only the build of the packages has it.
+// cmdManpages writes the man pages of all commands. It is compiled in only for package builds.
 type cmdManpages struct{}
 
 func (cmdManpages) command() *cobra.Command {

@@ -14,12 +14,12 @@ import (
 
 var (
 	inlineCode = regexp.MustCompile("`([^`\n]+)`")
-	// prompted is a line of an example, with or without the node that it is typed on.
+	// prompted matches an example command line, with or without a node prompt.
 	prompted = regexp.MustCompile(`(?m)^ *(?:s\d# )?(clusterctl .*)$`)
 	flagUsed = regexp.MustCompile(`(?:^|\s)--([a-z][a-z-]+)`)
 )
 
-// TestManualNamesCommandsThatExist: each command that README or docs name, with its flags.
+// TestManualNamesCommandsThatExist checks that each command and flag in the README and docs exists.
 func TestManualNamesCommandsThatExist(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(pages) < 10 {
@@ -55,8 +55,8 @@ func TestManualNamesCommandsThatExist(t *testing.T) {
 	}
 }
 
-// commandOf is the command that words begin with, nil where they are something else, or name a
-// family of commands alone.
+// commandOf returns the command that words begin with, or nil if they name no command or only a command
+// group.
 func commandOf(root *cobra.Command, words []string) *cobra.Command {
 	cmd := root
 	for len(words) > 0 {
@@ -78,7 +78,7 @@ func checkFlags(t *testing.T, page, example string, cmd *cobra.Command) {
 		t.Errorf("%s names %q, and there is no such command", page, example)
 		return
 	}
-	command, _, _ := strings.Cut(example, "'") // what is quoted is another program's
+	command, _, _ := strings.Cut(example, "'") // quoted text belongs to another program
 	for _, m := range flagUsed.FindAllStringSubmatch(command, -1) {
 		if cmd.Flags().Lookup(m[1]) == nil && cmd.InheritedFlags().Lookup(m[1]) == nil {
 			t.Errorf("%s names %q, and %s has no flag --%s", page, example, cmd.CommandPath(), m[1])

@@ -6,8 +6,8 @@ import (
 	"quorate/cluster/names/namespb"
 )
 
-// meantNode, meantGroup and meantVolume find a name without regard to case, where clusterctl
-// itself searches in an answer of the cluster. A name that does not exist is returned unchanged.
+// meantNode, meantGroup and meantVolume resolve a typed name case-insensitively against a status response. An
+// unknown name is returned unchanged.
 func meantNode(s *apipb.StatusResponse, typed string) string {
 	return names.Among(nodeNames(s), namespb.Kind_NODE, typed)
 }

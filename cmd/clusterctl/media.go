@@ -21,9 +21,9 @@ type nounMedia struct{ app *app }
 
 func (n nounMedia) command() *cobra.Command {
 	return noun("media", "Manage installation media and disk images",
-		`Media are ISO files to install machines from, and disk images to create machines from. They are
-stored on a shared volume, so that every node has them. Use their names, without a path, in vm
-create --iso, vm create --image and vm insert.`,
+		`Media are ISO images to install VMs from, and disk images to create VMs from. They are stored on a
+shared volume, so that every node can access them. Use their names, without a path, in vm create
+--iso, vm create --image and vm insert.`,
 		`  clusterctl media add ~/Downloads/debian-12.iso
   clusterctl media list
   clusterctl vm create web1 --disk-size 20GiB --iso debian-12.iso`,
@@ -34,10 +34,10 @@ type cmdMediaList struct{ app *app }
 
 func (c *cmdMediaList) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List media, and which machines use them", Args: cobra.NoArgs,
-		Long: `Lists media with their type: iso, the format of a disk image, raw for anything else, or a
-compression format if the file must be unpacked first. "Used by" lists the machines whose
-settings name the medium.`,
+		Use: "list", Short: "List images, and the VMs that use them", Args: cobra.NoArgs,
+		Long: `Lists the images with their type: iso, a disk image format, raw for anything else, or a
+compression format if the file must be unpacked first. "Used by" lists the VMs whose settings
+refer to the image.`,
 		Example: "  clusterctl media list",
 		RunE:    c.app.once(c.run),
 	}
@@ -73,13 +73,14 @@ type cmdMediaRemove struct {
 
 func (c *cmdMediaRemove) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove NAME", Short: "Remove a medium", Args: cobra.ExactArgs(1),
-		Long:              "Deletes a medium. A medium that a machine has in its drive, or names elsewhere in its\nsettings, is refused.",
+		Use: "remove NAME", Short: "Remove an image", Args: cobra.ExactArgs(1),
+		Long: `Deletes an image. The command is refused if a VM has the image in its drive or refers to it
+elsewhere in its settings.`,
 		Example:           "  clusterctl media remove debian-12.iso",
-		ValidArgsFunction: first(c.app.mediaNames(cobra.ShellCompDirectiveNoFileComp)),
+		ValidArgsFunction: firstArgOnly(c.app.mediaNames(cobra.ShellCompDirectiveNoFileComp)),
 		RunE:              c.app.once(c.run),
 	}
-	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "`volume` of the medium, if several volumes have one with this name")
+	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "`volume` of the image, if several volumes have an image with this name")
 	complete(cmd, "volume", c.app.names(volumeNames))
 	return cmd
 }
@@ -97,9 +98,9 @@ func (c *cmdMediaRemove) run(ctx context.Context, cl *client.Client, args []stri
 	return nil
 }
 
-// mediaNames completes the name of a medium, then continues with otherwise.
+// mediaNames completes the name of an image. otherwise is the shell directive for what else to offer.
 func (a *app) mediaNames(otherwise cobra.ShellCompDirective) cobra.CompletionFunc {
-	return a.asked(otherwise, otherwise, func(ctx context.Context, c *client.Client) (out []string, err error) {
+	return a.completeFromCluster(otherwise, otherwise, func(ctx context.Context, c *client.Client) (out []string, err error) {
 		res, err := c.Cluster.MediaList(ctx, connect.NewRequest(&apipb.MediaListRequest{}))
 		if err != nil {
 			return nil, err

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// mediaPiece is the size of the pieces in which a medium is uploaded, in bytes.
+	// mediaPiece is the chunk size for image uploads, in bytes.
 	mediaPiece = 256 << 10
-	// mediaShown is how often the progress is shown.
-	mediaShown = 200 * time.Millisecond
+	// mediaProgressInterval is the interval between updates of the upload progress.
+	mediaProgressInterval = 200 * time.Millisecond
 )
 
 type cmdMediaAdd struct {
@@ -33,22 +33,22 @@ type cmdMediaAdd struct {
 
 func (c *cmdMediaAdd) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add FILE", Short: "Upload a medium from this computer", Args: cobra.ExactArgs(1),
-		Long: `Uploads a file from this computer to the cluster (see --cluster), where machines can use it by
-its name. FILE can be a drive such as /dev/sr0; - reads standard input. The medium appears when
-the upload is complete. An interrupted upload leaves nothing behind.
+		Use: "add FILE", Short: "Upload an ISO image or disk image from this computer", Args: cobra.ExactArgs(1),
+		Long: `Uploads a file from this computer to the cluster (see --cluster), where VMs can use it by name.
+FILE can be a drive such as /dev/sr0; - reads standard input. The image appears when the upload is
+complete. An interrupted upload leaves nothing behind.
 
-It is stored on the only shared volume, or on the one that --volume names. If the configuration
-of the node has a media folder, it is stored there.`,
+The image is stored on the only shared volume, or on the one that --volume names. If the node's
+configuration sets a media directory, it is stored there.`,
 		Example: `  clusterctl media add ~/Downloads/debian-12.iso
   clusterctl --cluster ws08r2-cl01 media add win.iso --name "Windows Server 2008 R2.iso"
   xz -dc debian.raw.xz | clusterctl media add - --name debian.raw`,
 		RunE: c.app.long(c.run),
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.start.Name, "name", "", "`name` of the medium (default: the file's)")
-	f.StringVar(&c.start.Volume, "volume", "", "shared `volume` for the medium")
-	f.BoolVar(&c.start.Replace, "replace", false, "replace a medium with this name that no machine uses")
+	f.StringVar(&c.start.Name, "name", "", "`name` of the image (default: the file name)")
+	f.StringVar(&c.start.Volume, "volume", "", "shared `volume` for the image")
+	f.BoolVar(&c.start.Replace, "replace", false, "replace an image with this name that no VM uses")
 	complete(cmd, "name", cobra.NoFileCompletions)
 	complete(cmd, "volume", c.app.names(volumeNames))
 	return cmd
@@ -90,7 +90,7 @@ func (c *cmdMediaAdd) run(ctx context.Context, cl *client.Client, args []string)
 	return nil
 }
 
-// mediaUse says how to use an uploaded file of this type.
+// mediaUse returns a hint on how to use an uploaded file of this type.
 func mediaUse(m *apipb.MediumInfo, file string) string {
 	name := image.Quote(clean(m.GetName()))
 	if m.GetKind() == string(image.ISO) {
@@ -98,7 +98,7 @@ func mediaUse(m *apipb.MediumInfo, file string) string {
 	}
 	kind := image.Kind(m.GetKind())
 	if image.Unpack(bytes.NewReader(nil), 0, kind, "") != "" {
-		packed := "The file is compressed and machines cannot use it: "
+		packed := "The file is compressed and VMs cannot use it: "
 		// Data from a pipe cannot be read again, and opening the pipe again would block for ever.
 		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
 			if f, err := os.Open(file); err == nil {
@@ -108,14 +108,14 @@ func mediaUse(m *apipb.MediumInfo, file string) string {
 		}
 		return packed + "unpack it and add the contents."
 	}
-	return "Create a machine from it with `clusterctl vm create NAME --image " + name + "`."
+	return "Create a VM from it with `clusterctl vm create NAME --image " + name + "`."
 }
 
 // source opens the file and returns its size, or 0 if the size is unknown.
 func (c *cmdMediaAdd) source(name string) (io.ReadCloser, int64, error) {
 	if name == "-" {
 		if c.start.Name == "" {
-			return nil, 0, usage("standard input has no file name: name the medium with --name NAME")
+			return nil, 0, usage("standard input has no file name: name the image with --name NAME")
 		}
 		return io.NopCloser(c.app.in), 0, nil
 	}
@@ -143,9 +143,9 @@ func (c *cmdMediaAdd) source(name string) (io.ReadCloser, int64, error) {
 
 type mediaStream = connect.ClientStreamForClient[apipb.MediaAddRequest, apipb.MediaAddResponse]
 
-// send uploads a medium. Its description goes first, since the cluster may refuse it.
+// send uploads an image. The description is sent first, so that the cluster can refuse it early.
 func (c *cmdMediaAdd) send(stream *mediaStream, from io.Reader) error {
-	if refused, err := pass(stream, &apipb.MediaAddRequest{Start: &c.start}); refused || err != nil {
+	if refused, err := sendPiece(stream, &apipb.MediaAddRequest{Start: &c.start}); refused || err != nil {
 		return err
 	}
 	p := progress{line: c.app.live(c.app.err), now: c.app.now, name: c.start.Name, size: c.start.Size, began: c.app.now()}
@@ -166,15 +166,15 @@ func (c *cmdMediaAdd) send(stream *mediaStream, from io.Reader) error {
 			}
 			r.End = &apipb.MediumEnd{Size: total, Sha256: sum.Sum(nil)}
 		}
-		if refused, err := pass(stream, r); refused || ended || err != nil {
+		if refused, err := sendPiece(stream, r); refused || ended || err != nil {
 			return err
 		}
-		p.say(total)
+		p.update(total)
 	}
 }
 
-// pass sends one piece. If the cluster refused the upload, its answer says why.
-func pass(stream *mediaStream, r *apipb.MediaAddRequest) (refused bool, err error) {
+// sendPiece sends one chunk. If the cluster refused the upload, its response carries the reason.
+func sendPiece(stream *mediaStream, r *apipb.MediaAddRequest) (refused bool, err error) {
 	err = stream.Send(r)
 	if errors.Is(err, io.EOF) {
 		return true, nil
@@ -191,13 +191,13 @@ type progress struct {
 	began, shown time.Time
 }
 
-func (p *progress) say(sent int64) {
+func (p *progress) update(sent int64) {
 	now := p.now()
-	if !p.line.terminal || now.Sub(p.shown) < mediaShown {
+	if !p.line.terminal || now.Sub(p.shown) < mediaProgressInterval {
 		return
 	}
 	p.shown = now
-	p.line.say("", progressText(p.name, sent, p.size, now.Sub(p.began)))
+	p.line.update("", progressText(p.name, sent, p.size, now.Sub(p.began)))
 }
 
 func progressText(name string, sent, size int64, took time.Duration) string {

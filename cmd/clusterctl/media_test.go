@@ -33,7 +33,7 @@ func (f *fake) MediaRemove(context.Context, *connect.Request[apipb.MediaRemoveRe
 	return connect.NewResponse(&apipb.MediaRemoveResponse{Medium: mediaThere[1]}), nil
 }
 
-// MediaAdd refuses what is called full, and takes all else that comes as it was sent.
+// MediaAdd refuses an image named "full" and accepts any other upload that arrives intact.
 func (f *fake) MediaAdd(_ context.Context, s *connect.ClientStream[apipb.MediaAddRequest]) (*connect.Response[apipb.MediaAddResponse], error) {
 	s.Receive()
 	start := s.Msg().Start
@@ -73,7 +73,7 @@ func TestMediumIsSent(t *testing.T) {
 		{[]string{dir}, "", 2, "is a directory"},
 		{[]string{filepath.Join(dir, "none")}, "", 1, "no such file"},
 		{[]string{path, "--name", "full.iso"}, "", 4, "not enough space"},
-		{[]string{"/dev/zero", "--name", "full.iso"}, "", 4, "not enough space"}, // which never ends
+		{[]string{"/dev/zero", "--name", "full.iso"}, "", 4, "not enough space"}, // an endless input
 	} {
 		r := f.runWith(t.Context(), strings.NewReader(c.in), append([]string{"media", "add"}, c.args...)...)
 		if r.status != c.status || !strings.Contains(r.out+r.err, c.want) {
@@ -82,9 +82,9 @@ func TestMediumIsSent(t *testing.T) {
 	}
 }
 
-// TestUseOfWhatCameThroughAPipe, as with media add <(xz -dc a.xz): it is not opened again, which would wait
-// for ever.
-func TestUseOfWhatCameThroughAPipe(t *testing.T) {
+// TestMediaHintDoesNotReopenPipe checks that a pipe, as in media add <(xz -dc a.xz), is not opened again,
+// which would block forever.
+func TestMediaHintDoesNotReopenPipe(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := unix.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
@@ -105,13 +105,13 @@ func TestUseOfWhatCameThroughAPipe(t *testing.T) {
 	}
 }
 
-// TestUploadIsInterrupted also while nothing comes of what is to be sent.
+// TestUploadIsInterrupted checks that an upload can be interrupted while its input is blocked.
 func TestUploadIsInterrupted(t *testing.T) {
 	f := newFake(t)
 	in, more := io.Pipe()
 	defer more.Close()
 	_, errs, cancel, status := background(t, f, in, "media", "add", "-", "--name", "a.iso")
-	if _, err := more.Write(make([]byte, mediaPiece)); err != nil { // it is being sent
+	if _, err := more.Write(make([]byte, mediaPiece)); err != nil { // the upload is in progress
 		t.Fatal(err)
 	}
 	cancel()
@@ -131,8 +131,9 @@ func TestProgressOfAnUpload(t *testing.T) {
 	}
 }
 
-// TestFilesOfThisComputer do not reach a cluster elsewhere by their paths.
-func TestFilesOfThisComputer(t *testing.T) {
+// TestLocalPathsAreRefusedForRemoteCluster checks that relative paths of local files are not sent to a remote
+// cluster.
+func TestLocalPathsAreRefusedForRemoteCluster(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("here.iso", nil, 0o600); err != nil {
 		t.Fatal(err)

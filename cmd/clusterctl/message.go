@@ -12,9 +12,9 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// messageJSON is an answer of the API as -o json shows it: with the keys that an option of the message
-// names in api.proto, or with all fields. An answer has a type of its own only where it is composed of
-// several messages, or computed.
+// messageJSON renders an API message for -o json, with the keys listed in a message option in api.proto, or
+// else with all fields. A response has its own Go type only if it combines several messages or has computed
+// values.
 type messageJSON struct {
 	protoreflect.Message
 	option protoreflect.ExtensionType
@@ -22,12 +22,12 @@ type messageJSON struct {
 
 func message[T proto.Message](m T) messageJSON { return messageJSON{m.ProtoReflect(), apipb.E_Json} }
 
-// detail is a message with the keys that it has where the answer is about it alone.
+// detail renders a message with the extended keys used when it is the sole subject of the output.
 func detail[T proto.Message](m T) messageJSON {
 	return messageJSON{m.ProtoReflect(), apipb.E_JsonDetail}
 }
 
-// machine is a group with the keys that it has in the commands for machines.
+// machine renders a group with the keys used by the vm commands.
 func machine(g *apipb.GroupInfo) messageJSON {
 	return messageJSON{g.ProtoReflect(), apipb.E_JsonMachine}
 }
@@ -51,14 +51,14 @@ func (m messageJSON) MarshalJSON() ([]byte, error) {
 	return out.MarshalJSON()
 }
 
-// jsonKey is a key of an answer.
+// jsonKey is a key of the JSON output.
 type jsonKey struct {
 	name     string
-	path     []protoreflect.FieldDescriptor // the last one has the value; those before it lead to its message
-	optional bool                           // it is left out where the field is empty
+	path     []protoreflect.FieldDescriptor // the last field holds the value; the preceding fields lead to its message
+	optional bool                           // the key is omitted if the field is empty
 }
 
-// keysOf reads an option of a message, whose form api.proto describes.
+// keysOf parses the JSON keys from a message option. api.proto documents the syntax.
 func keysOf(d protoreflect.MessageDescriptor, option protoreflect.ExtensionType) ([]jsonKey, error) {
 	text := proto.GetExtension(d.Options(), option).(string)
 	if option != apipb.E_Json {
@@ -78,7 +78,7 @@ func keysOf(d protoreflect.MessageDescriptor, option protoreflect.ExtensionType)
 				f = in.Fields().ByName(protoreflect.Name(field))
 			}
 			if f == nil {
-				return nil, fmt.Errorf("api.proto: the option %s of %s names %q, which is no field", option.TypeDescriptor().Name(), d.Name(), path)
+				return nil, fmt.Errorf("api.proto: the option %s of %s names %q, which is not a field", option.TypeDescriptor().Name(), d.Name(), path)
 			}
 			k.path = append(k.path, f)
 			if in = f.Message(); f.Cardinality() == protoreflect.Repeated {
@@ -94,7 +94,7 @@ func keysOf(d protoreflect.MessageDescriptor, option protoreflect.ExtensionType)
 	return keys, nil
 }
 
-// computed has the fields that -o json shows in another form than the API.
+// computed holds converters for the fields that -o json shows in a different form than the API.
 var computed = map[protoreflect.FullName]func(protoreflect.Value) any{
 	"quorate.api.v1.ResourceInfo.stays": func(v protoreflect.Value) any {
 		if v.Bool() {
@@ -112,7 +112,7 @@ var computed = map[protoreflect.FullName]func(protoreflect.Value) any{
 	},
 }
 
-// valueJSON is a field as the JSON encoder takes it. Lists and messages that are not set are empty, not null.
+// valueJSON converts a field value for the JSON encoder. Unset lists and messages become empty, not null.
 func valueJSON(f protoreflect.FieldDescriptor, v protoreflect.Value) any {
 	if compute := computed[f.FullName()]; compute != nil {
 		return compute(v)
@@ -141,7 +141,7 @@ func valueJSON(f protoreflect.FieldDescriptor, v protoreflect.Value) any {
 	return one(v)
 }
 
-// joined is one JSON object with the keys of several, in their order.
+// joined merges the keys of several JSON objects into one object, in order.
 type joined []any
 
 // MarshalJSON implements json.Marshaler.

@@ -14,7 +14,8 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// TestMessagesAsJSON: the keys are those of the option, or all fields, and numbers are numbers.
+// TestMessagesAsJSON checks that the keys are those of the message option, or else all fields, and that
+// numbers are encoded as numbers.
 func TestMessagesAsJSON(t *testing.T) {
 	for want, m := range map[string]messageJSON{
 		`{}`: message(&apipb.StatusRequest{}),
@@ -42,7 +43,7 @@ const (
 	noVotes   = `"why":"","survives":0,"leader":"","not_survived":[],"votes":[]`
 )
 
-// TestOptionsOfTheAPI: the options name fields that there are, and no key twice.
+// TestOptionsOfTheAPI checks that the JSON options name existing fields and have no duplicate keys.
 func TestOptionsOfTheAPI(t *testing.T) {
 	messages := apipb.File_cluster_api_apipb_api_proto.Messages()
 	for i := range messages.Len() {
@@ -91,7 +92,7 @@ func TestAnOptionThatNamesNoFieldIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := keysOf(file.Messages().Get(0), apipb.E_Json); (err == nil) != right {
-			t.Errorf("%q: %v", option, err)
+			t.Errorf("keysOf with option %q = %v, want success: %v", option, err, right)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func productTexts(t *testing.T) map[string]string {
 	return texts
 }
 
-// flagsOfOtherPrograms are named in messages, each with its program.
+// flagsOfOtherPrograms maps flags of other programs that appear in messages to those programs.
 var flagsOfOtherPrograms = map[string]string{
 	"sparse": "tar", "find": "losetup", "show": "losetup", "read-only": "losetup", "partscan": "losetup",
 	"now": "systemctl", "unit": "journalctl", "keep-alive-tmo": "connect",

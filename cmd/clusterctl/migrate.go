@@ -21,7 +21,7 @@ const resultCompleted = "completed"
 
 func init() { commands = append(commands, func(a *app) maker { return &cmdLiveMigrate{app: a} }) }
 
-// cmdLiveMigrate migrates one machine, or all machines of a node.
+// cmdLiveMigrate migrates one VM, or all VMs of a node.
 type cmdLiveMigrate struct {
 	app   *app
 	req   apipb.LiveMigrateRequest
@@ -30,32 +30,32 @@ type cmdLiveMigrate struct {
 	best  bool
 	check bool
 	watch bool
-	carriageFlags
+	transferFlags
 }
 
 func (c *cmdLiveMigrate) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "live-migrate {VM | --from NODE --all}", Short: "Live-migrate running machines to another node", Args: cobra.MaximumNArgs(1),
-		Long: `Moves a running machine to another node without interrupting its users, and shows the progress:
-the phase, the data sent and remaining, and how fast the machine changes its memory. If the
-migration fails, the machine keeps running where it was. Interrupting this command does not
-stop the migration; use migration cancel. The cluster checks all requirements before it starts.
---check only prints the result of these checks and a forecast.
+		Use: "live-migrate {VM | --from NODE --all}", Short: "Live-migrate running VMs to another node", Args: cobra.MaximumNArgs(1),
+		Long: `Migrates a running VM to another node without interrupting its users, and shows the progress: the
+phase, the data sent and remaining, and how fast the VM changes its memory. If the migration
+fails, the VM keeps running on the source node. Interrupting this command does not stop the
+migration; use migration cancel. The cluster checks all requirements before it starts. --check
+only prints the result of these checks and a forecast.
 
-The number of simultaneous migrations per node is limited (see migration set). Others are
-queued, higher priority first. With --from and --all, all running machines of a node move.
+The number of simultaneous migrations per node is limited (see migration set). Others are queued,
+higher priority first. With --from and --all, all running VMs of a node are migrated.
 
-With -o json each line is one object; the last one of each machine has the result.`,
+With -o json each line is one object; the last line for each VM has the result.`,
 		Example: `  clusterctl live-migrate vWS08-SQL01 --to s2
   clusterctl live-migrate vWS08-SQL01 --best --check
   clusterctl live-migrate --from s1 --all`,
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.req.To, "to", "", "target `node` (default: the best one)")
 	f.BoolVar(&c.best, "best", false, "choose the best target node; this is the default without --to")
 	f.StringVar(&c.from, "from", "", "source `node`, with --all")
-	f.BoolVar(&c.all, "all", false, "move all running machines of the node")
+	f.BoolVar(&c.all, "all", false, "migrate all running VMs of the node")
 	f.BoolVar(&c.check, "check", false, "only check the requirements and estimate the duration")
 	f.BoolVar(&c.watch, "watch", true, "show the progress until the migration has ended")
 	f.Uint32Var(&c.req.Priority, "priority", 0, "`number`: queued migrations with a higher priority start first")
@@ -76,7 +76,7 @@ func (c *cmdLiveMigrate) run(ctx context.Context, cl *client.Client, args []stri
 	case c.all != (c.from != ""):
 		return usage("--from and --all belong together, as in --from NODE --all")
 	case c.all == (len(args) == 1):
-		return usage("name one machine, or a node with --from NODE --all")
+		return usage("name one VM, or a node with --from NODE --all")
 	case c.best && c.req.To != "":
 		return usage("use either --best or --to")
 	}
@@ -90,7 +90,7 @@ func (c *cmdLiveMigrate) run(ctx context.Context, cl *client.Client, args []stri
 			return err
 		}
 		if len(names) == 0 && !c.app.asJSON() {
-			c.app.printf("No machines run on %s.\n", clean(c.from))
+			c.app.printf("No VMs are running on %s.\n", clean(c.from))
 		}
 	}
 	if c.check {
@@ -102,7 +102,7 @@ func (c *cmdLiveMigrate) run(ctx context.Context, cl *client.Client, args []stri
 	return c.followAll(ctx, cl, names)
 }
 
-// runningOn returns the machines that run on a node.
+// runningOn returns the VMs that are running on a node.
 func runningOn(s *apipb.StatusResponse, node string) (names []string, err error) {
 	if node = meantNode(s, node); !slices.Contains(nodeNames(s), node) {
 		return nil, &statusError{client.ExitNotFound, fmt.Sprintf("there is no node %q: see `clusterctl node list`", clean(node))}
@@ -172,7 +172,7 @@ func (l *lines) Write(b []byte) (int, error) {
 	return l.w.Write(b)
 }
 
-// follow migrates one machine. line shows the progress; if it is nil, only the result is printed.
+// follow migrates one VM. line shows the progress; if line is nil, only the result is printed.
 func (c *cmdLiveMigrate) follow(ctx context.Context, cl *client.Client, name string, line *live) error {
 	c.req.Vm = name
 	stream, err := cl.Cluster.LiveMigrate(ctx, connect.NewRequest(&c.req))
@@ -196,7 +196,7 @@ func (c *cmdLiveMigrate) follow(ctx context.Context, cl *client.Client, name str
 				return err
 			}
 		case line != nil:
-			line.say(u.Phase, moveText(u))
+			line.update(u.Phase, moveText(u))
 		}
 		if !c.watch {
 			if line != nil {
@@ -214,7 +214,7 @@ func (c *cmdLiveMigrate) follow(ctx context.Context, cl *client.Client, name str
 	if err := stream.Err(); err != nil {
 		return err
 	}
-	return whole(false)
+	return checkComplete(false)
 }
 
 func (c *cmdLiveMigrate) result(u *apipb.MigrationUpdate) error {
@@ -224,7 +224,7 @@ func (c *cmdLiveMigrate) result(u *apipb.MigrationUpdate) error {
 		}
 	}
 	if u.Result != resultCompleted {
-		text := fmt.Sprintf("%s was not moved", u.Vm)
+		text := fmt.Sprintf("%s was not migrated", u.Vm)
 		if u.Result != "failed" {
 			text = fmt.Sprintf("migration of %s: %s", u.Vm, u.Result)
 		}
@@ -234,7 +234,7 @@ func (c *cmdLiveMigrate) result(u *apipb.MigrationUpdate) error {
 		return &statusError{client.ExitFailed, clean(text)}
 	}
 	if !c.app.asJSON() {
-		c.app.printf("%s moved from %s to %s in %s, paused for %s; %s sent in %d rounds.\n", u.Vm, u.From, u.To,
+		c.app.printf("%s migrated from %s to %s in %s, paused for %s; %s sent in %d rounds.\n", u.Vm, u.From, u.To,
 			time.Duration(u.TotalMs)*time.Millisecond, pause(u.PauseUs), formatSize(u.Bytes), u.Rounds)
 	}
 	return nil

@@ -42,7 +42,7 @@ func (a *app) checkMove(ctx context.Context, cl *client.Client, name, to string)
 		}
 	}
 	if bad > 0 {
-		return &statusError{client.ExitRefused, clean(fmt.Sprintf("%s cannot move to %s: %d requirements are not met", r.Vm, r.To, bad))}
+		return &statusError{client.ExitRefused, clean(fmt.Sprintf("%s cannot migrate to %s: %d requirements are not met", r.Vm, r.To, bad))}
 	}
 	return nil
 }
@@ -50,10 +50,10 @@ func (a *app) checkMove(ctx context.Context, cl *client.Client, name, to string)
 // forecast describes the expected migration in one sentence.
 func forecast(r *apipb.MigrationCheckResponse) string {
 	if r.Rate <= 0 {
-		return fmt.Sprintf("%s can move from %s to %s over %s, by %s. There is no forecast, since the speed of that network could not be measured.",
+		return fmt.Sprintf("%s can migrate from %s to %s over %s, by %s. There is no forecast, since the speed of that network could not be measured.",
 			r.Vm, r.From, r.To, r.Network, r.Carriage)
 	}
-	text := fmt.Sprintf("%s can move from %s to %s over %s, which carried %s/s, by %s", r.Vm, r.From, r.To, r.Network, formatSize(r.Rate), r.Carriage)
+	text := fmt.Sprintf("%s can migrate from %s to %s over %s, which carried %s/s, by %s", r.Vm, r.From, r.To, r.Network, formatSize(r.Rate), r.Carriage)
 	if r.ExpectedMs < 0 {
 		return text + "; its memory changes faster than it can be copied, so the migration will need longer pauses or throttling (see `clusterctl migration set --converge`)."
 	}

@@ -52,14 +52,14 @@ func (c *cmdMigrationList) run(ctx context.Context, cl *client.Client, _ []strin
 	}
 	g := grid{head: table.Row{"ID", "Name", "From", "To", "Phase", "Sent", "Left", "Rate", "Status"}}
 	for _, u := range res.Msg.Moves {
-		g.rows = append(g.rows, row(u.Id, u.Vm, u.From, u.To, u.Phase, formatSize(u.Bytes), formatSize(u.Remaining), formatSize(u.Rate)+"/s", standing(u)))
+		g.rows = append(g.rows, row(u.Id, u.Vm, u.From, u.To, u.Phase, formatSize(u.Bytes), formatSize(u.Remaining), formatSize(u.Rate)+"/s", migrationStatus(u)))
 	}
 	c.app.grid(g)
 	return nil
 }
 
-// standing summarises the state of a migration.
-func standing(u *apipb.MigrationUpdate) string {
+// migrationStatus summarizes the state of a migration.
+func migrationStatus(u *apipb.MigrationUpdate) string {
 	switch {
 	case u.Done && u.Result == resultCompleted:
 		return fmt.Sprintf("%s in %s, paused for %s", u.Result, millis(u.TotalMs), pause(u.PauseUs))
@@ -81,10 +81,11 @@ type cmdMigrationShow struct{ app *app }
 
 func (c *cmdMigrationShow) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "show VM", Short: "Show the latest migration of a machine", Args: cobra.ExactArgs(1),
-		Long:              "Shows the latest migration of a machine in detail: phase, network, transfer method, data\nsent and remaining, transfer rates, and the pause.",
+		Use: "show VM", Short: "Show the latest migration of a VM", Args: cobra.ExactArgs(1),
+		Long: `Shows the latest migration of a VM in detail: phase, network, transfer method, data sent and
+remaining, transfer rates, and the pause.`,
 		Example:           "  clusterctl migration show vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -116,7 +117,7 @@ func (c *cmdMigrationShow) run(ctx context.Context, cl *client.Client, args []st
 	add("Machine", u.Vm)
 	add("From, to", u.From+", "+u.To)
 	add("Phase", u.Phase)
-	add("Status", standing(u))
+	add("Status", migrationStatus(u))
 	add("Network", u.Network)
 	add("Transfer", u.Carriage)
 	if u.Bytes > 0 {
@@ -138,11 +139,11 @@ type cmdMigrationCancel struct{ app *app }
 
 func (c *cmdMigrationCancel) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "cancel VM", Short: "Cancel a migration; the machine stays on its node", Args: cobra.ExactArgs(1),
-		Long: `Cancels a queued or running migration. The machine keeps running on its node. A migration
-cannot be cancelled once the machine is being switched over to the other node.`,
+		Use: "cancel VM", Short: "Cancel a migration; the VM stays on its node", Args: cobra.ExactArgs(1),
+		Long: `Cancels a queued or running migration. The VM keeps running on its node. A migration cannot be
+cancelled once the VM is being switched over to the other node.`,
 		Example:           "  clusterctl migration cancel vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 }

@@ -15,18 +15,18 @@ import (
 	"quorate/cluster/client"
 )
 
-// carriageFlags set how the memory of a machine is transferred.
-type carriageFlags struct {
+// transferFlags configure how a VM's memory is transferred.
+type transferFlags struct {
 	streams, maxPause       uint32
 	compress, remedies      string
 	bandwidth, maxBandwidth size
 	pause                   time.Duration
 }
 
-func (c *carriageFlags) add(cmd *cobra.Command) {
+func (c *transferFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.Uint32Var(&c.streams, "streams", 0, "`number` of parallel connections for the memory, at most 16 (0: automatic)")
-	f.StringVar(&c.compress, "compress", "", "auto, on or off; auto compresses if the processors have time and the network is the bottleneck")
+	f.StringVar(&c.compress, "compress", "", "auto, on or off; auto compresses if the CPUs have spare time and the network is the bottleneck")
 	f.Var(rate{&c.bandwidth}, "bandwidth", "bandwidth limit of one migration per second, as in 100MiB (0: none)")
 	f.Var(rate{&c.maxBandwidth}, "max-bandwidth", "bandwidth limit if memory changes faster than it is copied (0: none)")
 	f.StringVar(&c.remedies, "converge", "", "what to do, in this order, if memory changes faster than it is copied: wait, pause, bandwidth, throttle (default pause,bandwidth,throttle)")
@@ -38,7 +38,7 @@ func (c *carriageFlags) add(cmd *cobra.Command) {
 }
 
 // options returns the flags that were given, or nil if there are none.
-func (c *carriageFlags) options(f *pflag.FlagSet) *apipb.MigrationOptions {
+func (c *transferFlags) options(f *pflag.FlagSet) *apipb.MigrationOptions {
 	o, any := &apipb.MigrationOptions{}, false
 	given := func(name string) bool {
 		any = any || f.Changed(name)
@@ -75,20 +75,20 @@ type cmdMigrationSet struct {
 	app     *app
 	out, in uint32
 	node    size
-	carriageFlags
+	transferFlags
 }
 
 func (c *cmdMigrationSet) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set", Short: "Set the limits of migrations, and print the settings", Args: cobra.NoArgs,
-		Long: `Sets how machines migrate: how many at once, the bandwidth, the number of connections, the
-compression, and what to do if a machine changes its memory faster than it is copied. Without
-flags it prints the settings. network set --migration-order sets the networks to use.`,
+		Long: `Sets how VMs migrate: how many at once, the bandwidth, the number of connections, the compression,
+and what to do if a VM changes its memory faster than it is copied. Without flags, prints the
+settings. network set --migration-order sets the networks to use.`,
 		Example: "  clusterctl migration set\n  clusterctl migration set --out 4 --in 4 --node-bandwidth 1GiB --compress off",
 	}
 	f := cmd.Flags()
-	f.Uint32Var(&c.out, "out", 0, "`number` of machines that may leave a node at once (0: 2)")
-	f.Uint32Var(&c.in, "in", 0, "`number` of machines that may come to a node at once (0: 2)")
+	f.Uint32Var(&c.out, "out", 0, "`number` of concurrent outgoing migrations per node (0: 2)")
+	f.Uint32Var(&c.in, "in", 0, "`number` of concurrent incoming migrations per node (0: 2)")
 	f.Var(rate{&c.node}, "node-bandwidth", "bandwidth limit of all migrations from a node per second (0: none)")
 	c.add(cmd)
 	for _, name := range []string{"out", "in", "node-bandwidth"} {
@@ -131,7 +131,7 @@ func (c *cmdMigrationSet) run(ctx context.Context, cl *client.Client, f *pflag.F
 	}
 	c.app.grid(grid{rows: []table.Row{
 		row("From a node at once", s.GetOut()), row("To a node at once", s.GetIn()),
-		row("Bandwidth of a node", rate(s.GetNodeBandwidth())), row("Bandwidth of a move", rate(o.GetBandwidth())),
+		row("Bandwidth of a node", rate(s.GetNodeBandwidth())), row("Bandwidth of a migration", rate(o.GetBandwidth())),
 		row("Bandwidth if memory changes too fast", rate(o.GetMaxBandwidth())), row("Connections", streams), row("Compression", o.GetCompression()),
 		row("If memory changes too fast", o.GetRemedies()), row("Longest pause", cmp.Or(millis(int64(o.GetMaxPauseMs())), 500*time.Millisecond)),
 	}})

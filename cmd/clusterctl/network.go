@@ -57,7 +57,7 @@ func networkTable(networks []*apipb.NetworkInfo) grid {
 		for _, a := range n.Addresses {
 			nodes = append(nodes, a.Node+" "+a.Host)
 		}
-		g.rows = append(g.rows, row(n.Name, n.Subnet, n.Role, n.Metric, migrationPlace(n), list(nodes), because(n.State, n.Detail, "up")))
+		g.rows = append(g.rows, row(n.Name, n.Subnet, n.Role, n.Metric, migrationPlace(n), list(nodes), withReason(n.State, n.Detail, "up")))
 	}
 	return g
 }
@@ -80,11 +80,11 @@ func (c *cmdNetworkSet) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NETWORK", Short: "Set a network's name, role or metric", Args: cobra.ExactArgs(1),
 		Long: `Sets the name, role or metric of a network. NETWORK is its name or its subnet. A role is refused
-if two nodes would then have no network in common. Machines migrate over the networks that have
-a migration order, lowest number first. If no network has one, they migrate over any network
-that both nodes have, client networks last.`,
+if two nodes would then have no network in common. VMs migrate over the networks that have a
+migration order, lowest number first. If no network has one, they migrate over any network that
+both nodes share, client networks last.`,
 		Example:           "  clusterctl network set 192.168.101.0/24 --name Migration --role cluster --metric 500",
-		ValidArgsFunction: first(c.app.names(networkNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(networkNames)),
 	}
 	f := cmd.Flags()
 	cmd.RunE = c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
@@ -96,7 +96,7 @@ that both nodes have, client networks last.`,
 	f.StringVar(&c.req.Name, "name", "", "the new `name`")
 	f.StringVar(&c.req.Role, "role", "", "`role`: cluster, cluster-and-client or none")
 	f.Uint32Var(&c.req.Metric, "metric", 0, "`number`: the network with the lowest metric is preferred")
-	f.Uint32Var(&c.order, "migration-order", 0, "`number`: machines migrate over the network with the lowest one; 0 removes the network from the order")
+	f.Uint32Var(&c.order, "migration-order", 0, "`number`: VMs migrate over the network with the lowest number; 0 removes the network from the order")
 	complete(cmd, "migration-order", cobra.NoFileCompletions)
 	complete(cmd, "role", cobra.FixedCompletions([]string{"cluster", "cluster-and-client", "none"}, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "name", cobra.NoFileCompletions)

@@ -58,7 +58,7 @@ func (c *cmdNodeShow) command() *cobra.Command {
 		Long: `Shows one node of the cluster. Without a name it shows the server on which it runs, even if that
 does not belong to a cluster yet.`,
 		Example:           "  clusterctl node show s2\n  clusterctl node show",
-		ValidArgsFunction: first(c.app.names(nodeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -80,10 +80,10 @@ func (c *cmdNodeShow) run(ctx context.Context, cl *client.Client, args []string)
 			return c.app.printJSON(detail(n))
 		}
 		printPairs(c.app.out, append([]table.Row{
-			row("Name", n.Name), row("State", because(n.State, n.Reason, "up")), row("Down since", c.app.moment(n.DownSinceMs)), row("Vote", yesNo(n.Vote)), row("Site", n.Site),
+			row("Name", n.Name), row("State", withReason(n.State, n.Reason, "up")), row("Down since", c.app.moment(n.DownSinceMs)), row("Vote", yesNo(n.Vote)), row("Site", n.Site),
 			row("Addresses", addresses(n.Addresses)), row("Coordinates", list(n.Coordinates)), row("Groups", list(n.Groups)),
 			row("Processors", cpus(n.Cpus, n.CpuModel)), row("Memory", memory(n.MemoryMib)),
-			row("Accelerator", because(n.Accelerator, n.AcceleratorNote, "")), row("Watchdog", watchdogText(n.Watchdog)), row("Version", n.Version),
+			row("Accelerator", withReason(n.Accelerator, n.AcceleratorNote, "")), row("Watchdog", watchdogText(n.Watchdog)), row("Version", n.Version),
 		}, slices.Concat(drainRows(n), c.app.quarantineRows(n))...)...)
 		return nil
 	}
@@ -102,10 +102,10 @@ func watchdogText(w *apipb.WatchdogInfo) string {
 	if w.Late {
 		text += ", which is too late: other nodes may have taken over by then"
 	}
-	return because(text, w.Fault, "")
+	return withReason(text, w.Fault, "")
 }
 
-// drainRows show a node's drain, or what returns to the node after one.
+// drainRows returns the table rows for a node's drain, and for the groups that are returning after a drain.
 func drainRows(n *apipb.NodeInfo) (rows []table.Row) {
 	if d := n.Drain; d != nil {
 		state := d.State
@@ -123,7 +123,7 @@ func drainRows(n *apipb.NodeInfo) (rows []table.Row) {
 	return rows
 }
 
-// noSuch says that a name does not exist, and lists those that do.
+// noSuch returns a not-found error for name that lists the existing names.
 func noSuch(what, name string, have []string) error {
 	text := fmt.Sprintf("there is no %s %q", what, name)
 	if len(have) > 0 {
@@ -148,7 +148,7 @@ func (c *cmdNodeShow) self(ctx context.Context, cl *client.Client) error {
 	printPairs(c.app.out,
 		row("Name", d.Name), row("Cluster", cluster), row("Addresses", addresses(d.Addresses)), row("Fingerprint", d.Fingerprint),
 		row("Processors", cpus(d.Cpus, d.CpuModel)), row("Memory", memory(d.MemoryMib)),
-		row("Accelerator", because(d.Accelerator, d.AcceleratorNote, "")), row("QEMU", d.QemuVersion),
+		row("Accelerator", withReason(d.Accelerator, d.AcceleratorNote, "")), row("QEMU", d.QemuVersion),
 		row("System", d.Os+", Linux "+d.Kernel), row("Version", d.Version))
 	return nil
 }

@@ -35,36 +35,36 @@ type cmdNodeDrain struct {
 func (c *cmdNodeDrain) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "drain {NODE | --local}", Short: "Move everything off a node for maintenance", Args: cobra.MaximumNArgs(1),
-		Long: `Moves everything off a node so that you can work on it. Running machines migrate live, as many at
-a time as migration set allows. Machines that are off or saved get another owner. Groups of
-resources stop, and start on another node. The cluster's address and the coordination of
-volumes move too. Until you resume the node, no failover, migration or start uses it, even if
-it is the last node that is up. It keeps its vote.
+		Long: `Moves everything off a node so that you can work on it. Running VMs are live-migrated, as many at
+a time as migration set allows. VMs that are off or saved get another owner. Groups of resources
+stop, and start on another node. The cluster's address and the coordination of volumes move too.
+Until you resume the node, no failover, migration or start uses it, even if it is the last node
+that is up. It keeps its vote.
 
-The command first shows what will happen to each item. If something cannot move, nothing is
-done unless you choose with --force what to do with such machines: stop shuts them down, and
-they start on another node as soon as one can run them; save saves their memory; wait waits
-until they can move. Groups of resources cannot be saved and are stopped instead. Machines
-that are still stopped or saved when you resume the node start there again. A machine whose
-migration fails three times counts as one that cannot move.
+The command first shows what will happen to each item. If a VM cannot be migrated, nothing is done
+unless you choose an action with --force: stop shuts such VMs down, and they start on another node
+as soon as one can run them; save saves their memory; wait waits until they can be migrated.
+Groups of resources cannot be saved and are stopped instead. VMs that are still stopped or saved
+when you resume the node start there again. A VM whose migration fails three times is treated as
+unable to migrate.
 
-A drain continues if the leader changes or the node that received the command fails.
-Interrupting this command does not stop the drain; use --cancel, which leaves moved machines
-where they are. If a drain has to wait, the reason is shown here, in ` + "`node show`" + ` and
-in the events, and it continues as soon as it can.`,
+A drain continues if the leader changes or the node that received the command fails. Interrupting
+this command does not stop the drain; use --cancel, which leaves migrated VMs where they are. If a
+drain has to wait, the reason is shown here, in ` + "`node show`" + ` and in the events, and the drain
+continues as soon as it can.`,
 		Example:           "  clusterctl node drain s1 --check\n  clusterctl node drain s1 --force save --why 'new memory'\n  clusterctl node drain s1 --cancel",
-		ValidArgsFunction: first(c.app.names(nodeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE:              c.app.long(c.run),
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.local, "local", false, "use the node on which this command runs")
 	f.BoolVar(&c.req.Check, "check", false, "only show what would happen")
-	f.StringVar(&c.req.Force, "force", "", "for machines that cannot move: `what` to do, stop, save or wait")
+	f.StringVar(&c.req.Force, "force", "", "`action` for VMs that cannot be migrated: stop, save or wait")
 	f.StringVar(&c.req.Why, "why", "", "`reason`, shown in status")
 	f.StringVar(&c.reason, "for", "", "shutdown or restart (of noded): resume the node afterwards, with failback")
 	f.BoolVar(&c.wait, "wait", true, "wait until the node is drained")
 	f.BoolVar(&c.noWait, "no-wait", false, "return immediately, without waiting for the drain")
-	f.BoolVar(&c.cancel, "cancel", false, "cancel the drain; moved machines stay where they are")
+	f.BoolVar(&c.cancel, "cancel", false, "cancel the drain; migrated VMs stay where they are")
 	complete(cmd, "force", cobra.FixedCompletions([]string{"stop", "save", "wait"}, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "for", cobra.FixedCompletions([]string{"shutdown", "restart"}, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "why", cobra.NoFileCompletions)
@@ -94,7 +94,7 @@ func (c *cmdNodeDrain) run(ctx context.Context, cl *client.Client, args []string
 		c.app.drainPlan(plan.Msg)
 	}
 	if c.req.Check {
-		return c.checked(plan.Msg)
+		return c.finishCheck(plan.Msg)
 	}
 	if c.reason == "restart" {
 		if err := c.keepManualDrain(ctx, cl, plan.Msg.Node); err != nil {
@@ -118,14 +118,14 @@ func (c *cmdNodeDrain) run(ctx context.Context, cl *client.Client, args []string
 // keepManualDrain changes the request so that a node which an administrator has drained stays drained after
 // the restart, with the administrator's reason.
 func (c *cmdNodeDrain) keepManualDrain(ctx context.Context, cl *client.Client, node string) error {
-	n, err := c.look(ctx, cl, node)
+	n, err := c.fetchNode(ctx, cl, node)
 	if d := n.GetDrain(); d != nil && !d.Shutdown {
 		c.req.Shutdown, c.req.Why = false, d.Why
 	}
 	return err
 }
 
-// nodeOrLocal returns the named node, or an empty name for the node that answers.
+// nodeOrLocal returns the named node, or an empty name for the node that handles the request.
 func nodeOrLocal(args []string, local bool) (string, error) {
 	switch {
 	case local && len(args) > 0:
@@ -138,8 +138,8 @@ func nodeOrLocal(args []string, local bool) (string, error) {
 	return args[0], nil
 }
 
-// checked ends --check. It fails if the drain would be refused.
-func (c *cmdNodeDrain) checked(plan *apipb.NodeDrainResponse) error {
+// finishCheck completes --check. It returns an error if the drain would be refused.
+func (c *cmdNodeDrain) finishCheck(plan *apipb.NodeDrainResponse) error {
 	if c.app.asJSON() {
 		if err := c.app.printJSON(newDrainJSON(plan, nil)); err != nil {
 			return err
@@ -185,7 +185,7 @@ func (c *cmdNodeDrain) follow(ctx context.Context, cl *client.Client, begun *api
 	defer tick.Stop()
 	said := ""
 	for {
-		n, err := c.look(ctx, cl, begun.Node)
+		n, err := c.fetchNode(ctx, cl, begun.Node)
 		if err != nil {
 			return fmt.Errorf("%w; the drain of %s continues: see `clusterctl node show`", err, clean(begun.Node))
 		}
@@ -211,8 +211,8 @@ func (c *cmdNodeDrain) follow(ctx context.Context, cl *client.Client, begun *api
 	}
 }
 
-// look returns the state of a node.
-func (c *cmdNodeDrain) look(ctx context.Context, cl *client.Client, name string) (*apipb.NodeInfo, error) {
+// fetchNode returns the current state of a node.
+func (c *cmdNodeDrain) fetchNode(ctx context.Context, cl *client.Client, name string) (*apipb.NodeInfo, error) {
 	res, err := cl.Cluster.Status(ctx, connect.NewRequest(&apipb.StatusRequest{}))
 	if err != nil {
 		return nil, err
@@ -244,7 +244,7 @@ func drainText(d *apipb.DrainInfo) string {
 	return text
 }
 
-// drainJSON is composed of the plan of a drain and of how the drain stands.
+// drainJSON combines the plan of a drain with its status.
 type drainJSON struct {
 	Node  string        `json:"node"`
 	Plan  []messageJSON `json:"plan"`

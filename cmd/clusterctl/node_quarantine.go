@@ -17,8 +17,9 @@ type nounQuarantine struct{ app *app }
 
 func (n nounQuarantine) command() *cobra.Command {
 	return noun("quarantine", "End the quarantine of a node that failed repeatedly",
-		`A node that fails three times within an hour is quarantined when it returns: it runs only what no
-other node can run, until an hour has passed without a failure. "node show" shows until when.`,
+		`A node that fails three times within an hour is quarantined when it returns: it runs only groups
+that no other node can run, until an hour has passed without a failure. "node show" shows when the
+quarantine ends.`,
 		"  clusterctl node quarantine clear s2", &cmdQuarantineClear{n.app})
 }
 
@@ -30,7 +31,7 @@ func (c *cmdQuarantineClear) command() *cobra.Command {
 		Long: `Ends a node's quarantine early, for example after a repair, and resets its failure count. Groups
 that moved to other nodes stay there unless their policy has a failback.`,
 		Example:           "  clusterctl node quarantine clear s2",
-		ValidArgsFunction: first(c.app.names(nodeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -47,7 +48,7 @@ func (c *cmdQuarantineClear) run(ctx context.Context, cl *client.Client, args []
 	return nil
 }
 
-// quarantineRows show until when a node is quarantined.
+// quarantineRows returns the table row with the end of a node's quarantine, if any.
 func (a *app) quarantineRows(n *apipb.NodeInfo) []table.Row {
 	if n.QuarantinedUntilMs == 0 {
 		return nil

@@ -19,12 +19,12 @@ type cmdNodeResume struct {
 func (c *cmdNodeResume) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "resume {NODE | --local}", Short: "Return a drained node to service", Args: cobra.MaximumNArgs(1),
-		Long: `Ends a node's drain, even an unfinished one: the node takes machines again. Machines that were
-stopped or saved for the drain start there again. Machines that moved away stay where they are.
-With --failback they return live, a few at a time. A machine that cannot return within ten
+		Long: `Ends a node's drain, even an unfinished one, so that the node accepts VMs again. VMs that were
+stopped or saved for the drain start there again. VMs that were migrated away stay where they are.
+With --failback they are live-migrated back, a few at a time. A VM that cannot return within ten
 minutes, or whose migration fails three times, stays where it is, and an event names it.`,
 		Example:           "  clusterctl node resume s1 --failback",
-		ValidArgsFunction: first(c.app.names(nodeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			name, err := nodeOrLocal(args, c.local)
 			if err != nil {
@@ -34,7 +34,7 @@ minutes, or whose migration fails three times, stays where it is, and an event n
 		}),
 	}
 	cmd.Flags().BoolVar(&c.local, "local", false, "use the node on which this command runs")
-	cmd.Flags().BoolVar(&c.failback, "failback", false, "move back what the drain moved away")
+	cmd.Flags().BoolVar(&c.failback, "failback", false, "move back the VMs and groups that the drain moved away")
 	return cmd
 }
 

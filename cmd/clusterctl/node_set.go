@@ -24,18 +24,18 @@ func (c *cmdNodeSet) command() *cobra.Command {
 		Long: `--site sets the fault domain of a node: a rack, room or building whose nodes can fail together. If
 there are more nodes than votes, the votes are distributed over the sites.
 
---class sets labels of your choice, such as big. Rules of the balancer move machines to nodes of
-a class (see balance set).
+--class sets labels of your choice, such as big. Balancer rules migrate VMs to nodes of a class
+(see balance set).
 
 Nodes update their addresses automatically. If all nodes got new addresses while they were off,
 they find each other by their host names. If these do not resolve to the new addresses, run this
 command with --address on one node, once for each of the other nodes.`,
 		Example:           "  clusterctl node set s2 --site hall-b\n  clusterctl node set s2 --site \"\"\n  clusterctl node set s3 --class big,ssd\n  clusterctl node set s2 --address 10.0.0.12",
-		ValidArgsFunction: first(c.app.names(nodeNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 	}
 	cmd.Flags().StringVar(&c.site, "site", "", "`name` of the node's fault domain; empty: none")
 	cmd.Flags().StringSliceVar(&c.classes, "class", nil, "all `classes` of the node; empty: none")
-	cmd.Flags().StringVar(&c.address, "address", "", "`address` at which this node reaches it, if the address in the database is wrong")
+	cmd.Flags().StringVar(&c.address, "address", "", "`address` at which this node can reach NODE, if the address in the database is wrong")
 	cmd.MarkFlagsOneRequired("site", "class", "address")
 	complete(cmd, "address", cobra.NoFileCompletions)
 	complete(cmd, "site", cobra.NoFileCompletions)

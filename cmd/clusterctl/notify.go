@@ -35,7 +35,7 @@ If the same happens again within 10 minutes, it is counted, and the number is se
 // notifyNames completes the names of targets.
 func (a *app) notifyNames() cobra.CompletionFunc {
 	const only = cobra.ShellCompDirectiveNoFileComp
-	return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) (names []string, err error) {
+	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) (names []string, err error) {
 		res, err := c.Cluster.NotifyList(ctx, connect.NewRequest(&apipb.NotifyListRequest{}))
 		if err != nil {
 			return nil, err
@@ -112,7 +112,7 @@ change a target, remove it and add it again.`,
 	f.StringVar(&c.req.Server, "server", "", "mail server, as `host` or host:port")
 	f.StringVar(&c.req.From, "from", "", "sender's `address` (default quorate@ and the domain of the first recipient)")
 	f.StringVar(&c.req.User, "user", "", "`name` to log in to the mail server")
-	f.StringVar(&c.passwordFile, "password-file", "", "`file` with the password for that")
+	f.StringVar(&c.passwordFile, "password-file", "", "`file` with the password for the mail server")
 	f.StringVar(&c.req.Webhook, "webhook", "", "`URL` to which events are sent as JSON")
 	f.StringVar(&c.tokenFile, "token-file", "", "`file` with a bearer token for the webhook")
 	f.StringVar(&c.req.Severity, "severity", "", "lowest `severity`: info, warning or error (default warning; info with --kind)")
@@ -162,9 +162,9 @@ type cmdNotifyRemove struct{ app *app }
 func (c *cmdNotifyRemove) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove NAME", Short: "Remove a target of notifications", Args: cobra.ExactArgs(1),
-		Long:              "Removes a target of notifications. It does not get events that were not sent yet.",
+		Long:              "Removes a notification target. Events that were not sent yet are dropped.",
 		Example:           "  clusterctl notify remove admins",
-		ValidArgsFunction: first(c.app.notifyNames()),
+		ValidArgsFunction: firstArgOnly(c.app.notifyNames()),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			if _, err := cl.Cluster.NotifyRemove(ctx, connect.NewRequest(&apipb.NotifyRemoveRequest{Name: args[0]})); err != nil {
 				return err
@@ -180,7 +180,7 @@ func (c *cmdNotifyRemove) command() *cobra.Command {
 
 type cmdNotifyTest struct{ app *app }
 
-// sentJSON says whether the message was sent, which follows from the error.
+// sentJSON is the result of a test notification. Sent is true if there was no error.
 type sentJSON struct {
 	Node  string `json:"node"`
 	Sent  bool   `json:"sent"`
@@ -193,7 +193,7 @@ func (c *cmdNotifyTest) command() *cobra.Command {
 		Long: `Sends a test message to a target from every node that is up, because any of them can lead the
 cluster. The command fails if a message is not accepted.`,
 		Example:           "  clusterctl notify test admins",
-		ValidArgsFunction: first(c.app.notifyNames()),
+		ValidArgsFunction: firstArgOnly(c.app.notifyNames()),
 		RunE:              c.app.once(c.run),
 	}
 }

@@ -31,8 +31,8 @@ func (f *fake) NotifyTest(context.Context, *connect.Request[apipb.NotifyTestRequ
 	return connect.NewResponse(&apipb.NotifyTestResponse{Results: []*apipb.SentTest{{Node: "s1"}, {Node: "s2", Error: "connection refused"}}}), nil
 }
 
-// TestSecretOfATargetIsInAFile that may have been saved by any editor.
-func TestSecretOfATargetIsInAFile(t *testing.T) {
+// TestNotifySecretIsReadFromFile checks that a target's secret is read from a file saved by any editor.
+func TestNotifySecretIsReadFromFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(file, []byte("\ufeffp w\r\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -36,10 +36,10 @@ func (f *outputFormat) Set(s string) error {
 // Type implements pflag.Value.
 func (f *outputFormat) Type() string { return "format" }
 
-// asJSON tells whether the output is JSON.
+// asJSON reports whether the output format is JSON.
 func (a *app) asJSON() bool { return a.output == formatJSON }
 
-// printJSON prints the answer of a command as indented JSON.
+// printJSON prints the result of a command as indented JSON.
 func (a *app) printJSON(v any) error {
 	e := a.encoder()
 	e.SetIndent("", "  ")
@@ -69,7 +69,7 @@ func row(cells ...any) table.Row {
 	return r
 }
 
-// clean replaces control characters, so that text from elsewhere cannot control the terminal.
+// clean replaces control characters, so that untrusted text cannot control the terminal.
 func clean(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {

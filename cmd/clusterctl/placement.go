@@ -20,14 +20,12 @@ func init() { commands = append(commands, func(a *app) maker { return nounPlacem
 type nounPlacement struct{ app *app }
 
 func (n nounPlacement) command() *cobra.Command {
-	return noun("placement", "Show and set how much memory and CPU machines may use, and the reserve",
-		`The cluster places machines where there is room. The machines of a node together may use all of its
-memory, or the percentage that you set, and as many virtual processors as you allow for each
-physical one.
+	return noun("placement", "Show and set how much memory and CPU VMs may use, and the reserve",
+		`The cluster places VMs on nodes with free capacity. Together, the VMs of a node may use all of its
+memory, or the percentage that you set, and as many vCPUs per physical CPU as you allow.
 
-With a reserve the cluster keeps capacity free for failed nodes. It reports which failures it
-could not compensate, and with --refuse-starts it refuses to start machines that would use the
-reserve.`,
+With a reserve, the cluster keeps spare capacity for node failures. It reports which failures it
+could not absorb, and with --refuse-starts it refuses to start VMs that would use the reserve.`,
 		"  clusterctl placement show\n  clusterctl placement set --memory 90% --processors 400%\n  clusterctl placement set --reserve 1 --refuse-starts",
 		&cmdPlacementShow{n.app}, &cmdPlacementSet{app: n.app})
 }
@@ -37,16 +35,16 @@ type cmdPlacementShow struct{ app *app }
 func (c *cmdPlacementShow) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "show", Short: "Show the capacity used on each node, and the reserve", Args: cobra.NoArgs,
-		Long: `Shows the settings and how much memory and CPU the machines of each node use. With a reserve, it
-also shows the node failures that could not be compensated now, and the machines that would
-find no room.`,
+		Long: `Shows the settings and how much memory and CPU the VMs of each node use. With a reserve, also
+shows the node failures that could not be absorbed now, and the VMs that would not fit on any
+node.`,
 		Example: "  clusterctl placement show",
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, _ []string) error {
 			res, err := cl.Cluster.PlacementShow(ctx, connect.NewRequest(&apipb.PlacementShowRequest{}))
 			if err != nil {
 				return err
 			}
-			return c.app.placement(res.Msg)
+			return c.app.printPlacement(res.Msg)
 		}),
 	}
 }
@@ -60,19 +58,19 @@ type cmdPlacementSet struct {
 
 func (c *cmdPlacementSet) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set", Short: "Set how much memory and CPU machines may use, and the reserve", Args: cobra.NoArgs,
-		Long: `Changes the settings that you name and keeps the others. Running machines stay where they are.
+		Use: "set", Short: "Set how much memory and CPU VMs may use, and the reserve", Args: cobra.NoArgs,
+		Long: `Changes the settings that you name and keeps the others. Running VMs stay where they are.
 
---memory and --processors are percentages of what a node has: --memory 90% leaves 10% to the
-node itself, and --processors 400% allows four virtual processors for each physical one. The
-limits also apply to failovers.`,
+--memory and --processors are percentages of a node's capacity: --memory 90% leaves 10% to the
+node itself, and --processors 400% allows four vCPUs for each physical CPU. The limits also apply
+to failovers.`,
 		Example: "  clusterctl placement set --memory 90% --processors 400%\n  clusterctl placement set --reserve 1 --refuse-starts\n  clusterctl placement set --reserve 0 --refuse-starts=false",
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.memory, "memory", "", "`percent` of a node's memory that its machines may use together (default 100%)")
-	f.StringVar(&c.processors, "processors", "", "virtual processors as `percent` of a node's own, or unlimited (default unlimited)")
+	f.StringVar(&c.memory, "memory", "", "`percent` of a node's memory that its VMs may use together (default 100%)")
+	f.StringVar(&c.processors, "processors", "", "vCPUs as `percent` of a node's CPUs, or unlimited (default unlimited)")
 	f.Uint32Var(&c.reserve, "reserve", 0, "number of `nodes` that may fail at once without a lack of capacity; 0: no reserve")
-	f.BoolVar(&c.refuse, "refuse-starts", false, "refuse to start machines that would use the reserve")
+	f.BoolVar(&c.refuse, "refuse-starts", false, "refuse to start VMs that would use the reserve")
 	complete(cmd, "memory", cobra.NoFileCompletions)
 	complete(cmd, "processors", cobra.FixedCompletions([]string{"100%", "200%", "400%", "unlimited"}, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "reserve", cobra.FixedCompletions([]string{"0", "1", "2"}, cobra.ShellCompDirectiveNoFileComp))
@@ -112,11 +110,11 @@ func (c *cmdPlacementSet) run(ctx context.Context, cl *client.Client, cmd *cobra
 	if err != nil {
 		return err
 	}
-	return c.app.placement(res.Msg)
+	return c.app.printPlacement(res.Msg)
 }
 
-// leastBare is the smallest percentage that needs no percent sign: --processors 4 may be meant
-// as four virtual processors for each physical one, which is 400%.
+// leastBare is the smallest percentage accepted without a percent sign: --processors 4 could mean four vCPUs
+// per physical CPU, which is 400%.
 const leastBare = 20
 
 // percent parses a percentage of at least 1.
@@ -133,7 +131,7 @@ func percent(flag, text string) (uint32, error) {
 	return n, nil
 }
 
-func (a *app) placement(p *apipb.PlacementInfo) error {
+func (a *app) printPlacement(p *apipb.PlacementInfo) error {
 	if a.asJSON() {
 		return a.printJSON(message(p))
 	}
@@ -148,7 +146,7 @@ func (a *app) placement(p *apipb.PlacementInfo) error {
 	case p.Reserve > 0:
 		reserve = "for the failure of " + counted(int32(p.Reserve), "node")
 	}
-	printPairs(a.out, row("Memory for machines", fmt.Sprintf("%d%%", p.MemoryPercent)), row("Processors for machines", processors), row("Reserve", reserve))
+	printPairs(a.out, row("Memory for VMs", fmt.Sprintf("%d%%", p.MemoryPercent)), row("CPUs for VMs", processors), row("Reserve", reserve))
 	g := grid{head: table.Row{"Node", "State", "Machines", "Memory used", "of", "Processors used", "of"}}
 	for _, n := range p.Nodes {
 		memoryLimit, cpuLimit := memory(n.MemoryMib), "unlimited"

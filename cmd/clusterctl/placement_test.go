@@ -31,8 +31,8 @@ func (f *fake) PlacementSet(_ context.Context, r *connect.Request[apipb.Placemen
 	return connect.NewResponse(p), nil
 }
 
-// TestPlacementSetSaysWhatIsMeant: what is named is set, and nothing else.
-func TestPlacementSetSaysWhatIsMeant(t *testing.T) {
+// TestPlacementSetSendsOnlyGivenFlags checks that `placement set` changes only the given settings.
+func TestPlacementSetSendsOnlyGivenFlags(t *testing.T) {
 	for line, want := range map[string]string{
 		"--memory 90%":              "memory_percent:90",
 		"--memory 120":              "memory_percent:120",

@@ -51,8 +51,8 @@ func (f *fake) Plan(_ context.Context, r *connect.Request[apipb.PlanRequest]) (*
 	return connect.NewResponse(res), nil
 }
 
-// TestGroupSetSaysWhatIsMeant: what is named is set, and nothing else.
-func TestGroupSetSaysWhatIsMeant(t *testing.T) {
+// TestGroupSetSendsOnlyGivenFlags checks that `group set` changes only the given settings.
+func TestGroupSetSendsOnlyGivenFlags(t *testing.T) {
 	for line, want := range map[string]string{
 		"--priority low":                           `name:"web"  priority:"low"`,
 		"--preferred none":                         `name:"web"  preferred:{}`,

@@ -9,8 +9,9 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// TestProblemsSayWhatToDo: whatever can be wrong is reported once, and the commands that help exist.
-func TestProblemsSayWhatToDo(t *testing.T) {
+// TestProblemsHaveRemedies checks that every problem is reported once and that the commands in its remedy
+// exist.
+func TestProblemsHaveRemedies(t *testing.T) {
 	s := &apipb.StatusResponse{
 		Quorum:    &apipb.QuorumInfo{State: "at-risk", Witness: &apipb.Witness{Disk: "Cluster Disk 1", State: "offline"}},
 		Networks:  []*apipb.NetworkInfo{{Name: "LAN", State: "up"}, {Name: "SAN", State: "partitioned", Detail: "s2 is not reached"}},
@@ -32,7 +33,7 @@ func TestProblemsSayWhatToDo(t *testing.T) {
 			t.Errorf("%s comes after a warning", p.Text)
 		}
 		if p.Text == "" || p.Means == "" || p.Remedy == "" || seen[p.Text] {
-			t.Errorf("%v", p)
+			t.Errorf("got problem %v, want a unique text, an explanation and a remedy", p)
 		}
 		seen[p.Text] = true
 		if _, command, is := strings.Cut(p.Remedy, "clusterctl "); is {

@@ -13,7 +13,7 @@ func (f *fake) QuarantineClear(_ context.Context, r *connect.Request[apipb.Quara
 	return connect.NewResponse(&apipb.QuarantineClearResponse{Node: r.Msg.Node}), nil
 }
 
-// TestQuarantineIsShown: in the status, the list, and with its end.
+// TestQuarantineIsShown checks that a quarantine appears in the status and the node list, with its end time.
 func TestQuarantineIsShown(t *testing.T) {
 	f := newFake(t)
 	f.quarantined = true

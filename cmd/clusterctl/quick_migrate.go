@@ -14,7 +14,7 @@ import (
 
 func init() { commands = append(commands, func(a *app) maker { return &cmdQuickMigrate{app: a} }) }
 
-// cmdQuickMigrate moves a running machine by saving and restoring its memory.
+// cmdQuickMigrate migrates a running VM by saving and restoring its memory.
 type cmdQuickMigrate struct {
 	app *app
 	to  string
@@ -22,16 +22,16 @@ type cmdQuickMigrate struct {
 
 func (c *cmdQuickMigrate) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "quick-migrate VM", Short: "Move a running machine by saving and restoring its memory", Args: cobra.ExactArgs(1),
-		Long: `Moves a running machine to another node through its volume: the cluster saves the machine's memory,
-and the machine resumes on the other node. It is paused while its memory is written and read.
-The migration needs no network bandwidth between the nodes and always finishes. If the machine
-cannot resume on the other node, it resumes where it was. Interrupting this command does not
-stop the migration; migration cancel does, until the memory is saved.
+		Use: "quick-migrate VM", Short: "Migrate a running VM by saving and restoring its memory", Args: cobra.ExactArgs(1),
+		Long: `Migrates a running VM to another node through its volume: the cluster saves the VM's memory, and
+the VM resumes on the other node. The VM is paused while its memory is written and read. The
+migration needs no network bandwidth between the nodes and always finishes. If the VM cannot
+resume on the target node, it resumes on the source node. Interrupting this command does not stop
+the migration; migration cancel does, until the memory is saved.
 
 With -o json each line is one object; the last one has the result.`,
 		Example:           "  clusterctl quick-migrate vWS08-SQL01 --to s2",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.long(c.run),
 	}
 	cmd.Flags().StringVar(&c.to, "to", "", "target `node` (default: the best one)")
@@ -58,16 +58,16 @@ func (c *cmdQuickMigrate) run(ctx context.Context, cl *client.Client, args []str
 				return err
 			}
 		case u.Bytes > 0:
-			line.say(u.Phase, fmt.Sprintf("%-8s  %s saved", u.Phase, formatSize(u.Bytes)))
+			line.update(u.Phase, fmt.Sprintf("%-8s  %s saved", u.Phase, formatSize(u.Bytes)))
 		default:
-			line.say(u.Phase, u.Phase)
+			line.update(u.Phase, u.Phase)
 		}
 	}
 	line.clear()
 	if err := stream.Err(); err != nil {
 		return err
 	}
-	return whole(false)
+	return checkComplete(false)
 }
 
 func (c *cmdQuickMigrate) result(u *apipb.MigrationUpdate) error {
@@ -77,10 +77,10 @@ func (c *cmdQuickMigrate) result(u *apipb.MigrationUpdate) error {
 		}
 	}
 	if u.Result != resultCompleted {
-		return &statusError{client.ExitFailed, clean(fmt.Sprintf("%s was not moved: %s", u.Vm, u.Reason))}
+		return &statusError{client.ExitFailed, clean(fmt.Sprintf("%s was not migrated: %s", u.Vm, u.Reason))}
 	}
 	if !c.app.asJSON() {
-		c.app.printf("%s moved from %s to %s in %s, with %s of saved memory.\n", clean(u.Vm), clean(u.From), clean(u.To), time.Duration(u.TotalMs)*time.Millisecond, formatSize(u.Bytes))
+		c.app.printf("%s migrated from %s to %s in %s, with %s of saved memory.\n", clean(u.Vm), clean(u.From), clean(u.To), time.Duration(u.TotalMs)*time.Millisecond, formatSize(u.Bytes))
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 
 func init() { commands = append(commands, func(a *app) maker { return nounQuorum{a} }) }
 
-// nounQuorum is the cluster's quorum.
+// nounQuorum groups the commands for the cluster's quorum.
 type nounQuorum struct{ app *app }
 
 func (n nounQuorum) command() *cobra.Command {
@@ -62,11 +62,11 @@ func (c *cmdQuorumShow) run(ctx context.Context, cl *client.Client, _ []string) 
 	if s.Stale {
 		c.app.printf("%s\n\n", staleText(s))
 	}
-	c.app.quorum(s.Quorum)
+	c.app.printQuorum(s.Quorum)
 	return nil
 }
 
-func (a *app) quorum(q *apipb.QuorumInfo) {
+func (a *app) printQuorum(q *apipb.QuorumInfo) {
 	printPairs(a.out,
 		row("Mode", q.GetMode()), row("Why", q.GetWhy()), row("State", q.GetState()),
 		row("Votes", fmt.Sprintf("%d of %d, %d needed", q.GetHave(), q.GetTotal(), q.GetNeeded())),
@@ -176,7 +176,7 @@ func (c *cmdQuorumSet) run(ctx context.Context, cl *client.Client, args []string
 		if err != nil {
 			return err
 		}
-		// The other modes have no witness disk, but whoever names one wants it to vote.
+		// The other modes have no witness disk, but a user who names a disk wants it to vote.
 		if c.req.Mode = s.Quorum.GetMode(); !quorum.Mode(c.req.Mode).OnDisk() {
 			c.req.Mode = string(quorum.NodeAndDiskMajority)
 		}
@@ -191,6 +191,6 @@ func (c *cmdQuorumSet) run(ctx context.Context, cl *client.Client, args []string
 	if res.Msg.Text != "" {
 		c.app.printf("%s\n\n", clean(res.Msg.Text))
 	}
-	c.app.quorum(res.Msg.Quorum)
+	c.app.printQuorum(res.Msg.Quorum)
 	return nil
 }

@@ -19,11 +19,12 @@ func init() { commands = append(commands, func(a *app) maker { return nounReplic
 type nounReplica struct{ app *app }
 
 func (n nounReplica) command() *cobra.Command {
-	return noun("replica", "Replicate machines to a cluster at another site",
-		`Sends what a machine has changed to another cluster every few minutes, so that it can run there if this
-site is lost. The two clusters become peers first: see `+"`clusterctl replica peer`"+`.
+	return noun("replica", "Replicate VMs to a cluster at another site",
+		`Sends a VM's changes to another cluster every few minutes, so that the VM can run there if this
+site is lost. The two clusters must become peers first: see `+"`clusterctl replica peer`"+`.
 
-A machine never fails over to the other site by itself. You do that in the cluster that is to run it.`,
+A VM never fails over to the other site automatically. Start the failover in the cluster that
+should run the VM.`,
 		`  clusterctl replica enable vWS08-SQL01 --to site-b --every 5m --keep 24h
   clusterctl replica list
   clusterctl replica failover vWS08-SQL01`,
@@ -31,10 +32,10 @@ A machine never fails over to the other site by itself. You do that in the clust
 		&cmdReplicaFailover{app: n.app}, &cmdReplicaTest{app: n.app}, nounPeer(n))
 }
 
-// replicated completes the names of replicated machines, or of peers.
-func (a *app) replicated(peers bool) cobra.CompletionFunc {
+// replicaNames completes the names of replicated VMs, or of peers if peers is true.
+func (a *app) replicaNames(peers bool) cobra.CompletionFunc {
 	const only = cobra.ShellCompDirectiveNoFileComp
-	return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
+	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
 		res, err := c.Cluster.ReplicaList(ctx, connect.NewRequest(&apipb.ReplicaListRequest{}))
 		switch {
 		case err != nil:
@@ -58,8 +59,8 @@ func (a *app) replicas(all ...*apipb.ReplicaInfo) {
 	a.grid(g)
 }
 
-// replica prints the answer of a command about one replicated machine.
-func (a *app) replica(res *connect.Response[apipb.ReplicaInfo], err error) error {
+// printReplica prints the response of a command about one replicated VM.
+func (a *app) printReplica(res *connect.Response[apipb.ReplicaInfo], err error) error {
 	switch {
 	case err != nil:
 		return err
@@ -74,9 +75,9 @@ type cmdReplicaList struct{ app *app }
 
 func (c *cmdReplicaList) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the replicated machines", Args: cobra.NoArgs,
-		Long: `Lists the machines that this cluster sends (primary) or receives (standby). The lag is the age of the
-newest point at the standby: what a failover by force would lose.`,
+		Use: "list", Short: "List the replicated VMs", Args: cobra.NoArgs,
+		Long: `Lists the VMs that this cluster sends (primary) or receives (standby). The lag is the age of the
+newest restore point at the standby: a forced failover would lose that much data.`,
 		Example: "  clusterctl replica list",
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, _ []string) error {
 			res, err := cl.Cluster.ReplicaList(ctx, connect.NewRequest(&apipb.ReplicaListRequest{}))
@@ -100,13 +101,13 @@ type cmdReplicaEnable struct {
 
 func (c *cmdReplicaEnable) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "enable MACHINE", Short: "Replicate a machine, or change how", Args: cobra.ExactArgs(1),
-		Long: `Begins to replicate a machine: first all its data, then what has changed. For a machine that is
-replicated already, it changes the times.
+		Use: "enable MACHINE", Short: "Replicate a VM, or change its replication settings", Args: cobra.ExactArgs(1),
+		Long: `Starts replicating a VM: first all its data, then only the changes. For a VM that is already
+replicated, changes the interval and retention.
 
-Within the time of --keep, the other cluster keeps the newest 12 points and one of each hour.`,
+Within the time of --keep, the other cluster keeps the newest 12 restore points and one per hour.`,
 		Example:           "  clusterctl replica enable vWS08-SQL01 --to site-b --every 5m --keep 24h",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("every") && c.every <= 0 {
 				return usage("--every must be a time, as in 5m")
@@ -118,13 +119,13 @@ Within the time of --keep, the other cluster keeps the newest 12 points and one 
 		},
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			c.req.Machine = args[0]
-			return c.app.replica(cl.Cluster.ReplicaEnable(ctx, connect.NewRequest(&c.req)))
+			return c.app.printReplica(cl.Cluster.ReplicaEnable(ctx, connect.NewRequest(&c.req)))
 		}),
 	}
 	cmd.Flags().StringVar(&c.req.Peer, "to", "", "`name` of the other cluster (default: the only peer)")
-	cmd.Flags().DurationVar(&c.every, "every", 0, "`time` between two points, from 5s to 24h (default 5m)")
-	cmd.Flags().DurationVar(&c.keep, "keep", 0, "`time` for which points are kept, up to 7d (default 24h)")
-	complete(cmd, "to", c.app.replicated(true))
+	cmd.Flags().DurationVar(&c.every, "every", 0, "`time` between two restore points, from 5s to 24h (default 5m)")
+	cmd.Flags().DurationVar(&c.keep, "keep", 0, "`time` for which restore points are kept, up to 7d (default 24h)")
+	complete(cmd, "to", c.app.replicaNames(true))
 	return cmd
 }
 
@@ -135,13 +136,13 @@ type cmdReplicaDisable struct {
 
 func (c *cmdReplicaDisable) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "disable MACHINE", Short: "End the replication of a machine", Args: cobra.ExactArgs(1),
-		Long: `Ends the replication of a machine in this cluster, and deletes the points that it has of it. Run it first
-in the cluster that runs the machine, then in the other one.
+		Use: "disable MACHINE", Short: "Stop replicating a VM", Args: cobra.ExactArgs(1),
+		Long: `Stops the replication of a VM in this cluster and deletes this cluster's restore points of the VM.
+Run it first in the cluster that runs the VM, then in the other one.
 
-A copy of the machine that this cluster had before a failover can start again afterwards.`,
+A copy of the VM that this cluster had before a failover can be started again afterwards.`,
 		Example:           "  clusterctl replica disable vWS08-SQL01",
-		ValidArgsFunction: first(c.app.replicated(false)),
+		ValidArgsFunction: firstArgOnly(c.app.replicaNames(false)),
 		RunE: c.app.long(func(ctx context.Context, cl *client.Client, args []string) error {
 			c.req.Machine = args[0]
 			res, err := cl.Cluster.ReplicaDisable(ctx, connect.NewRequest(&c.req))
@@ -151,7 +152,7 @@ A copy of the machine that this cluster had before a failover can start again af
 			case c.app.asJSON():
 				return c.app.printJSON(map[string]string{"disabled": res.Msg.Machine})
 			case res.Msg.Role == "primary":
-				c.app.printf("%s is no longer replicated. %s keeps its points until you run `clusterctl replica disable %s` there.\n", clean(res.Msg.Machine), clean(res.Msg.Peer), shell.Quote(clean(res.Msg.Machine)))
+				c.app.printf("%s is no longer replicated. %s keeps its restore points until you run `clusterctl replica disable %s` there.\n", clean(res.Msg.Machine), clean(res.Msg.Peer), shell.Quote(clean(res.Msg.Machine)))
 			default:
 				c.app.printf("The replica of %s is deleted.\n", clean(res.Msg.Machine))
 			}
@@ -166,12 +167,12 @@ type cmdReplicaSync struct{ app *app }
 
 func (c *cmdReplicaSync) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "sync MACHINE", Short: "Send a point of a machine now", Args: cobra.ExactArgs(1),
-		Long:              "Sends a point of a replicated machine now, and waits until the other cluster has stored it.",
+		Use: "sync MACHINE", Short: "Replicate a VM's changes now", Args: cobra.ExactArgs(1),
+		Long:              "Sends a restore point of a replicated VM now, and waits until the other cluster has stored it.",
 		Example:           "  clusterctl replica sync vWS08-SQL01",
-		ValidArgsFunction: first(c.app.replicated(false)),
+		ValidArgsFunction: firstArgOnly(c.app.replicaNames(false)),
 		RunE: c.app.long(func(ctx context.Context, cl *client.Client, args []string) error {
-			return c.app.replica(cl.Cluster.ReplicaSync(ctx, connect.NewRequest(&apipb.ReplicaRequest{Machine: args[0]})))
+			return c.app.printReplica(cl.Cluster.ReplicaSync(ctx, connect.NewRequest(&apipb.ReplicaRequest{Machine: args[0]})))
 		}),
 	}
 }
@@ -180,10 +181,11 @@ type cmdReplicaPoints struct{ app *app }
 
 func (c *cmdReplicaPoints) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "points MACHINE", Short: "List the points that this cluster has of a replica", Args: cobra.ExactArgs(1),
-		Long:              "Lists the points that this cluster has received of a machine, the oldest first. It can fail over to each.",
+		Use: "points MACHINE", Short: "List this cluster's restore points of a replica", Args: cobra.ExactArgs(1),
+		Long: `Lists the restore points that this cluster has received for a VM, oldest first. The VM can fail
+over to any of them.`,
 		Example:           "  clusterctl replica points vWS08-SQL01",
-		ValidArgsFunction: first(c.app.replicated(false)),
+		ValidArgsFunction: firstArgOnly(c.app.replicaNames(false)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			res, err := cl.Cluster.ReplicaPoints(ctx, connect.NewRequest(&apipb.ReplicaRequest{Machine: args[0]}))
 			if err != nil {

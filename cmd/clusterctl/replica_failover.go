@@ -21,25 +21,25 @@ type cmdReplicaFailover struct {
 
 func (c *cmdReplicaFailover) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "failover MACHINE", Short: "Bring a replicated machine to this cluster", Args: cobra.ExactArgs(1),
-		Long: `Makes this cluster the one that runs a replicated machine. The machine is copied here, shut down in the
-other cluster, and started here with all that it wrote. From then on it is replicated in the other
-direction, and the same command there brings it back.
+		Use: "failover MACHINE", Short: "Fail a replicated VM over to this cluster", Args: cobra.ExactArgs(1),
+		Long: `Makes this cluster the one that runs a replicated VM. The VM is copied here, shut down in the
+other cluster, and started here without data loss. From then on it is replicated in the other
+direction, and the same command in the other cluster fails it back.
 
-If the other site is lost, --force starts the machine from its newest point, or from the one that
---point names. What it wrote after that is lost. Make sure that it does not run there: a cluster
-that is only cut off stops it when the line is back.
+If the other site is lost, --force starts the VM from its newest restore point, or from the one
+that --point names. Data written after that point is lost. Make sure that the VM is not running at
+the other site: a cluster that is merely disconnected stops the VM only when the link is back.
 
-The command asks you to type the machine's name.`,
+The command asks you to type the VM's name.`,
 		Example: `  clusterctl replica failover vWS08-SQL01
   clusterctl replica failover vWS08-SQL01 --force --point 20261225-183000-17`,
-		ValidArgsFunction: first(c.app.replicated(false)),
+		ValidArgsFunction: firstArgOnly(c.app.replicaNames(false)),
 		RunE:              c.app.long(c.run),
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.req.Force, "force", false, "do not wait for the other cluster's last changes")
-	f.StringVar(&c.req.Point, "point", "", "with --force: the `point` to start from (default: the newest)")
-	f.BoolVar(&c.req.StayOff, "stay-off", false, "do not start the machine")
+	f.StringVar(&c.req.Point, "point", "", "with --force: the restore `point` to start from (default: the newest)")
+	f.BoolVar(&c.req.StayOff, "stay-off", false, "do not start the VM")
 	f.BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
 	complete(cmd, "point", cobra.NoFileCompletions)
 	return cmd
@@ -49,7 +49,7 @@ func (c *cmdReplicaFailover) run(ctx context.Context, cl *client.Client, args []
 	c.req.Machine = args[0]
 	warning := clean(args[0]) + " will be shut down in the other cluster, and started here.\n"
 	if c.req.Force {
-		warning = "What " + clean(args[0]) + " wrote after the point will be lost. Make sure that it does not run in the other cluster.\n"
+		warning = "Data that " + clean(args[0]) + " wrote after the restore point will be lost. Make sure that it does not run in the other cluster.\n"
 	}
 	if !c.yes {
 		if err := c.app.confirmMachine(args[0], warning); err != nil {
@@ -65,7 +65,8 @@ func (c *cmdReplicaFailover) run(ctx context.Context, cl *client.Client, args []
 	return nil
 }
 
-// followReplica shows the steps of a failover, and returns its last update. It prints that as JSON if asked to.
+// followReplica shows the steps of a failover and returns the final update, which it also prints if the
+// output is JSON.
 func (a *app) followReplica(stream *connect.ServerStreamForClient[apipb.ReplicaUpdate], err error) (*apipb.ReplicaUpdate, error) {
 	if err != nil {
 		return nil, err
@@ -86,10 +87,10 @@ func (a *app) followReplica(stream *connect.ServerStreamForClient[apipb.ReplicaU
 			a.printf("%s\n", clean(up.Step))
 		default:
 			p.size = up.Total
-			p.say(up.Copied)
+			p.update(up.Copied)
 		}
 	}
-	return nil, cmp.Or(stream.Err(), errors.New("the node ended its answer early: see `clusterctl replica list`, and run the command again"))
+	return nil, cmp.Or(stream.Err(), errors.New("the node closed the response early: see `clusterctl replica list`, and run the command again"))
 }
 
 type cmdReplicaTest struct {
@@ -99,20 +100,20 @@ type cmdReplicaTest struct {
 
 func (c *cmdReplicaTest) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "test MACHINE", Short: "Start a copy of a replica, isolated", Args: cobra.ExactArgs(1),
-		Long: `Makes a new machine of a point of a replica, and starts it, while the replication goes on. It has its own
-UUID and MAC addresses, and no network cards unless you name a network for them. Choose one that
-leads nowhere else: the guest has the same IP addresses as the real one.
+		Use: "test MACHINE", Short: "Start an isolated copy of a replica", Args: cobra.ExactArgs(1),
+		Long: `Creates a new VM from a restore point of a replica and starts it, while replication continues. The
+new VM has its own UUID and MAC addresses, and no NICs unless you name a network for them. Choose
+an isolated network: the guest has the same IP addresses as the original.
 
-Delete the machine when the test is over.`,
+Delete the VM when the test is over.`,
 		Example:           "  clusterctl replica test vWS08-SQL01\n  clusterctl replica test vWS08-SQL01 --as SQL01-drill --network isolated",
-		ValidArgsFunction: first(c.app.replicated(false)),
+		ValidArgsFunction: firstArgOnly(c.app.replicaNames(false)),
 		RunE:              c.app.long(c.run),
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.req.NewName, "as", "", "`name` of the new machine (default: the machine's with -test)")
-	f.StringVar(&c.req.Point, "point", "", "the `point` to start from (default: the newest)")
-	f.StringVar(&c.req.Network, "network", "", "`network` for all its cards (default: it has none)")
+	f.StringVar(&c.req.NewName, "as", "", "`name` of the new VM (default: the VM's name with -test)")
+	f.StringVar(&c.req.Point, "point", "", "the restore `point` to start from (default: the newest)")
+	f.StringVar(&c.req.Network, "network", "", "`network` for all NICs of the new VM (default: no NICs)")
 	for _, flag := range []string{"as", "point", "network"} {
 		complete(cmd, flag, cobra.NoFileCompletions)
 	}

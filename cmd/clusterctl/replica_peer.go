@@ -17,8 +17,8 @@ type nounPeer struct{ app *app }
 
 func (n nounPeer) command() *cobra.Command {
 	return noun("peer", "Enrol and list the clusters at other sites",
-		`Two clusters become peers by an enrolment line, which root gets in one of them and gives to the other.
-Either can then replicate machines to the other, and take those over that it receives.`,
+		`Two clusters become peers through an enrolment line, which root prints in one cluster and enters
+in the other. Each can then replicate VMs to the other, and take over the VMs that it receives.`,
 		`  clusterctl replica peer enroll
   clusterctl replica peer add "$LINE"`,
 		&cmdPeerList{n.app}, &cmdPeerEnroll{app: n.app}, &cmdPeerAdd{app: n.app}, &cmdPeerSet{app: n.app}, &cmdPeerConfirm{n.app}, &cmdPeerRemove{n.app})
@@ -39,8 +39,8 @@ func (a *app) peers(all ...*apipb.PeerInfo) {
 	a.grid(g)
 }
 
-// peer prints the answer of a command about one peer.
-func (a *app) peer(res *connect.Response[apipb.PeerInfo], err error) error {
+// printPeer prints the response of a command about one peer.
+func (a *app) printPeer(res *connect.Response[apipb.PeerInfo], err error) error {
 	switch {
 	case err != nil:
 		return err
@@ -64,7 +64,7 @@ type cmdPeerList struct{ app *app }
 func (c *cmdPeerList) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the peers", Args: cobra.NoArgs,
-		Long:    "Lists the peers, with the numbers of machines that this cluster sends to each and receives from it.",
+		Long:    "Lists the peers, with the number of VMs that this cluster sends to and receives from each.",
 		Example: "  clusterctl replica peer list",
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, _ []string) error {
 			res, err := cl.Cluster.ReplicaList(ctx, connect.NewRequest(&apipb.ReplicaListRequest{}))
@@ -114,14 +114,14 @@ type cmdPeerAdd struct {
 
 func (c *cmdPeerAdd) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add LINE", Short: "Make the cluster of an enrolment line a peer", Args: cobra.MinimumNArgs(1),
-		Long: `Makes this cluster and the one that printed the line peers of each other. If they are peers already, they
-get new keys and addresses, and their replicas go on.`,
+		Use: "add LINE", Short: "Add a peer by its enrolment line", Args: cobra.MinimumNArgs(1),
+		Long: `Makes this cluster and the cluster that printed the line peers of each other. If they are already
+peers, their keys and addresses are updated, and replication continues.`,
 		Example:           `  clusterctl replica peer add "$LINE"`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
-			c.req.Line = strings.Join(args, "") // mail may have broken it
-			return c.app.peer(cl.Cluster.PeerAdd(ctx, connect.NewRequest(&c.req)))
+			c.req.Line = strings.Join(args, "") // e-mail may have wrapped the line
+			return c.app.printPeer(cl.Cluster.PeerAdd(ctx, connect.NewRequest(&c.req)))
 		}),
 	}
 	c.app.ownSideFlags(cmd, &c.req.Addresses, &c.req.Volume)
@@ -136,21 +136,21 @@ type cmdPeerSet struct {
 
 func (c *cmdPeerSet) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set NAME", Short: "Change the addresses of a peer, or limit the line to it", Args: cobra.ExactArgs(1),
-		Long:              "Changes the addresses of a peer, or how much each node sends to it at most.",
+		Use: "set NAME", Short: "Change the addresses of a peer, or limit the bandwidth to it", Args: cobra.ExactArgs(1),
+		Long:              "Changes the addresses of a peer, or the bandwidth that each node may use to send to it.",
 		Example:           "  clusterctl replica peer set site-b --bandwidth 50Mbit/s\n  clusterctl replica peer set site-b --address 198.51.100.11,198.51.100.12",
-		ValidArgsFunction: first(c.app.replicated(true)),
+		ValidArgsFunction: firstArgOnly(c.app.replicaNames(true)),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("bandwidth") {
 				c.req.Bandwidth = new(uint64(c.bandwidth))
 			} else if len(c.req.Addresses) == 0 {
-				return usage("nothing is to be changed: use --address or --bandwidth")
+				return usage("no setting was given: use --address or --bandwidth")
 			}
 			return nil
 		},
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			c.req.Name = args[0]
-			return c.app.peer(cl.Cluster.PeerSet(ctx, connect.NewRequest(&c.req)))
+			return c.app.printPeer(cl.Cluster.PeerSet(ctx, connect.NewRequest(&c.req)))
 		}),
 	}
 	cmd.Flags().StringSliceVar(&c.req.Addresses, "address", nil, "`addresses` of its nodes, separated by commas")
@@ -163,14 +163,14 @@ type cmdPeerConfirm struct{ app *app }
 
 func (c *cmdPeerConfirm) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "confirm NAME", Short: "Let machines start although a peer cannot be asked", Args: cobra.ExactArgs(1),
-		Long: `After this cluster was down, a replicated machine starts only when its peer has said that it has not taken
-the machine over. If the peer cannot be reached, and you know that nobody has failed machines over
+		Use: "confirm NAME", Short: "Let VMs start although a peer is unreachable", Args: cobra.ExactArgs(1),
+		Long: `After this cluster was down, a replicated VM starts only when the peer has confirmed that it has
+not taken the VM over. If the peer cannot be reached, and you know that nobody has failed VMs over
 to it, this command lets them start.`,
 		Example:           "  clusterctl replica peer confirm site-b",
-		ValidArgsFunction: first(c.app.replicated(true)),
+		ValidArgsFunction: firstArgOnly(c.app.replicaNames(true)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
-			return c.app.peer(cl.Cluster.PeerConfirm(ctx, connect.NewRequest(&apipb.PeerRequest{Name: args[0]})))
+			return c.app.printPeer(cl.Cluster.PeerConfirm(ctx, connect.NewRequest(&apipb.PeerRequest{Name: args[0]})))
 		}),
 	}
 }
@@ -179,10 +179,10 @@ type cmdPeerRemove struct{ app *app }
 
 func (c *cmdPeerRemove) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "remove NAME", Short: "End the trust in a peer", Args: cobra.ExactArgs(1),
-		Long:              "Removes a peer with which no machine is replicated. Run it in both clusters.",
+		Use: "remove NAME", Short: "Remove a peer and stop trusting it", Args: cobra.ExactArgs(1),
+		Long:              "Removes a peer with which no VM is replicated. Run this command in both clusters.",
 		Example:           "  clusterctl replica peer remove site-b",
-		ValidArgsFunction: first(c.app.replicated(true)),
+		ValidArgsFunction: firstArgOnly(c.app.replicaNames(true)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			res, err := cl.Cluster.PeerRemove(ctx, connect.NewRequest(&apipb.PeerRequest{Name: args[0]}))
 			switch {

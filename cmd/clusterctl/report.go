@@ -39,14 +39,14 @@ func writeReport(path string, r *apipb.Report, zone *time.Location) (*compared, 
 	if err != nil {
 		return nil, err
 	}
-	before := compare(reportBefore(path), r, zone)
+	before := compare(readPreviousReport(path), r, zone)
 	var out bytes.Buffer
 	if err := page.Execute(&out, map[string]any{
 		"Report": r, "Categories": categories, "Summary": summary(r), "Began": reportTime(r.BeganMs, zone), "Data": string(data), "Before": before,
 	}); err != nil {
 		return nil, fmt.Errorf("write the report: %w", err)
 	}
-	if err := replace(path, out.Bytes()); err != nil {
+	if err := replaceReport(path, out.Bytes()); err != nil {
 		return nil, fmt.Errorf("write the report: %w", err)
 	}
 	return before, nil

@@ -21,8 +21,8 @@ const maxReport = 32 << 20
 // reportData matches the place where report.html keeps the data of a report.
 var reportData = regexp.MustCompile(`<meta name="quorate-validation" content="([^"]*)">`)
 
-// reportBefore reads the report that the file at path contains, or returns nil if there is none.
-func reportBefore(path string) *apipb.Report {
+// readPreviousReport reads the report embedded in the file at path, or returns nil if there is none.
+func readPreviousReport(path string) *apipb.Report {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {
 		return nil
@@ -44,18 +44,18 @@ func reportBefore(path string) *apipb.Report {
 	return r
 }
 
-// difference is a check with another result than in the last report. A result is empty if the check
-// was not made.
+// difference is a check whose result differs from the previous report. A result is empty if the check was not
+// run.
 type difference struct{ Name, Subject, Before, Now, Text string }
 
-// compared is what the report says about the last one.
+// compared holds the changes since the previous report.
 type compared struct {
 	Began   string
 	Changes []difference
 }
 
-// compare lists what has changed since the last report. A check that only one of them has counts if
-// it found something.
+// compare lists the changes since the previous report. A check that appears in only one report is listed if
+// it warned or failed.
 func compare(before, r *apipb.Report, zone *time.Location) *compared {
 	if before == nil {
 		return nil
@@ -87,12 +87,12 @@ func reportTime(ms int64, zone *time.Location) string {
 	return time.UnixMilli(ms).In(zone).Format("2006-01-02 15:04:05 MST")
 }
 
-// replace writes a report. An earlier one stays as it was if the disk is full.
-func replace(path string, page []byte) error {
+// replaceReport writes a report. The previous report stays intact if the disk is full.
+func replaceReport(path string, page []byte) error {
 	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() {
 		if err = durable.WriteLike(path, page, info); !errors.Is(err, fs.ErrPermission) {
 			return err
-		} // the file may be changed, but not its folder
+		} // the file may be writable although its directory is not
 	}
 	return os.WriteFile(path, page, 0o666) // the umask decides who may read it
 }

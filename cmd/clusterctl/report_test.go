@@ -17,7 +17,7 @@ func TestReportIsOnePage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "validation.html")
 	r := f.run(t, "validate", "--report", path)
 	if r.status != 6 || !strings.Contains(r.err, "The report is in "+path) {
-		t.Fatalf("%+v", r)
+		t.Fatalf("validate --report = %+v, want status 6 and the report's path", r)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -40,8 +40,8 @@ func TestReportIsOnePage(t *testing.T) {
 	golden(t, "report", page)
 }
 
-// TestReportIsCompared: a report that replaces another one says what changed, and reads what users wrote
-// back as it was.
+// TestReportIsCompared checks that a report lists the changes since the report it replaces, and that
+// user-supplied text survives the round trip.
 func TestReportIsCompared(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "validation.html")
 	check := func(name, subject, result string) *apipb.Check {
@@ -51,7 +51,7 @@ func TestReportIsCompared(t *testing.T) {
 		check("Clocks", `"><b>&#34;`, "passed"), check("Names", "s1", "passed"), check("Latency", "old LUN", "warning"), check("Same LUNs", "gone", "passed"),
 	}}
 	if before, err := writeReport(path, first, time.UTC); err != nil || before != nil {
-		t.Fatal(before, err)
+		t.Fatalf("first writeReport = %v, %v, want nil, nil", before, err)
 	}
 	second := &apipb.Report{BeganMs: 1795603081000, Checks: []*apipb.Check{
 		check("Clocks", `"><b>&#34;`, "failed"), check("Names", "s1", "passed"), check("Latency", "new LUN", "warning"), check("Same LUNs", "new LUN", "passed"),
@@ -61,11 +61,11 @@ func TestReportIsCompared(t *testing.T) {
 		{"Clocks", `"><b>&#34;`, "passed", "failed", "it failed"}, {"Latency", "new LUN", "", "warning", "it warning"}, {"Latency", "old LUN", "warning", "", "it warning"},
 	}
 	if err != nil || before == nil || before.Began != "2026-11-24 10:38:01 UTC" || !slices.Equal(before.Changes, want) {
-		t.Fatalf("%+v, %v", before, err)
+		t.Fatalf("second writeReport = %+v, %v, want the changes %v", before, err, want)
 	}
 	page, err := os.ReadFile(path)
 	if err != nil || !strings.Contains(string(page), `<td class="passed">passed</td><td class="failed">failed</td>`) || strings.Contains(string(page), "<b>") {
-		t.Errorf("%v: %s", err, page)
+		t.Errorf("reading the report = %s, %v, want the changed result and escaped HTML", page, err)
 	}
 	if before, err = writeReport(path, second, time.UTC); err != nil || before == nil || len(before.Changes) != 0 {
 		t.Errorf("the same report again: %+v, %v", before, err)
@@ -81,12 +81,12 @@ func TestReportIsCompared(t *testing.T) {
 func TestReportThatCannotBeWritten(t *testing.T) {
 	r := newFake(t).run(t, "validate", "--report", filepath.Join(t.TempDir(), "no", "such"))
 	if r.status != 1 || !strings.Contains(r.err, "write the report") || !strings.Contains(r.out, "Reservations") {
-		t.Errorf("%+v", r)
+		t.Errorf("validate with an unwritable report = %+v, want status 1, the write error and the results", r)
 	}
 }
 
 func TestAdviceIsGivenOnce(t *testing.T) {
-	got := gather([]*apipb.Check{
+	got := collectAdvice([]*apipb.Check{
 		{Name: "Abilities", Subject: "Q", Advice: "Buy another."},
 		{Name: "Clocks", Advice: "Set them."},
 		{Name: "Names", Subject: "s1"},

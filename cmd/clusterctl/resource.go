@@ -31,7 +31,7 @@ type nounResource struct{ app *app }
 
 func (n nounResource) command() *cobra.Command {
 	return noun("resource", "Manage the resources of a group: addresses, services and disks",
-		`A group that is not a machine (see clusterctl group create) consists of resources. They start in the
+		`A group that is not a VM (see clusterctl group create) consists of resources. They start in the
 order of their dependencies and stop in reverse order. The cluster monitors them and restarts
 those that fail. If that does not help, the whole group moves to another node.
 
@@ -57,8 +57,8 @@ func types() string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// role finds a group of resources by its name.
-func (a *app) role(ctx context.Context, cl *client.Client, name string) (*apipb.GroupInfo, error) {
+// findResourceGroup returns the resource group with the given name.
+func (a *app) findResourceGroup(ctx context.Context, cl *client.Client, name string) (*apipb.GroupInfo, error) {
 	s, err := a.status(ctx, cl)
 	if err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func (a *app) role(ctx context.Context, cl *client.Client, name string) (*apipb.
 	return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no group %q: see `clusterctl group list`", name))
 }
 
-func roleNames(s *apipb.StatusResponse) (out []string) {
+func resourceGroupNames(s *apipb.StatusResponse) (out []string) {
 	for _, g := range s.Groups {
 		if g.Type == typeRole {
 			out = append(out, g.Name)
@@ -89,7 +89,7 @@ func roleNames(s *apipb.StatusResponse) (out []string) {
 func (a *app) resourceNames(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 	switch len(args) {
 	case 0:
-		return a.names(roleNames)(cmd, args, word)
+		return a.names(resourceGroupNames)(cmd, args, word)
 	case 1:
 		return a.names(func(s *apipb.StatusResponse) (out []string) {
 			for _, g := range s.Groups {
@@ -112,13 +112,13 @@ func (c *cmdResourceList) command() *cobra.Command {
 		Use: "list GROUP", Short: "List a group's resources and their state", Args: cobra.ExactArgs(1),
 		Long:              "Lists the resources of a group with their state, their dependencies, and the number of\nrestarts in the counted period.",
 		Example:           "  clusterctl resource list shop",
-		ValidArgsFunction: first(c.app.names(roleNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(resourceGroupNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
 
 func (c *cmdResourceList) run(ctx context.Context, cl *client.Client, args []string) error {
-	g, err := c.app.role(ctx, cl, args[0])
+	g, err := c.app.findResourceGroup(ctx, cl, args[0])
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ node in /var/lib/quorate/services/GROUP:NAME.log; the output of a systemd unit i
 }
 
 func (c *cmdResourceShow) run(ctx context.Context, cl *client.Client, args []string) error {
-	g, err := c.app.role(ctx, cl, args[0])
+	g, err := c.app.findResourceGroup(ctx, cl, args[0])
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (a *app) resource(g *apipb.GroupInfo, name string) error {
 	if a.asJSON() {
 		return a.printJSON(message(r))
 	}
-	rows := []table.Row{row("Name", r.Name), row("Group", g.Name), row("Type", r.Type), row("State", because(r.State, r.Detail, "")), row("Needs", list(r.Needs))}
+	rows := []table.Row{row("Name", r.Name), row("Group", g.Name), row("Type", r.Type), row("State", withReason(r.State, r.Detail, "")), row("Needs", list(r.Needs))}
 	for _, name := range slices.Sorted(maps.Keys(r.Settings)) {
 		rows = append(rows, row(name, r.Settings[name]))
 	}

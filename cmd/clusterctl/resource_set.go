@@ -14,7 +14,7 @@ import (
 	"quorate/resources"
 )
 
-// resourceFlags set what a resource depends on, and how it is monitored and restarted.
+// resourceFlags configure a resource's dependencies, monitoring and restarts.
 type resourceFlags struct {
 	app                                       *app
 	typ, needs, restarts, onFailure           string
@@ -60,7 +60,7 @@ func (f *resourceFlags) request(cmd *cobra.Command, args []string) (*apipb.Resou
 		return nil, err
 	}
 	if changed("needs") {
-		r.Needs = &apipb.Needs{All: named(f.needs, "none")}
+		r.Needs = &apipb.Needs{All: splitNames(f.needs, "none")}
 	}
 	for _, t := range []struct {
 		flag string
@@ -103,7 +103,7 @@ func (f *resourceFlags) send(ctx context.Context, cl *client.Client, r *apipb.Re
 		return err
 	}
 	for _, note := range res.Msg.Notes {
-		f.app.complain(clean(note))
+		f.app.printError(clean(note))
 	}
 	return f.app.resource(res.Msg.Group, r.Name)
 }
@@ -125,7 +125,7 @@ they are. format= creates a file system on an empty disk, and with --force on an
   clusterctl resource add shop web --type service --needs ip unit=nginx.service
   clusterctl resource add shop data --type disk lun='Cluster Disk 3' format=ext4 mount=/srv/db
   clusterctl resource add shop queue --type service --restarts 3 start='/opt/queue/bin/queue &' check='/opt/queue/bin/ping'`,
-		ValidArgsFunction: first(c.app.names(roleNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(resourceGroupNames)),
 	}
 	c.add(cmd)
 	cmd.Flags().StringVar(&c.typ, "type", "", "`type` of the resource")

@@ -73,14 +73,14 @@ func TestResourcesAreSetAsTheFlagsSay(t *testing.T) {
 	f.shops = true
 	r := f.run(t, "resource", "set", "shop", "web", "--needs", "ip,db1|db2", "--restarts", "0", "--timeout", "10s", "--on-failure", "stay", "check=", "start=/bin/web -x a=b &")
 	if r.status != 0 {
-		t.Fatal(r.err)
+		t.Fatalf("resource set = %+v, want status 0", r)
 	}
 	want := &apipb.ResourceSetRequest{
 		Group: "shop", Name: "web", Settings: map[string]string{"check": "", "start": "/bin/web -x a=b &"}, Needs: &apipb.Needs{All: []string{"ip", "db1|db2"}},
 		Restarts: proto.Int32(0), TimeoutMs: proto.Int64(10000), Stays: proto.Bool(true), Wait: true,
 	}
 	if !proto.Equal(f.resource, want) {
-		t.Errorf("%v", f.resource)
+		t.Errorf("resource set sent %v, want %v", f.resource, want)
 	}
 	for line, says := range map[string]string{
 		"resource set shop web":                            "name a setting",

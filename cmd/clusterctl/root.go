@@ -15,22 +15,22 @@ func init() { cobra.EnableCaseInsensitive = true }
 // maker creates a command.
 type maker interface{ command() *cobra.Command }
 
-// commands make the commands directly below clusterctl. Each is added where it is defined, so that a
-// new one needs no change elsewhere.
+// commands holds the constructors of the top-level commands. Each command registers itself in its own file,
+// so adding one needs no change elsewhere.
 var commands []func(*app) maker
 
 // root is the root command with all others below it.
 func (a *app) root() *cobra.Command {
 	cmd := noun("clusterctl", "Manage a failover cluster of virtual machines", `clusterctl creates and manages failover clusters of Linux servers: the quorum, the shared volumes
-and the highly available virtual machines.
+and the highly available virtual machines (VMs).
 
-Run it as root on any node: that node's clusterd answers for the whole cluster. You can also run
-it on another computer, with --cluster and a file from clusterctl config export.
+Run it as root on any node: that node's clusterd handles requests for the whole cluster. You can
+also run it on another computer, with --cluster and a file from clusterctl config export.
 
 Write sizes as 40GiB, 40G or 500MB, and times as 90s, 30m, 1h30m or 2d. One GB is 1000 MB for
 disks and 1024 MB for memory.
 
-Exit status: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 refused in the present
+Exit status: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 refused in the current
 state, 5 no quorum, 6 validation found errors, 7 timeout.`,
 		`  # From two servers to a highly available machine
   clusterctl validate --node s1 --node s2 --portal 192.168.0.1:3260
@@ -53,7 +53,7 @@ state, 5 no quorum, 6 validation found errors, 7 timeout.`,
 	complete(cmd, "cluster", cobra.NoFileCompletions)
 	complete(cmd, "output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp))
 	readFlags(cmd)
-	explainSlips(cmd)
+	explainArgErrors(cmd)
 	cmd.SetFlagErrorFunc(unknownFlag)
 	cmd.SetGlobalNormalizationFunc(flagName)
 	return cmd

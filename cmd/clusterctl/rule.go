@@ -18,19 +18,19 @@ func init() { commands = append(commands, func(a *app) maker { return nounRule{a
 type nounRule struct{ app *app }
 
 func (n nounRule) command() *cobra.Command {
-	return noun("rule", "Keep machines on the same node, or on different nodes",
-		`An affinity rule keeps machines on one node (--together) or on different nodes (--apart). Rules
-apply to every placement: failover, start, drain and the choice of a migration's target.
+	return noun("rule", "Keep VMs on the same node, or on different nodes",
+		`An affinity rule keeps VMs on one node (--together) or on different nodes (--apart). Rules apply
+to every placement: failover, start, drain and the choice of a migration's target.
 
-With --strict, machines that must be apart never run on the same node: a start or migration that
-would break the rule is refused, and a machine for which no other node is left waits.
+With --strict, VMs that must be apart never run on the same node: a start or migration that would
+break the rule is refused, and a VM for which no other node is left waits.
 
-With --strict, machines that must be together run on one node, or wait: they start where the first
-of them runs, and fail over to a node that has room for all. If you move one of them, the others
-follow, one after another.
+With --strict, VMs that must be together run on one node, or wait: they start where the first of
+them runs, and fail over to a node with enough capacity for all. If you migrate one of them, the
+others follow, one after another.
 
-Without --strict, a rule is followed if there is room. Keeping machines apart takes precedence
-over preferred owners, and preferred owners take precedence over keeping machines together.`,
+Without --strict, a rule is followed if capacity allows. Keeping VMs apart takes precedence over
+preferred owners, and preferred owners take precedence over keeping VMs together.`,
 		`  clusterctl rule set controllers --apart --strict dc1 dc2
   clusterctl rule set shop --together --strict shop-web shop-db
   clusterctl rule list`,
@@ -47,9 +47,9 @@ func (c *cmdRuleSet) command() *cobra.Command {
 		Use: "set RULE --apart|--together VM VM...", Short: "Create or replace a rule", Args: cobra.MinimumNArgs(3),
 		Long: `Creates a rule, or replaces the rule with this name.
 
-A strict rule is refused if machines break it now (move a machine first), if it contradicts another
-rule, or if no node is a possible owner of all machines that must be together. A machine can
-be in only one rule with --together --strict.`,
+A strict rule is refused if VMs currently violate it (migrate a VM first), if it contradicts
+another rule, or if no node is a possible owner of all VMs that must be together. A VM can be in
+only one rule with --together --strict.`,
 		Example: "  clusterctl rule set controllers --apart --strict dc1 dc2\n  clusterctl rule set shop --together --strict shop-web shop-db\n  clusterctl rule set web --apart web1 web2 web3",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 0 {
@@ -59,9 +59,9 @@ be in only one rule with --together --strict.`,
 		},
 		RunE: c.app.once(c.run),
 	}
-	cmd.Flags().BoolVar(&c.apart, "apart", false, "run the machines on different nodes")
-	cmd.Flags().BoolVar(&c.together, "together", false, "run the machines on one node")
-	cmd.Flags().BoolVar(&c.strict, "strict", false, "enforce the rule: machines wait rather than break it")
+	cmd.Flags().BoolVar(&c.apart, "apart", false, "run the VMs on different nodes")
+	cmd.Flags().BoolVar(&c.together, "together", false, "run the VMs on one node")
+	cmd.Flags().BoolVar(&c.strict, "strict", false, "enforce the rule: VMs wait rather than break it")
 	cmd.MarkFlagsMutuallyExclusive("apart", "together")
 	cmd.MarkFlagsOneRequired("apart", "together")
 	return cmd
@@ -127,9 +127,9 @@ type cmdRuleRemove struct{ app *app }
 func (c *cmdRuleRemove) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove RULE", Short: "Remove a rule", Args: cobra.ExactArgs(1),
-		Long:              "Removes a rule. No machine is moved.",
+		Long:              "Removes a rule. No VM is migrated.",
 		Example:           "  clusterctl rule remove controllers",
-		ValidArgsFunction: first(c.app.names(ruleNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(ruleNames)),
 		RunE:              c.app.once(c.run),
 	}
 }

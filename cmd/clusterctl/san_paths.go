@@ -46,7 +46,7 @@ func (c *cmdSanPaths) run(ctx context.Context, cl *client.Client, _ []string) er
 		if p.LatencyUs > 0 {
 			latency = fmt.Sprintf("%.2f ms", float64(p.LatencyUs)/1000)
 		}
-		g.rows = append(g.rows, row(p.Node, p.Disk, p.Portal, because(p.State, p.Reason, "active"), p.Access, latency))
+		g.rows = append(g.rows, row(p.Node, p.Disk, p.Portal, withReason(p.State, p.Reason, "active"), p.Access, latency))
 	}
 	c.app.grid(g)
 	return nil

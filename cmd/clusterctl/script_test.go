@@ -14,8 +14,7 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// What the fake clusterd answers: the administrator's cluster, with a machine on
-// its shared volume.
+// Canned responses of the fake clusterd: a small cluster with a VM on its shared volume.
 
 var moveDone = &apipb.MigrationUpdate{
 	Id: 3, Vm: "vWS08-SQL01", From: "s1", To: "s2", Phase: "announce", Bytes: 2576980378, Rounds: 4, Done: true, Result: "completed",
@@ -339,7 +338,7 @@ func (f *fake) VmStop(context.Context, *connect.Request[apipb.VmStopRequest]) (*
 	return connect.NewResponse(res), nil
 }
 
-// sleeper is a machine that is saved, with a state that is of no use.
+// sleeper is a saved VM whose saved state is unusable.
 var sleeper = &apipb.GroupInfo{Name: "files1", Type: "vm", State: "saved", Owner: "s2", Epoch: 3, Desired: "stopped", Volume: "Volume1", MemoryMib: 2048, SavedMs: 1795516681000, SavedBytes: 700 << 20, SavedFault: "it is torn", Detail: "it is torn"}
 
 func (f *fake) VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error) {
@@ -374,16 +373,15 @@ func (f *fake) VmMove(_ context.Context, r *connect.Request[apipb.VmMoveRequest]
 	return connect.NewResponse(&apipb.VmMoveResponse{Group: g}), nil
 }
 
-// hostile is a machine that has escape sequences, which clear a terminal, in its settings and
-// its console log.
+// hostile is a VM whose settings and console log contain escape sequences that clear a terminal.
 const (
 	hostile         = "hostile"
 	hostileLog      = hostileSettings + "\r\n\x9b2J\n"
 	hostileSettings = "name: hostile\ndescription: \x1b[2J\n"
 )
 
-// VmChange adds devices to files1, which is saved, and has web get all at its next start but a
-// description.
+// VmChange adds devices to files1, which is saved. For web, every change except the description is deferred
+// to the next start.
 func (f *fake) VmChange(_ context.Context, r *connect.Request[apipb.VmChangeRequest]) (*connect.Response[apipb.VmChangeResponse], error) {
 	res := &apipb.VmChangeResponse{Running: r.Msg.Name == web.Name, Saved: r.Msg.Name == sleeper.Name}
 	switch r.Msg.Change.(type) {

@@ -56,7 +56,7 @@ func TestUnitsOfFlags(t *testing.T) {
 	}
 }
 
-// words are those of a command line in which a unit belongs to the number before it.
+// words splits a command line into arguments, keeping a unit together with the preceding number.
 func words(line string) []string {
 	out := strings.Fields(line)
 	for i := len(out) - 1; i > 0; i-- {
@@ -71,7 +71,7 @@ func TestHelpShowsNoDefaultWhereThereIsNone(t *testing.T) {
 	var out bytes.Buffer
 	a := newApp(nil, &out, &out)
 	if status := a.execute(t.Context(), []string{"disarm", "--help"}); status != 0 || strings.Contains(out.String(), "default 0s") {
-		t.Errorf("%d, %s", status, out.String())
+		t.Errorf("disarm --help = status %d, %s, want status 0 and no \"default 0s\"", status, out.String())
 	}
 }
 

@@ -28,10 +28,11 @@ func valuesOf(flag string, most int) cobra.PositionalArgs {
 	}
 }
 
-// explainSlips makes a command and its subcommands name the missing or superfluous argument.
-func explainSlips(cmd *cobra.Command) {
+// explainArgErrors wraps the argument checks of a command and its subcommands so that errors name the missing
+// or extra argument.
+func explainArgErrors(cmd *cobra.Command) {
 	for _, below := range cmd.Commands() {
-		explainSlips(below)
+		explainArgErrors(below)
 	}
 	check := cmd.Args
 	if check == nil || cmd.HasSubCommands() {
@@ -44,30 +45,30 @@ func explainSlips(cmd *cobra.Command) {
 		}
 		for n := len(args) - 1; n >= 0; n-- {
 			if check(cmd, args[:n]) == nil {
-				return tooMuch(args, n)
+				return extraArgError(args, n)
 			}
 		}
-		if words := wordsOf(cmd); len(args) < len(words) {
+		if words := requiredArgs(cmd); len(args) < len(words) {
 			return fmt.Errorf("%s is missing", strings.Trim(words[len(args)], ".…"))
 		}
 		return err
 	}
 }
 
-// tooMuch names the first superfluous argument of a command that takes n.
-func tooMuch(args []string, n int) error {
+// extraArgError returns an error that names the first extra argument of a command that takes n arguments.
+func extraArgError(args []string, n int) error {
 	if n == 0 {
 		return fmt.Errorf("unexpected argument %q: put a value after its flag", args[0])
 	}
 	return fmt.Errorf("unexpected argument %q: put a name with spaces in quotes, as in %q", args[n], args[n-1]+" "+args[n])
 }
 
-// wordsOf are the required arguments of a command, as its usage line names them.
-func wordsOf(cmd *cobra.Command) (out []string) {
+// requiredArgs returns the required arguments of a command, as named in its usage line.
+func requiredArgs(cmd *cobra.Command) (out []string) {
 	for _, word := range strings.Fields(cmd.Use)[1:] {
 		if strings.HasPrefix(word, "-") || strings.HasPrefix(word, "[") {
 			if !strings.Contains(word, "|") {
-				break // what follows are flags and optional arguments
+				break // only flags and optional arguments follow
 			}
 			continue
 		}
@@ -76,7 +77,7 @@ func wordsOf(cmd *cobra.Command) (out []string) {
 	return out
 }
 
-// unknownFlag names the flag that was probably meant.
+// unknownFlag adds a suggestion to the error for an unknown flag.
 func unknownFlag(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) || unknown.GetSpecifiedShortnames() != "" {

@@ -25,31 +25,32 @@ type cmdStatus struct {
 
 func (c *cmdStatus) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show what is wrong, and the quorum, nodes, disks, volumes and machines", Args: cobra.NoArgs,
-		Long: `Shows the state of the cluster. It begins with what is wrong, what that means and what to do.
-Any node can answer. Without quorum, the node answers from its own copy of the cluster's database,
-which may be outdated, and says so; the exit status is still 0.
+		Use: "status", Short: "Show problems, and the quorum, nodes, disks, volumes and VMs", Args: cobra.NoArgs,
+		Long: `Shows the state of the cluster, beginning with any problems, their impact and their remedies. Any
+node can respond. Without quorum, the node responds from its own copy of the cluster's database
+and warns that it may be stale; the exit status is still 0.
 
-With --watch it shows the state again every 2 seconds until you interrupt it.`,
+With --watch, refreshes the output every 2 seconds until you interrupt it.`,
 		Example: `  clusterctl status
   clusterctl status --watch
   clusterctl status -o json | jq -r '.problems[] | "\(.severity) \(.text)"'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if c.watch {
-				return c.app.long(c.again)(cmd, args)
+				return c.app.long(c.watchStatus)(cmd, args)
 			}
 			return c.app.once(c.run)(cmd, args)
 		},
 	}
-	cmd.Flags().BoolVarP(&c.watch, "watch", "w", false, "show it again and again")
+	cmd.Flags().BoolVarP(&c.watch, "watch", "w", false, "refresh the output until interrupted")
 	return cmd
 }
 
-// watchInterval is how long a state is shown.
+// watchInterval is the refresh interval of `status --watch`.
 const watchInterval = 2 * time.Second
 
-// again shows the state until the user interrupts it. A node that does not answer may do so later.
-func (c *cmdStatus) again(ctx context.Context, cl *client.Client, _ []string) error {
+// watchStatus refreshes the status until the user interrupts it. It keeps polling after an error, because the
+// node may recover.
+func (c *cmdStatus) watchStatus(ctx context.Context, cl *client.Client, _ []string) error {
 	const clear = "\x1b[H\x1b[2J\x1b[3J" // ECMA-48: CUP, ED 2; xterm's ED 3 removes the lines that have scrolled away
 	_, onTerminal := terminal(c.app.out)
 	for {
@@ -71,7 +72,7 @@ func (c *cmdStatus) again(ctx context.Context, cl *client.Client, _ []string) er
 			err = c.app.lineJSON(message(res.Msg))
 		default:
 			c.app.printf("%s\n\n", time.Now().In(c.app.zone).Format("2006-01-02 15:04:05"))
-			c.app.state(res.Msg)
+			c.app.printStatus(res.Msg)
 		}
 		if err != nil && c.app.asJSON() {
 			return err
@@ -96,12 +97,12 @@ func (c *cmdStatus) run(ctx context.Context, cl *client.Client, _ []string) erro
 	if err != nil {
 		return err
 	}
-	c.app.state(res.Msg)
+	c.app.printStatus(res.Msg)
 	return nil
 }
 
-// state prints the state of the cluster, and first what is wrong.
-func (a *app) state(s *apipb.StatusResponse) {
+// printStatus prints the state of the cluster, beginning with its problems.
+func (a *app) printStatus(s *apipb.StatusResponse) {
 	a.printf("Cluster %s", clean(s.Cluster.GetName()))
 	if s.Cluster.GetAddress() != "" {
 		a.printf(" at %s", clean(s.Cluster.Address))
@@ -110,7 +111,7 @@ func (a *app) state(s *apipb.StatusResponse) {
 		a.printf(", as node %s last knew it", clean(s.AnsweredBy))
 	}
 	a.printf("\n")
-	a.problems(s.Problems)
+	a.printProblems(s.Problems)
 	a.printf("\nQuorum  %s\n", quorumLine(s.Quorum))
 	a.printf("Timings %s\n", clean(sensitivity(s.Profile)))
 	if s.Update != nil {
@@ -125,9 +126,9 @@ func (a *app) state(s *apipb.StatusResponse) {
 // maxProblems limits how many problems are printed. -o json has all.
 const maxProblems = 20
 
-func (a *app) problems(all []*apipb.ProblemInfo) {
+func (a *app) printProblems(all []*apipb.ProblemInfo) {
 	if len(all) == 0 {
-		a.printf("Everything is well.\n")
+		a.printf("Everything is healthy.\n")
 	}
 	for i, p := range all {
 		if i == maxProblems {
@@ -138,17 +139,17 @@ func (a *app) problems(all []*apipb.ProblemInfo) {
 	}
 }
 
-// status requests the cluster's state, and warns if it may be outdated.
+// status fetches the cluster's state, and warns if it may be stale or the cluster is disarmed.
 func (a *app) status(ctx context.Context, cl *client.Client) (*apipb.StatusResponse, error) {
 	res, err := cl.Cluster.Status(ctx, connect.NewRequest(&apipb.StatusRequest{}))
 	if err != nil {
 		return nil, err
 	}
 	if res.Msg.Stale {
-		a.complain(staleText(res.Msg))
+		a.printError(staleText(res.Msg))
 	}
 	if d := res.Msg.Disarmed; d != nil {
-		a.complain(disarmText(d))
+		a.printError(disarmText(d))
 	}
 	return res.Msg, nil
 }
@@ -201,7 +202,7 @@ func witnessText(w *apipb.Witness) string {
 func nodeTable(nodes []*apipb.NodeInfo) grid {
 	g := grid{head: table.Row{"Name", "State", "Vote", "Address", "Coordinates", "Groups"}}
 	for _, n := range nodes {
-		g.rows = append(g.rows, row(n.Name, because(n.State, short(n.Reason), "up"), yesNo(n.Vote), n.Address, list(n.Coordinates), list(n.Groups)))
+		g.rows = append(g.rows, row(n.Name, withReason(n.State, shortenReason(n.Reason), "up"), yesNo(n.Vote), n.Address, list(n.Coordinates), list(n.Groups)))
 	}
 	return g
 }
@@ -225,7 +226,7 @@ func volumeTable(volumes []*apipb.VolumeInfo) grid {
 func groupTable(groups []*apipb.GroupInfo) grid {
 	g := grid{head: table.Row{"Name", "Type", "State", "Owner", "Wanted", "Memory", "Volume"}}
 	for _, x := range groups {
-		state := because(x.State, short(x.Detail), "online")
+		state := withReason(x.State, shortenReason(x.Detail), "online")
 		if x.MigratingTo != "" {
 			state += ", moving to " + x.MigratingTo
 		}
@@ -234,8 +235,8 @@ func groupTable(groups []*apipb.GroupInfo) grid {
 	return g
 }
 
-// because adds the reason to a state, unless it is the normal state.
-func because(state, reason, good string) string {
+// withReason appends the reason to a state, unless the state is the normal one.
+func withReason(state, reason, good string) string {
 	if reason == "" || state == good {
 		return state
 	}
@@ -246,8 +247,8 @@ func because(state, reason, good string) string {
 // columns off the screen.
 const maxReason = 60
 
-// short cuts a long reason. show and -o json have the whole text.
-func short(reason string) string {
+// shortenReason truncates a long reason. The show commands and -o json print the full text.
+func shortenReason(reason string) string {
 	r := []rune(reason)
 	if len(r) <= maxReason {
 		return reason

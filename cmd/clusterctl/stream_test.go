@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// safeBuffer is written by one and looked at by another.
+// safeBuffer is a buffer that one goroutine can write while another reads it.
 type safeBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -37,7 +37,7 @@ func (s *safeBuffer) String() string {
 	return s.b.String()
 }
 
-// has waits until the text is there and returns what the expression found.
+// has waits until the buffer matches the regular expression, and returns the match.
 func (s *safeBuffer) has(t *testing.T, expression string) string {
 	t.Helper()
 	re := regexp.MustCompile(expression)
@@ -54,7 +54,7 @@ func (s *safeBuffer) has(t *testing.T, expression string) string {
 	}
 }
 
-// background runs a command until it ends by itself or by cancel.
+// background runs a command until it exits or cancel is called.
 func background(t *testing.T, f *fake, in io.Reader, args ...string) (out, errs *safeBuffer, cancel func(), status chan int) {
 	t.Helper()
 	out, errs, status = &safeBuffer{}, &safeBuffer{}, make(chan int, 1)
@@ -110,18 +110,18 @@ func TestConsoleOutlivesItsInput(t *testing.T) {
 func TestConsoleHeldByAnother(t *testing.T) {
 	r := newFake(t).run(t, "vm", "console", "vWS08-DC01")
 	if r.status != 0 || !strings.Contains(r.err, "Another program has the console of vWS08-DC01 open.") {
-		t.Errorf("%+v", r)
+		t.Errorf("vm console = %+v, want status 0 and a note that the console is in use", r)
 	}
 }
 
 func TestConsoleRefused(t *testing.T) {
 	r := newFake(t).run(t, "vm", "console", "web2")
 	if r.status != 4 || !strings.Contains(r.err, `"web2" does not run`) {
-		t.Errorf("%+v", r)
+		t.Errorf("vm console of a stopped VM = %+v, want status 4 and \"does not run\"", r)
 	}
 }
 
-// pty opens a terminal: what is written to master was typed.
+// pty opens a pseudo-terminal. Writes to master appear as typed input.
 func pty(t *testing.T) (master, slave *os.File) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -163,7 +163,7 @@ func TestConsoleOfATerminal(t *testing.T) {
 	if flags(t, slave)&(unix.ICANON|unix.ECHO|unix.ISIG) != 0 {
 		t.Error("the terminal keeps keys to itself")
 	}
-	fmt.Fprint(master, "a\x03b") // Ctrl-C is the machine's
+	fmt.Fprint(master, "a\x03b") // Ctrl-C goes to the VM
 	out.has(t, "a\x03b")
 	fmt.Fprint(master, "last\x1dlost")
 	ends(t, status, 0, errs)
@@ -199,7 +199,7 @@ func TestVncCarriesEachViewer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fmt.Fprint(c, "bye") // the machine ends this one
+	fmt.Fprint(c, "bye") // the VM closes this connection
 	if _, err := io.ReadAll(c); err != nil {
 		t.Error(err)
 	}
@@ -207,13 +207,13 @@ func TestVncCarriesEachViewer(t *testing.T) {
 	cancel()
 	ends(t, status, 0, errs)
 	if errs.String() != "" {
-		t.Error(errs)
+		t.Errorf("vm vnc printed %q on stderr, want nothing", errs)
 	}
 }
 
 func TestVncOfNoSuchMachine(t *testing.T) {
 	if r := newFake(t).run(t, "vm", "vnc", "nope"); r.status != 3 {
-		t.Errorf("%+v", r)
+		t.Errorf("vm vnc of an unknown VM = %+v, want status 3", r)
 	}
 }
 
@@ -229,15 +229,15 @@ func TestEventsFollowUntilClusterdStops(t *testing.T) {
 	f := newFake(t)
 	f.err = connect.NewError(connect.CodeUnavailable, errors.New("clusterd stops: ask again"))
 	if r := f.run(t, "events", "-f"); r.status != 1 || !strings.Contains(r.err, "clusterd stops") {
-		t.Errorf("%+v", r)
+		t.Errorf("events -f = %+v, want status 1 and clusterd's shutdown message", r)
 	}
 }
 
 func TestProgressOnATerminalIsOneLine(t *testing.T) {
 	master, slave := pty(t)
 	l := newApp(nil, slave, nil).live(slave)
-	l.say("copy", "first")
-	l.say("copy", "second")
+	l.update("copy", "first")
+	l.update("copy", "second")
 	l.clear()
 	l.clear()
 	fmt.Fprint(slave, "done\n")
@@ -248,15 +248,15 @@ func TestProgressOnATerminalIsOneLine(t *testing.T) {
 	}
 }
 
-func TestProgressElsewhereIsNowAndThen(t *testing.T) {
+func TestProgressOffTerminalIsPeriodic(t *testing.T) {
 	var b bytes.Buffer
 	now := time.UnixMilli(0)
 	l := &live{w: &b, now: func() time.Time { return now }}
 	for i, after := range []time.Duration{0, 400, 700, 100} {
 		now = now.Add(after * time.Millisecond)
-		l.say("copy", fmt.Sprintf("copy %d", i))
+		l.update("copy", fmt.Sprintf("copy %d", i))
 	}
-	l.say("finish", "finish")
+	l.update("finish", "finish")
 	l.clear()
 	if want := "copy 0\ncopy 2\nfinish\n"; b.String() != want {
 		t.Errorf("%q, want %q", b.String(), want)

@@ -23,10 +23,10 @@ func init() { commands = append(commands, func(a *app) maker { return nounTask{a
 type nounTask struct{ app *app }
 
 func (n nounTask) command() *cobra.Command {
-	return noun("task", "Show and cancel operations on machines",
-		`Every operation that takes time or touches a machine's files is a task: a start, a migration, a
-backup, a restore, a clone and so on. If two operations on one machine conflict, the later one
-waits, interrupts the other, or is refused with the number of the task that is in its way.`,
+	return noun("task", "Show and cancel operations on VMs",
+		`Every operation that takes time or touches a VM's files is a task: a start, a migration, a backup,
+a restore, a clone and so on. If two operations on one VM conflict, the later one waits,
+interrupts the other, or is refused with the number of the blocking task.`,
 		"  clusterctl task list\n  clusterctl task cancel 17",
 		&cmdTaskList{app: n.app}, &cmdTaskShow{n.app}, &cmdTaskCancel{n.app})
 }
@@ -34,7 +34,7 @@ waits, interrupts the other, or is refused with the number of the task that is i
 // taskNumbers completes the numbers of tasks that have not ended.
 func (a *app) taskNumbers() cobra.CompletionFunc {
 	const only = cobra.ShellCompDirectiveNoFileComp
-	return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) (numbers []string, err error) {
+	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) (numbers []string, err error) {
 		res, err := c.Cluster.TaskList(ctx, connect.NewRequest(&apipb.TaskListRequest{}))
 		if err != nil {
 			return nil, err
@@ -48,7 +48,7 @@ func (a *app) taskNumbers() cobra.CompletionFunc {
 	})
 }
 
-// taskRequest reads the number of a task, also as it is pasted from a message: "#17", "17,".
+// taskRequest parses a task number, including forms pasted from a message such as "#17" or "17,".
 func taskRequest(text string) (*connect.Request[apipb.TaskRequest], error) {
 	id, err := strconv.ParseUint(strings.Trim(text, " \t\r\n#,."), 10, 64)
 	if err != nil || id == 0 {
@@ -77,14 +77,14 @@ type cmdTaskList struct {
 
 func (c *cmdTaskList) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "list [MACHINE]", Short: "List the operations that wait, run or have ended", Args: cobra.MaximumNArgs(1),
-		Long:              "Lists the operations that wait or run, with their progress, and the last 20 that have ended.",
+		Use: "list [MACHINE]", Short: "List queued, running and finished operations", Args: cobra.MaximumNArgs(1),
+		Long:              "Lists queued and running operations with their progress, and the last 20 finished operations.",
 		Example:           "  clusterctl task list\n  clusterctl task list vWS08-SQL01 --all",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
-	cmd.Flags().BoolVar(&c.all, "all", false, "show all that the cluster remembers: the last 500 that have ended")
-	cmd.Flags().BoolVar(&c.running, "running", false, "show only those that have not ended")
+	cmd.Flags().BoolVar(&c.all, "all", false, "show the whole history: the last 500 finished operations")
+	cmd.Flags().BoolVar(&c.running, "running", false, "show only unfinished operations")
 	cmd.MarkFlagsMutuallyExclusive("all", "running")
 	return cmd
 }
@@ -94,21 +94,22 @@ func (c *cmdTaskList) run(ctx context.Context, cl *client.Client, args []string)
 	if err != nil {
 		return err
 	}
-	tasks := c.shown(res.Msg.Tasks)
+	tasks := c.filterTasks(res.Msg.Tasks)
 	if c.app.asJSON() {
 		return c.app.printJSON(each(tasks, message))
 	}
 	g := grid{head: table.Row{"Task", "Machine", "Operation", "By", "Node", "Begun", "Progress", "State"}}
 	for _, t := range tasks {
 		g.rows = append(g.rows, row(t.Id, t.Machine, taskOperation(t), cmp.Or(t.By, "cluster"), t.Node, c.app.minute(t.BegunMs),
-			taskProgress(t), because(t.State, t.Reason, "done")))
+			taskProgress(t), withReason(t.State, t.Reason, "done")))
 	}
 	c.app.grid(g)
 	return nil
 }
 
-// shown leaves out all but the tasks that have ended last, which need not be those that began last.
-func (c *cmdTaskList) shown(tasks []*apipb.TaskInfo) []*apipb.TaskInfo {
+// filterTasks drops all finished tasks except those that finished last, which need not be those that started
+// last.
+func (c *cmdTaskList) filterTasks(tasks []*apipb.TaskInfo) []*apipb.TaskInfo {
 	if c.all {
 		return tasks
 	}
@@ -125,9 +126,9 @@ type cmdTaskShow struct{ app *app }
 func (c *cmdTaskShow) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "show TASK", Short: "Show one operation", Args: cobra.ExactArgs(1),
-		Long:              "Shows who began an operation, how far it is, and why it waits or has failed.",
+		Long:              "Shows who started an operation, its progress, and why it is waiting or has failed.",
 		Example:           "  clusterctl task show 17",
-		ValidArgsFunction: first(c.app.taskNumbers()),
+		ValidArgsFunction: firstArgOnly(c.app.taskNumbers()),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -178,14 +179,14 @@ type cmdTaskCancel struct{ app *app }
 func (c *cmdTaskCancel) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "cancel TASK", Short: "Cancel an operation", Args: cobra.ExactArgs(1),
-		Long: `Cancels an operation, whoever began it and on whatever node. The machine stays as it was, with
+		Long: `Cancels an operation, regardless of who started it and on which node. The VM stays as it was, with
 these exceptions: a cancelled start or revert leaves it off, and a guest that has begun to shut
-down continues with that and is started again. A merge begins again after an hour, and a
+down completes the shutdown and is started again. A merge restarts after an hour, and a
 replication after its interval.
 
-The exit status is 1 if the operation was in its last step, and so has had its effect.`,
+The exit status is 1 if the operation was in its last step and therefore took effect.`,
 		Example:           "  clusterctl task cancel 17",
-		ValidArgsFunction: first(c.app.taskNumbers()),
+		ValidArgsFunction: firstArgOnly(c.app.taskNumbers()),
 		RunE:              c.app.once(c.run),
 	}
 }

@@ -25,38 +25,38 @@ func init() { commands = append(commands, func(a *app) maker { return nounTrash{
 type nounTrash struct{ app *app }
 
 func (n nounTrash) command() *cobra.Command {
-	return noun("trash", "Undo the deletion of a machine or disk, a restore or a revert",
-		`Each volume has a trash. It gets what vm delete, vm disk remove --delete, backup restore --replace and
-checkpoint revert discard, and keeps it for seven days. When the volume is short of space, the oldest
-entries are deleted earlier.`,
+	return noun("trash", "Undo the deletion of a VM or disk, a restore or a revert",
+		`Each volume has a trash. It receives the data that vm delete, vm disk remove --delete, backup
+restore --replace and checkpoint revert discard, and keeps it for seven days. When the volume is
+short of space, the oldest entries are deleted earlier.`,
 		"  clusterctl trash list\n  clusterctl trash restore vWS08-SQL01",
 		&cmdTrashList{app: n.app}, &cmdTrashRestore{app: n.app}, &cmdTrashEmpty{app: n.app}, &cmdTrashSet{app: n.app})
 }
 
 func keepText(ms int64) string { return cluster.TrashKeepText(time.Duration(ms) * time.Millisecond) }
 
-// trashPromise tells before a command whether its effect can be undone.
+// trashPromise returns the sentence of a confirmation prompt that states whether the command can be undone.
 func trashPromise(keepMS int64) string {
 	if keepMS == 0 {
 		return "This cannot be undone.\n"
 	}
-	return "The trash keeps that for " + keepText(keepMS) + ", unless the volume runs short of space.\n"
+	return "The trash keeps this data for " + keepText(keepMS) + ", unless the volume runs short of space.\n"
 }
 
-// printUndo tells how to undo a command that has made an entry in the trash.
+// printUndo prints how to undo a command that created a trash entry.
 func (a *app) printUndo(entry string) {
 	if entry != "" {
 		a.printf("To undo this: clusterctl trash restore %s\n", clean(entry))
 	}
 }
 
-// trashContent says what an entry has.
+// trashContent describes the contents of a trash entry.
 func trashContent(e *apipb.TrashEntry) string {
 	switch e.Kind {
 	case "deleted":
-		return "deleted machine"
+		return "deleted VM"
 	case "replaced":
-		return "machine before a restore"
+		return "VM before a restore"
 	case "disk":
 		return "disk " + e.Disk
 	case "reverted":
@@ -76,7 +76,7 @@ func (a *app) trashGrid(entries []*apipb.TrashEntry) {
 // trashIDs completes the IDs of entries.
 func (a *app) trashIDs() cobra.CompletionFunc {
 	const only = cobra.ShellCompDirectiveNoFileComp
-	return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
+	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) ([]string, error) {
 		res, err := c.Cluster.TrashList(ctx, connect.NewRequest(&apipb.TrashListRequest{}))
 		if err != nil {
 			return nil, err
@@ -112,7 +112,7 @@ func (c *cmdTrashList) run(ctx context.Context, cl *client.Client, _ []string) e
 		return err
 	}
 	for _, text := range res.Msg.Unreadable {
-		c.app.complain("the list is incomplete: " + text)
+		c.app.printError("the list is incomplete: " + text)
 	}
 	if c.app.asJSON() {
 		return c.app.printJSON(each(res.Msg.Entries, message))
@@ -124,7 +124,7 @@ func (c *cmdTrashList) run(ctx context.Context, cl *client.Client, _ []string) e
 
 func (a *app) printKeep(keepMS int64) {
 	if keepMS == 0 {
-		a.printf("The trash is off: what commands discard is deleted at once.\n")
+		a.printf("The trash is off: discarded data is deleted immediately.\n")
 	} else {
 		a.printf("The trash keeps its entries for %s.\n", keepText(keepMS))
 	}
@@ -139,19 +139,20 @@ type cmdTrashRestore struct {
 func (c *cmdTrashRestore) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore ID|MACHINE", Short: "Restore an entry of the trash", Args: cobra.ExactArgs(1),
-		Long: `Restores an entry, which is named by its ID, or by its machine if that has only one.
+		Long: `Restores a trash entry, named by its ID, or by its VM if the VM has only one entry.
 
-A deleted machine is off afterwards, and has its checkpoints, its policy and its rules again. A disk is added
-to its machine again. A machine that a restore has replaced takes the place of the restored one, which must
-be off. The state before a revert replaces the present state: the machine's power is cut, and it boots again
-if it ran. What is replaced goes to the trash, after you have typed the machine's name.`,
+A deleted VM is off afterwards, and gets its checkpoints, policy and rules back. A disk is added
+to its VM again. A VM that was replaced by a restore takes the place of the restored VM, which
+must be off. The state before a revert replaces the current state: the VM is powered off, and
+boots again if it was running. Replaced data goes to the trash, after you have typed the VM's
+name.`,
 		Example:           "  clusterctl trash restore vWS08-SQL01\n  clusterctl trash restore 5f0c21ab --as SQL01-old",
-		ValidArgsFunction: first(c.app.trashIDs()),
+		ValidArgsFunction: firstArgOnly(c.app.trashIDs()),
 		RunE:              c.app.long(c.run),
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.req.NewName, "as", "", "`name` for the machine; it gets a new UUID and addresses if another machine has its own")
-	f.BoolVar(&c.req.Replace, "replace", false, "move another machine of that name to the trash")
+	f.StringVar(&c.req.NewName, "as", "", "`name` for the VM; it gets a new UUID and MAC addresses if another VM uses the old ones")
+	f.BoolVar(&c.req.Replace, "replace", false, "move an existing VM with that name to the trash")
 	f.BoolVar(&c.yes, "yes", false, "do not ask before something is replaced")
 	c.app.trashVolumeFlag(cmd, &c.req.Volume)
 	complete(cmd, "as", cobra.NoFileCompletions)
@@ -174,19 +175,19 @@ func (c *cmdTrashRestore) run(ctx context.Context, cl *client.Client, args []str
 	}
 	c.app.printf("Restored from the trash: %s (%s).\n", clean(m.Name), clean(trashContent(m.Entry)))
 	if m.NewIdentity {
-		c.app.printf("It has a new UUID and new MAC addresses, because another machine has its old ones.\n")
+		c.app.printf("The VM has a new UUID and new MAC addresses, because another VM uses its old ones.\n")
 	}
 	for _, text := range m.Warnings {
 		c.app.printf("Warning: %s\n", clean(text))
 	}
 	c.app.printUndo(m.Trash)
 	if kind := m.Entry.GetKind(); len(m.Warnings) == 0 && (kind == "deleted" || kind == "replaced") {
-		c.app.printf("It is off. See it with: clusterctl vm show %s\n", clean(shell.Quote(m.Name)))
+		c.app.printf("The VM is off. See it with: clusterctl vm show %s\n", clean(shell.Quote(m.Name)))
 	}
 	return nil
 }
 
-// confirm asks before something is replaced. The request then names the entry that was shown.
+// confirm prompts before data is replaced, and pins the request to the entry that was shown.
 func (c *cmdTrashRestore) confirm(ctx context.Context, cl *client.Client) error {
 	c.req.Check = true
 	res, err := cl.Cluster.TrashRestore(ctx, connect.NewRequest(&c.req))
@@ -197,7 +198,7 @@ func (c *cmdTrashRestore) confirm(ctx context.Context, cl *client.Client) error 
 	if c.req.Check, c.req.Entry, c.req.Volume = false, e.GetId(), e.GetVolume(); !plan.Replaces {
 		return nil
 	}
-	text := fmt.Sprintf("%s goes back to %s. ", clean(plan.Name), c.app.minute(e.GetAtMs()))
+	text := fmt.Sprintf("%s will be restored to %s. ", clean(plan.Name), c.app.minute(e.GetAtMs()))
 	if e.GetKind() == "reverted" {
 		text += "If it runs, its power is cut. "
 	}
@@ -215,9 +216,9 @@ type cmdTrashEmpty struct {
 
 func (c *cmdTrashEmpty) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "empty [ID...]", Short: "Delete entries of the trash for good", Args: cobra.ArbitraryArgs,
-		Long: `Deletes all entries of the trash, or the named ones. Only root on a node can do that. You do not need it
-to get space: the trash gives way to whatever is written.`,
+		Use: "empty [ID...]", Short: "Delete trash entries permanently", Args: cobra.ArbitraryArgs,
+		Long: `Deletes all trash entries, or the named ones. Only root on a node can do this. It is not needed to
+free space: the trash shrinks automatically when a volume fills up.`,
 		Example:           "  clusterctl trash empty\n  clusterctl trash empty 5f0c21ab --yes",
 		ValidArgsFunction: c.app.trashIDs(),
 		RunE:              c.app.long(c.run),
@@ -244,11 +245,11 @@ func (c *cmdTrashEmpty) run(ctx context.Context, cl *client.Client, args []strin
 	for _, e := range res.Msg.Deleted {
 		bytes += e.Bytes
 	}
-	c.app.printf("Entries deleted for good: %d, with %s.\n", len(res.Msg.Deleted), formatSize(bytes))
+	c.app.printf("Entries deleted permanently: %d, with %s.\n", len(res.Msg.Deleted), formatSize(bytes))
 	return nil
 }
 
-// confirm asks before entries are deleted. The request then names those that were shown.
+// confirm prompts before entries are deleted, and pins the request to the entries that were shown.
 func (c *cmdTrashEmpty) confirm(ctx context.Context, cl *client.Client) error {
 	if c.app.asJSON() {
 		return usage("nothing was typed, so nothing was deleted: in scripts, use --yes")
@@ -264,9 +265,9 @@ func (c *cmdTrashEmpty) confirm(ctx context.Context, cl *client.Client) error {
 		return nil
 	}
 	c.app.trashGrid(shown)
-	c.app.printf("These entries will be deleted for good. Type yes to continue: ")
+	c.app.printf("These entries will be deleted permanently. Type yes to continue: ")
 	if line, _ := bufio.NewReader(c.app.in).ReadString('\n'); !strings.EqualFold(strings.TrimSpace(line), "yes") {
-		return usage("that was not confirmed, so nothing was deleted: in scripts, use --yes")
+		return usage("the deletion was not confirmed, so nothing was deleted: in scripts, use --yes")
 	}
 	if len(c.req.Entries) == 0 {
 		c.req.Entries = each(shown, (*apipb.TrashEntry).GetId)
@@ -288,7 +289,7 @@ now, so only root on a node can shorten it.`,
 		RunE:    c.app.once(c.run),
 	}
 	cmd.Flags().StringVar(&c.keep, "keep", "", "`time`, as in 12h or 30d; off; or default: 7d")
-	_ = cmd.MarkFlagRequired("keep") // it exists
+	_ = cmd.MarkFlagRequired("keep") // the flag exists
 	complete(cmd, "keep", cobra.NoFileCompletions)
 	return cmd
 }

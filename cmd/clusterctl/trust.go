@@ -72,14 +72,14 @@ type cmdTrustRotate struct {
 func (c *cmdTrustRotate) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rotate", Short: "Replace the certificate authority and all certificates without downtime", Args: cobra.NoArgs,
-		Long: `Creates a new certificate authority, gives every node a new certificate, and revokes the old
-authority when all nodes use the new certificates. Until then both are valid, and machines are
-not affected. All nodes must be up. If the command is interrupted or a node does not switch, both
-stay valid: run it again.
+		Long: `Creates a new certificate authority (CA), gives every node a new certificate, and revokes the old
+CA when all nodes use the new certificates. Until then both CAs are valid, and VMs are not
+affected. All nodes must be up. If the command is interrupted or a node does not switch, both stay
+valid: run it again.
 
-Administrators' certificates become invalid with the old authority: run clusterctl config export
-again for each administrator. To have time for that, run it first with --prepare, which stops
-while both are valid, and later without, which revokes the old authority.
+Administrators' certificates become invalid with the old CA: run clusterctl config export again
+for each administrator. To have time for that, run this command first with --prepare, which stops
+while both CAs are valid, and later without, which revokes the old CA.
 
 Run this as the last step of an upgrade from a version that gave the CA's key to every node, and
 whenever the key may have been disclosed. Run it as root on a node.`,

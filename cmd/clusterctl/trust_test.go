@@ -44,8 +44,9 @@ func (f *fake) ConfigRevoke(context.Context, *connect.Request[apipb.ConfigRevoke
 	return connect.NewResponse(&apipb.ConfigRevokeResponse{Certificates: 2}), nil
 }
 
-// TestAdministratorsFileIsItsOwnersAlone, also where there was one that others could read.
-func TestAdministratorsFileIsItsOwnersAlone(t *testing.T) {
+// TestAccessFileIsPrivate checks that an access file is readable only by its owner, even if it replaces a
+// world-readable file.
+func TestAccessFileIsPrivate(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "anna.yaml")
 	if err := os.WriteFile(path, []byte("what was there before, and is longer"), 0o644); err != nil {
 		t.Fatal(err)
@@ -58,6 +59,6 @@ func TestAdministratorsFileIsItsOwnersAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if text, err := os.ReadFile(path); info.Mode().Perm() != 0o600 || string(text) != "a key" {
-		t.Errorf("%v: %q, %v", info.Mode(), text, err)
+		t.Errorf("access file has mode %v and contents %q, %v, want mode 0600 and \"a key\"", info.Mode(), text, err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"quorate/internal/shell"
 )
 
-// updateRuns is the state of an update that has not ended, as the API and -o json have it.
+// updateRuns is the state of an update in progress, as it appears in the API and in -o json.
 const updateRuns = "goes on"
 
 // updateInterval is how often the progress of an update is checked.
@@ -29,9 +29,9 @@ type nounUpdate struct{ app *app }
 
 func (n nounUpdate) command() *cobra.Command {
 	return noun("update", "Run a command on all nodes, one after another (rolling update)",
-		`Updates the servers of a cluster while its machines keep running. Each node in turn is drained, runs
-your command as root, restarts if necessary, and gets its machines back when it is healthy. If
-something fails on a node, the update stops and leaves that node drained.
+		`Updates the servers of a cluster while its VMs keep running. Each node in turn is drained, runs
+your command as root, restarts if necessary, and gets its VMs back when it is healthy. If a step
+fails on a node, the update stops and leaves that node drained.
 
 An update continues if the leader changes or the node that received the command fails.`,
 		`  clusterctl update run 'apt-get update && apt-get -y upgrade'
@@ -50,15 +50,15 @@ type cmdUpdateRun struct {
 func (c *cmdUpdateRun) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "run {COMMAND | --resume}", Short: "Start an update, or continue one that has stopped", Args: cobra.MaximumNArgs(1),
-		Long: `Runs a command on the named nodes, or on all, one after another. The present leader comes late, and
-the node that received the command comes last. COMMAND is one argument for sh, which runs it as
-root; only root on a node can start an update.
+		Long: `Runs a command on the named nodes, or on all, one after another. The current leader is updated
+late, and the node that received the command last. COMMAND is one argument for sh, which runs it
+as root; only root on a node can start an update.
 
-Each node is drained first (see node drain). Machines that cannot move delay the update unless
+Each node is drained first (see node drain). VMs that cannot be migrated delay the update unless
 --force says to stop or save them. A node's turn does not begin while another node is down, or if
-the cluster would lose its majority without the node. The command must end with exit status 0,
-and the node must then be healthy for 30 seconds: up, with all volumes. With --restarts the node
-must also have restarted; this may interrupt the command.
+the cluster would lose its majority without the node. The command must exit with status 0, and the
+node must then be healthy for 30 seconds: up, with all volumes. With --restarts the node must also
+have restarted; this may interrupt the command.
 
 If a step fails, the update stops. --resume continues at that node and repeats the command unless
 it had succeeded. --resume --skip continues with the next node. The output of the command is on
@@ -71,7 +71,7 @@ Interrupting this command does not stop the update; use update cancel.`,
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&c.req.Nodes, "node", nil, "`names` of the nodes, in this order (default all)")
-	f.StringVar(&c.req.Force, "force", "", "for machines that cannot move: `what` to do, stop or save (default wait)")
+	f.StringVar(&c.req.Force, "force", "", "`action` for VMs that cannot be migrated: stop or save (default wait)")
 	f.BoolVar(&c.req.Restarts, "restarts", false, "the command restarts the node")
 	f.DurationVar(&c.limit, "limit", 0, "`time` limit for the command; the update stops after it (default 2h)")
 	f.DurationVar(&c.patience, "patience", 0, "`time` limit for each other step on a node; the update stops after it (default 1h)")
@@ -103,7 +103,7 @@ func (c *cmdUpdateRun) run(ctx context.Context, cl *client.Client, args []string
 		return err
 	}
 	if c.noWait {
-		return c.app.update(res.Msg)
+		return c.app.printUpdate(res.Msg)
 	}
 	return c.follow(ctx, cl, res.Msg)
 }
@@ -116,7 +116,7 @@ func (c *cmdUpdateRun) follow(ctx context.Context, cl *client.Client, u *apipb.U
 	defer tick.Stop()
 	for {
 		if !c.app.asJSON() {
-			c.tell(u, said)
+			c.printSteps(u, said)
 		}
 		if u.Id != id || u.State != updateRuns {
 			break
@@ -133,7 +133,7 @@ func (c *cmdUpdateRun) follow(ctx context.Context, cl *client.Client, u *apipb.U
 		case !silent && ctx.Err() == nil:
 			silent = true
 			_, text := client.Explain(err)
-			c.app.complain("the update continues, but this node cannot show its progress: " + text)
+			c.app.printError("the update continues, but this node cannot show its progress: " + text)
 		}
 	}
 	if c.app.asJSON() {
@@ -158,8 +158,8 @@ func colon(why string) string {
 	return ": " + clean(why)
 }
 
-// tell prints the new steps of each node.
-func (c *cmdUpdateRun) tell(u *apipb.UpdateInfo, said map[string]string) {
+// printSteps prints the new steps of each node.
+func (c *cmdUpdateRun) printSteps(u *apipb.UpdateInfo, said map[string]string) {
 	for _, n := range u.Nodes {
 		if now := stepWords[n.Step]; n.Step != "waits" && said[n.Node] != now {
 			said[n.Node] = now
@@ -169,7 +169,7 @@ func (c *cmdUpdateRun) tell(u *apipb.UpdateInfo, said map[string]string) {
 }
 
 var stepWords = map[string]string{
-	"waits": "waiting for its turn", "drain": "draining", "command": "running the command", "well": "waiting until it is healthy", "return": "getting its machines back",
+	"waits": "waiting for its turn", "drain": "draining", "command": "running the command", "well": "waiting until it is healthy", "return": "getting its VMs back",
 	"done": "done", "skipped": "skipped",
 }
 
@@ -185,7 +185,7 @@ func (c *cmdUpdateShow) command() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.app.update(res.Msg)
+			return c.app.printUpdate(res.Msg)
 		}),
 	}
 }
@@ -203,7 +203,7 @@ there is not interrupted.`,
 			if err != nil {
 				return err
 			}
-			if err := c.app.update(res.Msg); err != nil || c.app.asJSON() {
+			if err := c.app.printUpdate(res.Msg); err != nil || c.app.asJSON() {
 				return err
 			}
 			for _, n := range res.Msg.Nodes {
@@ -230,7 +230,7 @@ func updateText(u *apipb.UpdateInfo) string {
 	return fmt.Sprintf("%d is running, nodes done: %d of %d%s", u.Id, done, len(u.Nodes), colon(u.Waits))
 }
 
-func (a *app) update(u *apipb.UpdateInfo) error {
+func (a *app) printUpdate(u *apipb.UpdateInfo) error {
 	if a.asJSON() {
 		return a.printJSON(message(u))
 	}

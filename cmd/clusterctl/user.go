@@ -15,22 +15,23 @@ import (
 
 func init() { commands = append(commands, func(a *app) maker { return nounUser{a} }) }
 
-// userRoles are the roles of users, each of which may do what the one before it may.
+// userRoles lists the user roles. Each role includes the permissions of the previous one.
 var userRoles = []string{"reader", "operator", "admin"}
 
-// nounUser groups the commands for users from other computers.
+// nounUser groups the commands for remote users.
 type nounUser struct{ app *app }
 
 func (n nounUser) command() *cobra.Command {
-	return noun("user", "Add, list and revoke users, who use the cluster from other computers", `Users are people, scripts and other machines that use the cluster from another computer. Each has
-a role, and an access file with a certificate and its key. What a user has asked for is in the
-events with the user's name.
+	return noun("user", "Add, list and revoke users, who use the cluster from other computers", `Users are people, scripts and other systems that use the cluster from another computer. Each has a
+role, and an access file with a certificate and its key. A user's requests appear in the events
+with the user's name.
 
-  reader    sees everything but secrets
-  operator  also runs the machines and does maintenance: start, stop, move, drain, resume
-  admin     also changes how the cluster and its machines are set up
+  reader    sees everything except secrets
+  operator  also runs VMs and does maintenance: start, stop, move, drain, resume
+  admin     also changes the configuration of the cluster and its VMs
 
-Only root on a node can do what would make a user root there, such as adding nodes or users.`,
+Operations that would give a user root access to a node, such as adding nodes or users, require
+root on a node.`,
 		"  clusterctl user add anna --role operator --out anna.yaml\n  clusterctl user list\n  clusterctl user revoke anna",
 		&cmdUserAdd{app: n.app}, &cmdUserList{n.app}, &cmdUserRevoke{cmdConfigRevoke(n)})
 }
@@ -78,11 +79,11 @@ func (c *cmdUserAdd) run(ctx context.Context, cl *client.Client, args []string) 
 	if m := res.Msg; c.app.asJSON() && c.out == "" {
 		return c.app.printJSON(accessJSON{m.Cluster, m.Address, append([]string{}, m.Nodes...), string(m.Ca), string(m.Certificate), string(m.Key)})
 	}
-	return c.app.accessFile(res.Msg, c.out)
+	return c.app.writeAccessFile(res.Msg, c.out)
 }
 
-// accessJSON is an access file as JSON, which can be used as one too, since JSON is YAML (YAML 1.2,
-// section 1.2). It has the certificates as text, where the API has bytes.
+// accessJSON is an access file in JSON, which is valid as such because JSON is a subset of YAML (YAML 1.2,
+// section 1.2). It holds the certificates as text, whereas the API uses bytes.
 type accessJSON struct {
 	Cluster     string   `json:"cluster"`
 	Address     string   `json:"address"`
@@ -135,7 +136,7 @@ func (c *cmdUserList) run(ctx context.Context, cl *client.Client, _ []string) er
 	return nil
 }
 
-// cmdUserRevoke is config revoke by the name under which people look for it.
+// cmdUserRevoke is an alias of `config revoke`, under the name where users look for it.
 type cmdUserRevoke struct{ cmdConfigRevoke }
 
 func (c *cmdUserRevoke) command() *cobra.Command {
@@ -148,20 +149,20 @@ that the user has. Run this command as root on a node.`
 }
 
 const (
-	// renewTimeout limits how long a command waits at its end for another certificate of its user.
+	// renewTimeout limits how long a command waits for the renewal of the user's certificate before it exits.
 	renewTimeout = 10 * time.Second
-	// warnOfExpiry is how long before its end a user hears that a certificate cannot be renewed.
+	// warnOfExpiry is how long before a certificate expires the user is warned that its renewal failed.
 	warnOfExpiry = 30 * 24 * time.Hour
 )
 
-// renew has the certificate renewed by which a user has just reached a cluster, if it is time for that.
+// renew renews the certificate with which the user just connected, if the renewal is due.
 func (a *app) renew(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 	err := a.access.Renew(ctx, c, a.now())
 	if expires := a.access.Expires(); err != nil && a.now().After(expires.Add(-warnOfExpiry)) {
 		_, why := client.Explain(err)
-		a.complain("your certificate for cluster " + a.access.Cluster + " expires on " + expires.In(a.zone).Format(time.DateOnly) +
+		a.printError("your certificate for cluster " + a.access.Cluster + " expires on " + expires.In(a.zone).Format(time.DateOnly) +
 			" and could not be renewed: " + why + ". Get another with `clusterctl user add` as root on a node")
 	}
 }

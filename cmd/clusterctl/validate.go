@@ -30,19 +30,22 @@ type cmdValidate struct {
 func (c *cmdValidate) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "validate", Short: "Test whether servers and their SAN are suitable for a cluster", Args: valuesOf("node", math.MaxInt),
-		Long: `Tests the named servers and their SAN, or the nodes of this cluster: identities, connections on each
-network with full-size packets, firewalls, names, clocks and their sources, versions, programs,
-processors, room for the loss of a node, whether all see the same LUNs, and their latency.
+		Long: `Tests the named servers and their SAN, or the nodes of this cluster: identities, connections on
+each network with full-size packets, firewalls, names, clocks and their sources, versions,
+programs, CPUs, spare capacity for a node failure, whether all nodes see the same LUNs, and their
+latency.
 
-Free LUNs are also tested for reservations, arbitration between all nodes at once, failover from node
-to node, and what survives a loss of power. From LUNs that contain data or are in use, it only reads,
-and a cluster at work is not tested under load. The exit status is 6 if there are errors; warnings
-alone are not errors.
+Free LUNs are also tested for reservations, arbitration between all nodes at once, failover from
+node to node, and persistence across a power loss. LUNs that contain data or are in use are only
+read, and a cluster in production is not tested under load. The exit status is 6 if there are
+errors; warnings alone are not errors.
 
-A server is named by the enrolment line that ` + "`clusterctl node enroll`" + ` prints on it. If the
-servers share an enrolment key (/etc/quorate/enroll.key), use its name or address instead.
+A server is named by the enrolment line that ` + "`clusterctl node enroll`" + ` prints on it. If the servers
+share an enrolment key (/etc/quorate/enroll.key), use its name or address instead.
 
---probe-guest also moves a machine without a system between the nodes of the cluster, and deletes it.
+--probe-guest also migrates a VM without an operating system between the nodes of the cluster, and
+then deletes it.
+
 --watch repeats the tests until you interrupt it, and adds an event for each result that changes:
 an error has the level error, a warning the level warning.`,
 		Example: `  clusterctl validate --node s1 --node s2 --portal 192.168.0.1:3260 --report validation.html
@@ -54,9 +57,9 @@ an error has the level error, a warning the level warning.`,
 	f := cmd.Flags()
 	f.StringArrayVar(&c.req.Nodes, "node", nil, "`node` to test: enrolment line, name or address; can be repeated (default: those of the cluster)")
 	f.StringArrayVar(&c.req.Portals, "portal", nil, "`host:port` of an iSCSI portal to test; can be repeated")
-	f.StringArrayVar(&c.req.Disks, "disk", nil, "`path` of a LUN of the servers' kernels to test, before there is a cluster; can be repeated")
+	f.StringArrayVar(&c.req.Disks, "disk", nil, "`path` of a kernel-attached LUN to test, before there is a cluster; can be repeated")
 	f.StringVar(&c.report, "report", "", "`file` for the report, as one HTML page; an earlier report there is compared and replaced")
-	f.BoolVar(&c.probe, "probe-guest", false, "also live-migrate a small machine between the nodes and measure its pauses")
+	f.BoolVar(&c.probe, "probe-guest", false, "also live-migrate a small VM between the nodes and measure its pauses")
 	f.BoolVar(&c.watch, "watch", false, "repeat the tests and add an event for each change")
 	f.DurationVar(&c.every, "every", 0, "`time` between two validations with --watch (default 1h)")
 	complete(cmd, "every", cobra.NoFileCompletions)
@@ -72,13 +75,13 @@ func (c *cmdValidate) run(ctx context.Context, cl *client.Client, _ []string) er
 	case len(c.req.Nodes) > 0 && (c.probe || c.watch):
 		return usage("--probe-guest and --watch test the nodes of this cluster: leave out --node")
 	case c.every != 0 && !c.watch:
-		return usage("--every is for --watch: add that, or leave out --every")
+		return usage("--every requires --watch: add --watch, or leave out --every")
 	case c.every != 0 && c.every < watchLeast:
 		return usage("--every %v is too short: use at least %v", c.every, watchLeast)
 	case c.watch:
-		return c.stand(ctx, cl)
+		return c.validateRepeatedly(ctx, cl)
 	}
-	report, err := c.ask(ctx, cl)
+	report, err := c.runValidation(ctx, cl)
 	if err != nil {
 		return err
 	}
@@ -106,8 +109,8 @@ func (c *cmdValidate) run(ctx context.Context, cl *client.Client, _ []string) er
 	return nil
 }
 
-// ask runs the tests and shows on stderr which one is running.
-func (c *cmdValidate) ask(ctx context.Context, cl *client.Client) (*apipb.Report, error) {
+// runValidation runs the tests and shows the current test on stderr.
+func (c *cmdValidate) runValidation(ctx context.Context, cl *client.Client) (*apipb.Report, error) {
 	stream, err := cl.Cluster.Validate(ctx, connect.NewRequest(&c.req))
 	if err != nil {
 		return nil, err
@@ -118,7 +121,7 @@ func (c *cmdValidate) ask(ctx context.Context, cl *client.Client) (*apipb.Report
 	for stream.Receive() {
 		u := stream.Msg()
 		if u.Running != "" {
-			line.say(u.Running, "testing: "+u.Running)
+			line.update(u.Running, "testing: "+u.Running)
 		}
 		if u.Report == nil {
 			continue
@@ -141,7 +144,7 @@ func (c *cmdValidate) print(r *apipb.Report) {
 		g.rows = append(g.rows, row(k.Category, k.Name, k.Subject, k.Result, k.Text))
 	}
 	c.app.grid(g)
-	if advice := gather(r.Checks); len(advice) > 0 {
+	if advice := collectAdvice(r.Checks); len(advice) > 0 {
 		c.app.printf("\nWhat to do\n")
 		for _, x := range advice {
 			c.app.printf("  %s: %s\n", clean(x.where), clean(x.text))
@@ -153,8 +156,8 @@ func (c *cmdValidate) print(r *apipb.Report) {
 // advice is the recommended action for one or several checks.
 type advice struct{ name, where, text string }
 
-// gather lists the recommended actions. It merges those that are the same for several checks.
-func gather(checks []*apipb.Check) (all []advice) {
+// collectAdvice lists the recommended actions. It merges those that are the same for several checks.
+func collectAdvice(checks []*apipb.Check) (all []advice) {
 	for _, k := range checks {
 		if k.Advice == "" {
 			continue

@@ -14,23 +14,24 @@ import (
 )
 
 const (
-	// probeGuest is the machine that is moved. It has no system: its firmware looks for one.
+	// probeGuest is the name of the VM that is migrated. It has no operating system, so only its firmware
+	// runs.
 	probeGuest = "validation-probe"
-	// probeMemory, in MiB, and probeDisk, in bytes, are as small as machines can usefully be.
+	// probeMemory (MiB) and probeDisk (bytes) are the smallest useful sizes for a VM.
 	probeMemory = 128
 	probeDisk   = 1 << 20
-	// probeMove limits one move, with its time in the queue; probeEnd limits the removal.
+	// probeMove limits one migration, including its time in the queue. probeEnd limits the cleanup.
 	probeMove = 5 * time.Minute
 	probeEnd  = 2 * time.Minute
-	// allPairs is the number of nodes up to which the machine moves between each pair, both ways.
-	// With more nodes, it moves from each to the next.
+	// allPairs is the largest number of nodes for which the VM is migrated between every pair, in both
+	// directions. With more nodes, it is migrated from each node to the next.
 	allPairs = 6
-	// longPause is the pause above which connections of guests lose packets that are sent again: TCP
-	// waits one second at least, by RFC 6298, section 2.4.
+	// longPause is the migration pause above which guest connections have to retransmit packets: TCP waits at
+	// least one second (RFC 6298, section 2.4).
 	longPause = time.Second
 )
 
-// prober moves a small machine between the nodes and adds the results to a report.
+// prober migrates a small VM between the nodes and adds the results to a report.
 type prober struct {
 	app    *app
 	cl     *client.Client
@@ -52,7 +53,7 @@ func (p *prober) add(k *apipb.Check) {
 	p.report.Checks = append(p.report.Checks, k)
 }
 
-// run creates the machine, moves it, and deletes it, whatever happened.
+// run creates the probe VM, migrates it, and always deletes it afterwards.
 func (p *prober) run(ctx context.Context) {
 	defer func() { p.report.EndedMs = max(p.report.EndedMs, p.app.now().UnixMilli()) }()
 	c := &apipb.Check{Name: "Probe guest", Result: "skipped"}
@@ -71,7 +72,7 @@ func (p *prober) run(ctx context.Context) {
 	}
 	switch {
 	case len(nodes) < 2:
-		c.Text = "a move needs two nodes that are up"
+		c.Text = "a migration needs two nodes that are up"
 	case i < 0:
 		c.Text = "no shared volume is online: add one with `clusterctl csv add`"
 	}
@@ -79,7 +80,7 @@ func (p *prober) run(ctx context.Context) {
 		p.add(c)
 		return
 	}
-	p.line.say("probe", "testing: live migration with a probe guest")
+	p.line.update("probe", "testing: live migration with a probe guest")
 	if _, err := p.cl.Cluster.VmCreate(ctx, connect.NewRequest(&apipb.VmCreateRequest{
 		Name: probeGuest, Volume: s.Volumes[i].Name, MemoryMib: probeMemory, Cpus: 1, DiskSize: probeDisk,
 	})); err != nil {
@@ -88,26 +89,26 @@ func (p *prober) run(ctx context.Context) {
 		p.add(c)
 		return
 	}
-	defer p.end(ctx)
+	defer p.cleanUp(ctx)
 	at, err := p.start(ctx)
 	if err != nil {
 		c.Result, c.Text, c.Advice = "failed", "the probe guest does not run: "+err.Error(), "See `clusterctl events`."
 		p.add(c)
 		return
 	}
-	p.tour(ctx, at, nodes)
+	p.migrateBetweenNodes(ctx, at, nodes)
 }
 
-// start returns the node on which the machine runs.
+// start adds and starts the probe VM, and returns its node.
 func (p *prober) start(ctx context.Context) (string, error) {
 	if _, err := p.cl.Cluster.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: probeGuest})); err != nil {
 		return "", err
 	}
-	return p.runs(ctx)
+	return p.waitUntilRunning(ctx)
 }
 
-// runs waits until the machine runs, and returns its node.
-func (p *prober) runs(ctx context.Context) (string, error) {
+// waitUntilRunning waits until the probe VM is running, and returns its node.
+func (p *prober) waitUntilRunning(ctx context.Context) (string, error) {
 	res, err := p.cl.Cluster.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: probeGuest, Wait: true}))
 	if err != nil {
 		return "", err
@@ -115,7 +116,8 @@ func (p *prober) runs(ctx context.Context) (string, error) {
 	return res.Msg.Group.GetOwner(), nil
 }
 
-// pairsOf lists moves of which each begins where the one before ended, from the first node on.
+// pairsOf returns a sequence of migrations that starts at the first node, in which each begins where the
+// previous one ended.
 func pairsOf(nodes []string) (out [][2]string) {
 	last := len(nodes) - 1
 	if len(nodes) > allPairs {
@@ -138,7 +140,7 @@ func pairsOf(nodes []string) (out [][2]string) {
 	return out
 }
 
-func (p *prober) tour(ctx context.Context, at string, nodes []string) {
+func (p *prober) migrateBetweenNodes(ctx context.Context, at string, nodes []string) {
 	if i := slices.Index(nodes, at); i > 0 {
 		nodes = append(slices.Clone(nodes[i:]), nodes[:i]...)
 	}
@@ -155,11 +157,11 @@ func (p *prober) tour(ctx context.Context, at string, nodes []string) {
 		}
 		u, err := p.move(ctx, to)
 		pause := time.Duration(u.GetPauseUs()) * time.Microsecond
-		c.Text = fmt.Sprintf("the probe guest moved in %v and stood still for %v", time.Duration(u.GetTotalMs())*time.Millisecond, pause.Round(100*time.Microsecond))
+		c.Text = fmt.Sprintf("the probe guest migrated in %v and was paused for %v", time.Duration(u.GetTotalMs())*time.Millisecond, pause.Round(100*time.Microsecond))
 		switch {
 		case err != nil:
-			c.Result, c.Text = "failed", "the probe guest did not move: "+err.Error()
-			c.Advice = "See `clusterctl events`, and run `clusterctl live-migrate VM --to " + to + " --check` for a machine on " + from + "."
+			c.Result, c.Text = "failed", "the probe guest could not be migrated: "+err.Error()
+			c.Advice = "See `clusterctl events`, and run `clusterctl live-migrate VM --to " + to + " --check` for a VM on " + from + "."
 		case pause > longPause:
 			c.Result, at = "warning", to
 			c.Advice = "Check the load of both nodes and of the network for migration (`clusterctl migration show`)."
@@ -170,7 +172,7 @@ func (p *prober) tour(ctx context.Context, at string, nodes []string) {
 	}
 }
 
-// move returns the last update of a successful move.
+// move migrates the probe VM and returns the final update.
 func (p *prober) move(ctx context.Context, to string) (*apipb.MigrationUpdate, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeMove)
 	defer cancel()
@@ -181,30 +183,31 @@ func (p *prober) move(ctx context.Context, to string) (*apipb.MigrationUpdate, e
 	defer func() { _ = stream.Close() }()
 	for stream.Receive() {
 		u := stream.Msg()
-		p.line.say("probe "+to, "testing: live migration to "+to+", "+u.Phase)
+		p.line.update("probe "+to, "testing: live migration to "+to+", "+u.Phase)
 		if !u.Done {
 			continue
 		}
 		if u.Result != resultCompleted {
 			return nil, fmt.Errorf("%s: %s", u.Result, u.Reason)
 		}
-		// The cluster hears from the target that it runs a moment later, and moves it only then.
-		_, err := p.runs(ctx)
+		// The target reports the VM as running a moment later. The cluster accepts the next migration only
+		// after that.
+		_, err := p.waitUntilRunning(ctx)
 		return u, err
 	}
 	if err := stream.Err(); err != nil {
 		return nil, err
 	}
-	return nil, fmt.Errorf("clusterd ended the answer early")
+	return nil, fmt.Errorf("clusterd closed the response early")
 }
 
-// end deletes the machine, also after an interrupt. A move that still runs is cancelled first.
-func (p *prober) end(ctx context.Context) {
+// cleanUp deletes the probe VM, even after an interrupt. It first cancels any migration in progress.
+func (p *prober) cleanUp(ctx context.Context) {
 	interrupted := ctx.Err() != nil
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeEnd)
 	defer cancel()
 	if interrupted {
-		_, _ = p.cl.Cluster.MigrationCancel(ctx, connect.NewRequest(&apipb.MigrationCancelRequest{Vm: probeGuest})) // there may be none
+		_, _ = p.cl.Cluster.MigrationCancel(ctx, connect.NewRequest(&apipb.MigrationCancelRequest{Vm: probeGuest})) // there may be no migration to cancel
 	}
 	_, stopped := p.cl.Cluster.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: probeGuest, Hard: true, Wait: true}))
 	_, err := p.cl.Cluster.VmDelete(ctx, connect.NewRequest(&apipb.VmDeleteRequest{Name: probeGuest}))
@@ -215,7 +218,7 @@ func (p *prober) end(ctx context.Context) {
 	if stopped != nil {
 		text = append(text, stopped.Error())
 	}
-	p.app.complain("The machine " + probeGuest + " is left: " + strings.Join(text, "; "))
+	p.app.printError("The VM " + probeGuest + " was left behind: " + strings.Join(text, "; "))
 	p.add(&apipb.Check{
 		Name: "Probe guest", Result: "warning", Text: strings.Join(text, "; "),
 		Advice: "Run `clusterctl vm stop --hard " + probeGuest + "` and `clusterctl vm delete " + probeGuest + "`.",

@@ -11,7 +11,8 @@ import (
 	"quorate/internal/testkit/wait"
 )
 
-// TestProbeMovesBetweenEachPair: each move begins where the one before ended, and no pair is left out.
+// TestProbeMovesBetweenEachPair checks that each migration begins where the previous one ended and that all
+// pairs are covered.
 func TestProbeMovesBetweenEachPair(t *testing.T) {
 	for n := 2; n <= allPairs; n++ {
 		nodes := []string{"a", "b", "c", "d", "e", "f"}[:n]
@@ -32,16 +33,17 @@ func TestProbeMovesBetweenEachPair(t *testing.T) {
 	}
 }
 
-// TestProbeGuest: its moves are in the report, and it is deleted, also if a move fails.
+// TestProbeGuest checks that the probe VM's migrations appear in the report and that the VM is deleted, even
+// if a migration fails.
 func TestProbeGuest(t *testing.T) {
 	f := newFake(t)
-	if r := f.run(t, "validate", "--probe-guest"); !strings.Contains(r.out, "a move needs two nodes that are up") {
-		t.Errorf("%+v", r)
+	if r := f.run(t, "validate", "--probe-guest"); !strings.Contains(r.out, "a migration needs two nodes that are up") {
+		t.Errorf("validate --probe-guest with one node up = %+v, want the probe to be skipped", r)
 	}
 	f.bothUp = true
 	r := f.run(t, "validate", "--probe-guest")
-	if !strings.Contains(r.out, "Live migration") || !strings.Contains(r.out, "s1 to s2") || !strings.Contains(r.out, "stood still for") {
-		t.Errorf("%+v", r)
+	if !strings.Contains(r.out, "Live migration") || !strings.Contains(r.out, "s1 to s2") || !strings.Contains(r.out, "was paused for") {
+		t.Errorf("validate --probe-guest = %+v, want a migration from s1 to s2 with its pause", r)
 	}
 	asked := func() string { return strings.Join(f.asked, "\n") }
 	for _, want := range []string{"VmCreateRequest", "VmAddRequest", "VmStartRequest", "LiveMigrateRequest", "VmStopRequest", "VmDeleteRequest"} {
@@ -53,11 +55,12 @@ func TestProbeGuest(t *testing.T) {
 	f.bothUp, f.moved = true, &apipb.MigrationUpdate{Done: true, Result: "failed", Reason: "the network was cut"}
 	r = f.run(t, "validate", "--probe-guest")
 	if !strings.Contains(r.out, "failed: the network was cut") || !strings.Contains(r.out, "the probe guest did not get to s2") || !strings.Contains(asked(), "VmDeleteRequest") {
-		t.Errorf("%+v", r)
+		t.Errorf("validate --probe-guest with a failing migration = %+v, want the failure reported and the VM deleted", r)
 	}
 }
 
-// TestValidationIsWatched: what an earlier report has is no news, and each change is an event.
+// TestValidationIsWatched checks that each changed result adds an event, and that results in an earlier
+// report do not.
 func TestValidationIsWatched(t *testing.T) {
 	f := newFake(t)
 	path := filepath.Join(t.TempDir(), "validation.html")
@@ -66,9 +69,9 @@ func TestValidationIsWatched(t *testing.T) {
 		defer cancel()
 		done := make(chan result)
 		go func() { done <- f.runWith(ctx, strings.NewReader(""), "validate", "--watch", "--report", path) }()
-		began := reportBefore(path)
+		began := readPreviousReport(path)
 		wait.For(t, "the report is saved", func() bool {
-			now := reportBefore(path)
+			now := readPreviousReport(path)
 			return now != nil && (began == nil || now.Checks[0].Result != began.Checks[0].Result)
 		})
 		cancel()
@@ -86,7 +89,7 @@ func TestValidationIsWatched(t *testing.T) {
 		return out
 	}
 	if r := watch(); r.status != 0 || !strings.Contains(r.out, "error    validation: Reservations, LABV0002 <1 TiB>: failed: s2 could write without a key") {
-		t.Errorf("%+v", r)
+		t.Errorf("validate --watch = %+v, want status 0 and the failed reservation check", r)
 	}
 	if got := events(); len(got) != 2 || !slices.ContainsFunc(got, func(a string) bool { return strings.Contains(a, `level:"warning"`) && strings.Contains(a, "Clocks") }) {
 		t.Errorf("events: %v", got)
@@ -105,12 +108,12 @@ func TestFlagsOfValidate(t *testing.T) {
 	for args, want := range map[string]string{
 		"--probe-guest --node s1":  "leave out --node",
 		"--watch --node s1":        "leave out --node",
-		"--every 2h":               "--every is for --watch",
+		"--every 2h":               "--every requires --watch",
 		"--watch --every 1s":       "use at least 1m0s",
 		"--watch --every sometime": "sometime",
 	} {
 		if r := newFake(t).run(t, append([]string{"validate"}, strings.Fields(args)...)...); r.status != 2 || !strings.Contains(r.err, want) {
-			t.Errorf("%s: %+v", args, r)
+			t.Errorf("validate %s = %+v, want status 2 and %q", args, r, want)
 		}
 	}
 }

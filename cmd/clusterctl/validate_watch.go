@@ -14,34 +14,34 @@ import (
 )
 
 const (
-	// watchEvery is the default time between two validations of --watch, watchLeast the shortest: each
-	// one has every node read from all LUNs.
+	// watchEvery is the default interval between validations with --watch, and watchLeast the minimum: each
+	// validation makes every node read from all LUNs.
 	watchEvery = time.Hour
 	watchLeast = time.Minute
 	// maxEvent is the longest text of an event that is added, in bytes.
 	maxEvent = 1000
 )
 
-// stand validates the cluster again and again, and adds an event for each result that has changed. If
-// an earlier report is in the file, the first validation is compared with it.
-func (c *cmdValidate) stand(ctx context.Context, cl *client.Client) error {
+// validateRepeatedly validates the cluster periodically and adds an event for each changed result. If the
+// report file holds an earlier report, the first validation is compared with it.
+func (c *cmdValidate) validateRepeatedly(ctx context.Context, cl *client.Client) error {
 	c.every = cmp.Or(c.every, watchEvery)
 	last := &apipb.Report{}
-	if before := reportBefore(c.report); before != nil {
+	if before := readPreviousReport(c.report); before != nil {
 		last = before
 	}
 	for first := true; ; first = false {
-		report, err := c.ask(ctx, cl)
+		report, err := c.runValidation(ctx, cl)
 		if err == nil {
-			err = c.tell(ctx, cl, last, report)
+			err = c.reportChanges(ctx, cl, last, report)
 		}
 		switch {
 		case ctx.Err() != nil:
-			return nil // a user ends --watch with an interrupt
+			return nil // an interrupt is the normal way to end --watch
 		case err != nil && first:
 			return err
-		case err != nil: // what was not told is told the next time
-			c.app.complain(fmt.Sprintf("%v; the next validation is in %v", err, c.every))
+		case err != nil: // unreported changes are reported after the next validation
+			c.app.printError(fmt.Sprintf("%v; the next validation is in %v", err, c.every))
 		default:
 			last = report
 		}
@@ -53,8 +53,8 @@ func (c *cmdValidate) stand(ctx context.Context, cl *client.Client) error {
 	}
 }
 
-// tell prints what has changed, adds it to the events, and writes the report.
-func (c *cmdValidate) tell(ctx context.Context, cl *client.Client, last, report *apipb.Report) error {
+// reportChanges prints the changed results, adds them to the event log, and writes the report.
+func (c *cmdValidate) reportChanges(ctx context.Context, cl *client.Client, last, report *apipb.Report) error {
 	changes := compare(last, report, c.app.zone).Changes
 	for _, d := range changes {
 		level, text := eventOf(d)

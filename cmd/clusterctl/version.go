@@ -32,7 +32,7 @@ func (c *cmdVersion) run(ctx context.Context, cl *client.Client, _ []string) err
 		server = res.Msg.Version
 	} else {
 		_, text := client.Explain(err)
-		c.app.complain(text)
+		c.app.printError(text)
 	}
 	if c.app.asJSON() {
 		return c.app.printJSON(map[string]string{"clusterctl": client.Version(), "clusterd": server})

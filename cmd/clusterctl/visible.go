@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// printText prints text that may contain output of others, such as a guest's console log.
-// Control characters are replaced on a terminal; a file or pipe gets the text unchanged.
+// printText prints text that may be untrusted, such as a guest's console log. Control characters are replaced
+// on a terminal; a file or pipe gets the text unchanged.
 func printText(w io.Writer, text string) error {
 	if _, is := terminal(w); is {
 		text = visible(text)

@@ -21,9 +21,9 @@ func TestVisible(t *testing.T) {
 	}
 }
 
-// TestTextOfOthersOnATerminal: neither a guest nor a name can send escape sequences to the
-// terminal, and a pipe gets the log as the guest wrote it.
-func TestTextOfOthersOnATerminal(t *testing.T) {
+// TestUntrustedTextOnATerminal checks that neither a guest nor a name can send escape sequences to the
+// terminal, and that a pipe gets the log unchanged.
+func TestUntrustedTextOnATerminal(t *testing.T) {
 	f := newFake(t)
 	if r := f.run(t, "vm", "show", hostile, "--log"); r.out != hostileLog {
 		t.Errorf("a pipe gets %q", r.out)

@@ -14,17 +14,18 @@ import (
 	"quorate/cluster/client"
 )
 
-// typeVM is the type of groups that are machines.
+// typeVM is the group type of VMs.
 const typeVM = "vm"
 
 func init() { commands = append(commands, func(a *app) maker { return nounVM{a} }) }
 
-// nounVM is the virtual machines.
+// nounVM groups the commands for VMs.
 type nounVM struct{ app *app }
 
 func (n nounVM) command() *cobra.Command {
 	return noun("vm", "Create, run and connect to virtual machines",
-		"A machine has its own folder on a shared volume. After vm add it is highly available: if its\nnode fails, the cluster restarts it on another one.",
+		`A VM has its own directory on a shared volume. After vm add it is highly available: if its node
+fails, the cluster restarts it on another node.`,
 		`  clusterctl vm create vWS08-SQL01 --memory 2GiB --disk-size 40GiB --iso /ClusterStorage/Volume1/install.iso
   clusterctl vm add vWS08-SQL01
   clusterctl vm start vWS08-SQL01`,
@@ -37,8 +38,9 @@ type cmdVMList struct{ app *app }
 
 func (c *cmdVMList) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the highly available machines", Args: cobra.NoArgs,
-		Long:    "Lists the highly available machines with their state and owner. Machines that were created\nbut not added are not listed.",
+		Use: "list", Short: "List the highly available VMs", Args: cobra.NoArgs,
+		Long: `Lists the highly available VMs with their state and owner. VMs that were created but not added are
+not listed.`,
 		Example: "  clusterctl vm list",
 		RunE:    c.app.once(c.run),
 	}
@@ -70,10 +72,11 @@ type cmdVMShow struct {
 
 func (c *cmdVMShow) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "show NAME", Short: "Show a machine, its settings or its console log", Args: cobra.ExactArgs(1),
-		Long:              "Shows a machine's state, owner and settings. With --log it prints only the end of what the\nmachine wrote to its serial console.",
+		Use: "show NAME", Short: "Show a VM, its settings or its console log", Args: cobra.ExactArgs(1),
+		Long: `Shows a VM's state, owner and settings. With --log, prints only the end of the VM's serial console
+output.`,
 		Example:           "  clusterctl vm show vWS08-SQL01\n  clusterctl vm show vWS08-SQL01 --log | tail",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().BoolVar(&c.log, "log", false, "print only the end of the console log")
@@ -103,16 +106,16 @@ func (c *cmdVMShow) run(ctx context.Context, cl *client.Client, args []string) e
 	}
 	if g := m.Group; g != nil {
 		rows := []table.Row{
-			row("Name", g.Name), row("State", because(g.State, g.Detail, "online")), row("Wanted", g.Desired), row("Owner", g.Owner),
+			row("Name", g.Name), row("State", withReason(g.State, g.Detail, "online")), row("Wanted", g.Desired), row("Owner", g.Owner),
 			row("Epoch", g.Epoch), row("Migrating to", g.MigratingTo), row("Memory", memory(g.MemoryMib)), row("Processors", strings.TrimPrefix(fmt.Sprint(g.Cpus), "0")), row("Saved state", c.app.savedText(g)),
-			row("Volume", g.Volume), row("Storage moving to", g.StorageTo), row("Folder", m.Folder), row("Processor model", processorText(m.CpuModel, m.CpuNext)),
+			row("Volume", g.Volume), row("Storage moving to", g.StorageTo), row("Folder", m.Folder), row("CPU model", processorText(m.CpuModel, m.CpuNext)),
 		}
 		rows = append(rows, waitRows(m)...)
 		printPairs(c.app.out, append(rows, watchRows(g.Watch)...)...)
 	} else {
 		state := "not highly available; use `clusterctl vm add`"
 		if m.Template {
-			state = "template; make machines of it with `clusterctl vm clone`"
+			state = "template; create VMs from it with `clusterctl vm clone`"
 		}
 		printPairs(c.app.out, row("Name", args[0]), row("State", state), row("Folder", m.Folder))
 	}
@@ -120,7 +123,7 @@ func (c *cmdVMShow) run(ctx context.Context, cl *client.Client, args []string) e
 	return nil
 }
 
-// waitRows describe what the machine gets at its next start.
+// waitRows returns the table rows for changes that take effect at the VM's next start.
 func waitRows(m *apipb.VmShowResponse) (rows []table.Row) {
 	const title = "After the next start"
 	for _, d := range m.Waits {
@@ -135,12 +138,12 @@ func waitRows(m *apipb.VmShowResponse) (rows []table.Row) {
 	return rows
 }
 
-// nextSize is the memory and processors after the next start, if the settings have changed.
+// nextSize describes the memory and vCPUs that a VM will have after its next start.
 func nextSize(g *apipb.GroupInfo) string {
-	return fmt.Sprintf("%s of memory, %d processors (its settings were changed)", memory(g.NextMemoryMib), g.NextCpus)
+	return fmt.Sprintf("%s of memory, %d vCPUs (its settings were changed)", memory(g.NextMemoryMib), g.NextCpus)
 }
 
-// savedText describes a machine's saved state, if there is one.
+// savedText describes a VM's saved state, if it has one.
 func (a *app) savedText(g *apipb.GroupInfo) string {
 	if g.SavedMs == 0 {
 		return ""
@@ -152,7 +155,7 @@ func (a *app) savedText(g *apipb.GroupInfo) string {
 	return text
 }
 
-// machineJSON has the console log as text, where the API has bytes.
+// machineJSON is the JSON output of `vm show`. It holds the console log as text, whereas the API uses bytes.
 type machineJSON struct {
 	Name            string        `json:"name"`
 	HighlyAvailable bool          `json:"highly_available"`
@@ -160,10 +163,10 @@ type machineJSON struct {
 	Folder          string        `json:"folder"`
 	Settings        string        `json:"settings"`
 	Console         string        `json:"console"`
-	CPUModel        string        `json:"cpu_model"` // the present model; empty: it is off
+	CPUModel        string        `json:"cpu_model"` // current CPU model; empty if the VM is off
 	CPUNext         string        `json:"cpu_next"`  // the model after the next start
 	Disks           []messageJSON `json:"disks"`
 	Cards           []messageJSON `json:"cards"`
-	Waits           []messageJSON `json:"waits"`         // what it gets at its next start
-	WaitsUnknown    string        `json:"waits_unknown"` // why that is not known
+	Waits           []messageJSON `json:"waits"`         // changes that take effect at the next start
+	WaitsUnknown    string        `json:"waits_unknown"` // why the pending changes are unknown
 }

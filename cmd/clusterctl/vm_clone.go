@@ -21,26 +21,26 @@ type cmdVMClone struct {
 
 func (c *cmdVMClone) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "clone NAME NEW", Short: "Make a machine of another one or of a template", Args: cobra.ExactArgs(2),
-		Long: `Makes a new machine with the settings of another one and with copies of its disks. The new machine has
-its own UUID and MAC addresses. The other one must be off, and cannot start until the copy is
-complete. It can be a template (see vm template). With --from-checkpoint it may run. The new machine
-has no checkpoints.
+		Use: "clone NAME NEW", Short: "Clone a VM or a template", Args: cobra.ExactArgs(2),
+		Long: `Creates a new VM with the settings of another VM and copies of its disks. The new VM has its own
+UUID and MAC addresses. The source VM must be off, and cannot start until the copy is complete. It
+can be a template (see vm template). With --from-checkpoint it may be running. The new VM has no
+checkpoints.
 
-What the guest has stored on its disk is copied, such as a static address or SSH host keys. Images
-for clouds configure themselves anew: the clone gets a new medium for cloud-init, with its own host
-name and with the user data and keys of the other machine, unless you give others.`,
+Everything on the guest's disks is copied, including a static address or SSH host keys. Cloud
+images reconfigure themselves: the clone gets a new cloud-init ISO image with its own host name,
+and with the user data and keys of the source VM unless you give others.`,
 		Example: `  clusterctl vm clone web1 web2
   clusterctl vm clone web1 web1-test --from-checkpoint before-update
   clusterctl vm clone debian13 db1 --address 192.0.2.11/24 --gateway 192.0.2.1`,
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		PreRunE: func(*cobra.Command, []string) (err error) {
-			c.req.CloudInit, err = c.cloudInit.asked(1) // clusterd knows how many cards it has
+			c.req.CloudInit, err = c.cloudInit.request(1) // only clusterd knows how many NICs the VM has
 			return err
 		},
 		RunE: c.app.long(c.run),
 	}
-	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "shared `volume` for the new machine (default: that of the other one)")
+	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "shared `volume` for the new VM (default: that of the source VM)")
 	cmd.Flags().StringVar(&c.req.Checkpoint, "from-checkpoint", "", "copy the disks as they were at this `checkpoint`")
 	complete(cmd, "from-checkpoint", c.app.checkpointNames())
 	c.cloudInit.add(cmd)
@@ -50,7 +50,7 @@ name and with the user data and keys of the other machine, unless you give other
 
 func (c *cmdVMClone) run(ctx context.Context, cl *client.Client, args []string) error {
 	c.req.Name, c.req.NewName = args[0], args[1]
-	end := c.app.copies(ctx, cl, args[1], args[0])
+	end := c.app.showCopyProgress(ctx, cl, args[1], args[0])
 	res, err := cl.Cluster.VmClone(ctx, connect.NewRequest(&c.req))
 	end()
 	if err != nil {
@@ -63,11 +63,11 @@ func (c *cmdVMClone) run(ctx context.Context, cl *client.Client, args []string) 
 	return nil
 }
 
-// copyShown is how often the progress of copying is requested.
-const copyShown = 500 * time.Millisecond
+// copyPollInterval is the polling interval for the progress of a copy.
+const copyPollInterval = 500 * time.Millisecond
 
-// copies shows on a terminal how what is copied for a new machine progresses, until end is called.
-func (a *app) copies(ctx context.Context, cl *client.Client, machine, what string) (end func()) {
+// showCopyProgress shows the progress of copying a new VM's disks on a terminal, until end is called.
+func (a *app) showCopyProgress(ctx context.Context, cl *client.Client, machine, what string) (end func()) {
 	p := progress{line: a.live(a.err), now: a.now, name: what, began: a.now()}
 	if !p.line.terminal {
 		return func() {}
@@ -76,7 +76,7 @@ func (a *app) copies(ctx context.Context, cl *client.Client, machine, what strin
 	var shown sync.WaitGroup
 	shown.Go(func() {
 		defer p.line.clear()
-		tick := time.NewTicker(copyShown)
+		tick := time.NewTicker(copyPollInterval)
 		defer tick.Stop()
 		for {
 			select {
@@ -89,7 +89,7 @@ func (a *app) copies(ctx context.Context, cl *client.Client, machine, what strin
 				return // an older clusterd does not support this request
 			}
 			if p.size = res.Msg.Total; p.size > 0 {
-				p.say(res.Msg.Copied)
+				p.update(res.Msg.Copied)
 			}
 		}
 	})
@@ -103,14 +103,14 @@ type cmdVMTemplate struct {
 
 func (c *cmdVMTemplate) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "template NAME", Short: "Make a template of a machine", Args: cobra.ExactArgs(1),
-		Long: `Makes a template of a machine that is off. A template is not in the cluster, and does not start. Make
-machines of it with ` + "`clusterctl vm clone`" + `.`,
+		Use: "template NAME", Short: "Convert a VM to a template", Args: cobra.ExactArgs(1),
+		Long: `Converts a VM that is off to a template. A template is not in the cluster and cannot be started.
+Create VMs from it with ` + "`clusterctl vm clone`" + `.`,
 		Example:           "  clusterctl vm template debian13\n  clusterctl vm template debian13 --undo",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
-	cmd.Flags().BoolVar(&c.req.Undo, "undo", false, "make a machine of the template again")
+	cmd.Flags().BoolVar(&c.req.Undo, "undo", false, "convert the template back to a VM")
 	return cmd
 }
 
@@ -123,9 +123,9 @@ func (c *cmdVMTemplate) run(ctx context.Context, cl *client.Client, args []strin
 	case c.app.asJSON():
 		return c.app.printJSON(joined{map[string]any{"name": args[0], "template": !c.req.Undo}, message(res.Msg)})
 	case c.req.Undo:
-		c.app.printf("%s is a machine again; make it highly available with `clusterctl vm add %s`.\n", clean(args[0]), shell.Quote(args[0]))
+		c.app.printf("%s is a VM again; make it highly available with `clusterctl vm add %s`.\n", clean(args[0]), shell.Quote(args[0]))
 	default:
-		c.app.printf("%s is a template; make a machine of it with `clusterctl vm clone %s NEW`.\n", clean(args[0]), shell.Quote(args[0]))
+		c.app.printf("%s is a template; create a VM from it with `clusterctl vm clone %s NEW`.\n", clean(args[0]), shell.Quote(args[0]))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"quorate/internal/cloudinit"
 )
 
-// cloudInitFlags are the flags for what a new machine finds out about itself when it first boots.
+// cloudInitFlags are the flags for the cloud-init configuration that a new VM reads at its first boot.
 type cloudInitFlags struct {
 	req  apipb.CloudInit
 	file string
@@ -23,8 +23,8 @@ func (c *cloudInitFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&c.file, "cloud-init", "", "`file` on this computer with a #cloud-config for the first boot")
 	f.StringArrayVar(&c.keys, "ssh-key", nil, "`file` on this computer with public SSH keys for the image's user; can be repeated")
-	f.StringVar(&c.req.Hostname, "hostname", "", "with cloud-init: host `name` of the guest (default: the machine's name)")
-	f.StringVar(&c.req.Address, "address", "", "with cloud-init: static `address` of the first network card, as in 192.0.2.10/24 (default: by DHCP)")
+	f.StringVar(&c.req.Hostname, "hostname", "", "with cloud-init: host `name` of the guest (default: the VM's name)")
+	f.StringVar(&c.req.Address, "address", "", "with cloud-init: static `address` of the first NIC, as in 192.0.2.10/24 (default: by DHCP)")
 	f.StringVar(&c.req.Gateway, "gateway", "", "with --address: `address` of the router")
 	f.StringSliceVar(&c.req.Dns, "dns", nil, "with --address: `address` of a name server; can be repeated")
 	for _, flag := range []string{"hostname", "address", "gateway", "dns"} {
@@ -32,8 +32,8 @@ func (c *cloudInitFlags) add(cmd *cobra.Command) {
 	}
 }
 
-// asked is what the flags ask for, or nil if none was given.
-func (c *cloudInitFlags) asked(cards int) (*apipb.CloudInit, error) {
+// request returns the cloud-init configuration given by the flags, or nil if no flag was given.
+func (c *cloudInitFlags) request(cards int) (*apipb.CloudInit, error) {
 	var err error
 	if c.file != "" {
 		if c.req.UserData, err = readSmall(c.file, cloudinit.MaxUserData); err != nil {
@@ -51,13 +51,13 @@ func (c *cloudInitFlags) asked(cards int) (*apipb.CloudInit, error) {
 	if conf.Empty() {
 		return nil, nil
 	}
-	if err := conf.Check(cards); err != nil { // a private key does not leave this computer
+	if err := conf.Check(cards); err != nil { // checked locally, so that a private key never leaves this computer
 		return nil, usage("%v", err)
 	}
 	return &c.req, nil
 }
 
-// readSmall reads a file that has at most so many bytes.
+// readSmall reads a file, and fails if the file is larger than the given number of bytes.
 func readSmall(name string, most int64) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// TestCloudInitIsReadHere: the files are those of this computer, and a private key does not leave it.
-func TestCloudInitIsReadHere(t *testing.T) {
+// TestCloudInitIsReadLocally checks that cloud-init files are read on the client and that a private key is
+// never sent.
+func TestCloudInitIsReadLocally(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, text string) string {
 		path := filepath.Join(dir, name)
@@ -23,7 +24,7 @@ func TestCloudInitIsReadHere(t *testing.T) {
 	create := []string{"vm", "create", "web", "--disk-size", "1GiB", "--network", "br0"}
 	f := newFake(t)
 	if r := f.run(t, append(create, "--cloud-init", user, "--ssh-key", public, "--ssh-key", public, "--address", "192.0.2.10/24", "--dns", "192.0.2.1,192.0.2.2")...); r.status != 0 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("vm create with cloud-init = %+v, want status 0", r)
 	}
 	for _, want := range []string{"packages: [nginx]", "ssh-ed25519 AAAAC3", `dns:"192.0.2.2"`} {
 		if !strings.Contains(f.asked[0], want) {
@@ -32,6 +33,6 @@ func TestCloudInitIsReadHere(t *testing.T) {
 	}
 	f = newFake(t)
 	if r := f.run(t, append(create, "--ssh-key", private)...); r.status != 2 || !strings.Contains(r.err, "private SSH key") || len(f.asked) > 0 {
-		t.Errorf("%+v, %v", r, f.asked)
+		t.Errorf("vm create with a private key = %+v with requests %v, want status 2 and no request", r, f.asked)
 	}
 }

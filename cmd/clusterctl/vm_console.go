@@ -26,12 +26,13 @@ type cmdVMConsole struct{ app *app }
 
 func (c *cmdVMConsole) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "console NAME", Short: "Connect to a machine's serial console", Args: cobra.ExactArgs(1),
-		Long: `Connects this terminal to a machine's serial console, on whichever node it runs. Ctrl-] closes it.
+		Use: "console NAME", Short: "Connect to a VM's serial console", Args: cobra.ExactArgs(1),
+		Long: `Connects this terminal to a VM's serial console, on whichever node the VM runs. Ctrl-] closes it.
+
 Input can also come from a pipe. The console then stays open after the end of the input, until
---timeout, an interrupt, or the machine ends it.`,
+--timeout expires, you interrupt the command, or the VM closes the console.`,
 		Example:           "  clusterctl vm console vWS08-SQL01\n  echo uptime | clusterctl vm console web1 --timeout 5s",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.long(c.run),
 	}
 }
@@ -43,7 +44,7 @@ func (c *cmdVMConsole) run(ctx context.Context, cl *client.Client, args []string
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream := cl.Cluster.VmConsole(ctx)
-	defer endsWith(ctx, stream)()
+	defer closeOnCancel(ctx, stream)()
 	if err := send(stream, &apipb.Chunk{Name: args[0]}); err != nil {
 		return err
 	}
@@ -58,13 +59,13 @@ func (c *cmdVMConsole) run(ctx context.Context, cl *client.Client, args []string
 	ended := make(chan struct{})
 	// This goroutine may block for ever in a read from the terminal. The process exits before that matters.
 	go func() {
-		if keys(c.app.in, stream) {
+		if sendKeys(c.app.in, stream) {
 			close(ended)
 			cancel()
 		}
 	}()
 	err := copyOut(c.app.out, stream, func() {
-		fmt.Fprintf(c.app.err, "Another program has the console of %s open. It is yours when that program closes it.\r\n", args[0])
+		fmt.Fprintf(c.app.err, "Another program has the console of %s open. You will be connected when that program closes it.\r\n", args[0])
 	})
 	select {
 	case <-ended:
@@ -74,9 +75,9 @@ func (c *cmdVMConsole) run(ctx context.Context, cl *client.Client, args []string
 	}
 }
 
-// endsWith closes a stream when its context ends: HTTP/2 does not notice that while it waits for
-// more of a request. The returned function cancels this.
-func endsWith(ctx context.Context, stream *piecesStream) func() bool {
+// closeOnCancel closes a stream when its context is done, because HTTP/2 does not notice the cancellation
+// while it waits for more request data. The returned function stops the watch.
+func closeOnCancel(ctx context.Context, stream *piecesStream) func() bool {
 	return context.AfterFunc(ctx, func() { _ = stream.CloseRequest() })
 }
 
@@ -91,8 +92,8 @@ func send(stream *piecesStream, p *apipb.Chunk) error {
 
 type piecesStream = connect.BidiStreamForClient[apipb.Chunk, apipb.Chunk]
 
-// keys sends typed keys, and tells whether endKey was among them.
-func keys(in io.Reader, stream *piecesStream) bool {
+// sendKeys forwards typed keys and reports whether endKey was pressed.
+func sendKeys(in io.Reader, stream *piecesStream) bool {
 	buf := make([]byte, pieceSize)
 	for {
 		n, err := in.Read(buf)
@@ -113,7 +114,8 @@ func keys(in io.Reader, stream *piecesStream) bool {
 	}
 }
 
-// copyOut writes the machine's output until the stream ends. It calls held if another program has the console.
+// copyOut writes the VM's output until the stream ends. It calls held if another program has the console
+// open.
 func copyOut(out io.Writer, stream *piecesStream, held func()) error {
 	for {
 		p, err := stream.Receive()

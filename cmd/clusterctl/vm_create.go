@@ -24,27 +24,28 @@ type cmdVMCreate struct {
 
 func (c *cmdVMCreate) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Create a machine on a shared volume", Args: cobra.ExactArgs(1),
-		Long: `Creates a machine's folder on a shared volume, with its settings and its disk. The disk is empty,
-to install an operating system from --iso, or a copy of --image, which can have any format that
-QEMU reads: raw, qcow2, VMDK, VHD, VHDX, VDI, QED and others.
+		Use: "create NAME", Short: "Create a VM on a shared volume", Args: cobra.ExactArgs(1),
+		Long: `Creates a VM's directory on a shared volume, with its settings and its disk. The disk is either
+empty, to install an operating system from --iso, or a copy of --image, which can have any format
+that QEMU reads: raw, qcow2, VMDK, VHD, VHDX, VDI, QED and others.
 
-For --iso and --image, give the name of a medium (see media list) or the path of a file. Root on
-a node can name any file of that node; from other computers only files below /ClusterStorage are
-allowed. The ISO file is not copied: all nodes have access to media and shared volumes.
+For --iso and --image, give the name of an uploaded image (see media list) or the path of a file.
+Root on a node can name any file on that node; from other computers only files below
+/ClusterStorage are allowed. The ISO image is not copied: all nodes have access to media and
+shared volumes.
 
-Images that are made for clouds configure themselves when they first boot: --cloud-init, --ssh-key,
---hostname and --address give them a medium with what they need.
+Cloud images configure themselves at their first boot: --cloud-init, --ssh-key, --hostname and
+--address attach a cloud-init ISO image with these settings.
 
-The machine is off at first. Add it to the cluster with ` + "`clusterctl vm add`" + ` and start it.`,
+The new VM is off. Add it to the cluster with ` + "`clusterctl vm add`" + ` and start it.`,
 		Example: `  clusterctl vm create vWS08-SQL01 --memory 2GiB --cpus 2 --disk-size 40GiB --iso install.iso
   clusterctl vm create web1 --image /srv/debian-12.qcow2 --network "External Virtual Network"
   clusterctl vm create web2 --image debian-13-genericcloud-amd64.qcow2 --network br0 --ssh-key ~/.ssh/id_ed25519.pub --address 192.0.2.10/24 --gateway 192.0.2.1
   clusterctl vm create DC1 --os windows --memory 4GiB --disk-size 60GiB --iso W2022.iso --drivers virtio-win.iso`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if c.req.Hardware, err = c.hardware.asked(c.app, cmd); err == nil {
-				c.req.CloudInit, err = c.cloudInit.asked(len(c.req.Networks))
+			if c.req.Hardware, err = c.hardware.request(c.app, cmd); err == nil {
+				c.req.CloudInit, err = c.cloudInit.request(len(c.req.Networks))
 			}
 			return err
 		},
@@ -52,14 +53,14 @@ The machine is off at first. Add it to the cluster with ` + "`clusterctl vm add`
 	}
 	c.memory = 1 << 30
 	f := cmd.Flags()
-	f.StringVar(&c.req.Volume, "volume", "", "shared `volume` for the machine (default: the only one)")
+	f.StringVar(&c.req.Volume, "volume", "", "shared `volume` for the VM (default: the only one)")
 	f.Var(memorySize{&c.memory}, "memory", "memory, as in 2GiB")
-	f.Int32Var(&c.req.Cpus, "cpus", 1, "`number` of virtual processors")
-	f.StringVar(&c.req.CpuModel, "cpu-model", "", "processor `model`: cluster, host, or one of QEMU's (default: cluster)")
+	f.Int32Var(&c.req.Cpus, "cpus", 1, "`number` of vCPUs")
+	f.StringVar(&c.req.CpuModel, "cpu-model", "", "CPU `model`: cluster, host, or a QEMU model (default: cluster)")
 	f.Var(&c.disk, "disk-size", "size of its disk, as in 40GiB (default with --image: the size of the image)")
-	f.StringVar(&c.req.Image, "image", "", "medium or `file` to copy the disk from, such as raw, qcow2, VMDK or VHDX")
-	f.StringVar(&c.req.Iso, "iso", "", "medium or `file` to install from")
-	f.StringArrayVar(&c.req.Networks, "network", nil, "virtual `network` for a network card, or a bridge that all nodes have; can be repeated")
+	f.StringVar(&c.req.Image, "image", "", "uploaded image or `file` to copy the disk from, such as raw, qcow2, VMDK or VHDX")
+	f.StringVar(&c.req.Iso, "iso", "", "uploaded ISO image or `file` to install from")
+	f.StringArrayVar(&c.req.Networks, "network", nil, "virtual `network` for a NIC, or a bridge that all nodes have; can be repeated")
 	c.hardware.add(c.app, cmd)
 	c.cloudInit.add(cmd)
 	cmd.MarkFlagsOneRequired("image", "disk-size")
@@ -76,7 +77,7 @@ func (c *cmdVMCreate) run(ctx context.Context, cl *client.Client, args []string)
 		return usage("--memory %s is less than 1 MiB: add a unit, as in 2GiB", c.memory.String())
 	}
 	if c.req.Cpus < 1 {
-		return usage("--cpus %d: a machine needs at least 1", c.req.Cpus)
+		return usage("--cpus %d: a VM needs at least 1", c.req.Cpus)
 	}
 	c.req.Name, c.req.MemoryMib, c.req.DiskSize = args[0], int64(c.memory)>>20, int64(c.disk)
 	for _, file := range []*string{&c.req.Image, &c.req.Iso} {
@@ -87,7 +88,7 @@ func (c *cmdVMCreate) run(ctx context.Context, cl *client.Client, args []string)
 	}
 	end := func() {}
 	if c.req.Image != "" {
-		end = c.app.copies(ctx, cl, c.req.Name, c.req.Image)
+		end = c.app.showCopyProgress(ctx, cl, c.req.Name, c.req.Image)
 	}
 	res, err := cl.Cluster.VmCreate(ctx, connect.NewRequest(&c.req))
 	end()
@@ -95,7 +96,7 @@ func (c *cmdVMCreate) run(ctx context.Context, cl *client.Client, args []string)
 		return err
 	}
 	if c.req.CloudInit != nil && !res.Msg.CloudInit {
-		return &statusError{client.ExitFailed, fmt.Sprintf("%s was created without its medium for cloud-init, because the node that did it has an earlier version: delete %s, and upgrade the node", clean(args[0]), clean(res.Msg.Folder))}
+		return &statusError{client.ExitFailed, fmt.Sprintf("%s was created without its cloud-init ISO image, because the node that created it runs an earlier version: delete %s, and upgrade the node", clean(args[0]), clean(res.Msg.Folder))}
 	}
 	if c.app.asJSON() {
 		return c.app.printJSON(map[string]string{"name": args[0], "volume": res.Msg.Volume, "folder": res.Msg.Folder})
@@ -114,14 +115,16 @@ type cmdVMAdd struct {
 
 func (c *cmdVMAdd) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add NAME", Short: "Make a machine highly available", Args: cobra.ExactArgs(1),
-		Long:              "Adds a machine on a shared volume to the cluster. It must be off, and stays off until you start\nit. Two machines cannot have the same UUID, MAC address or disk: use --new-identity to add a copy\nof another machine's folder.",
+		Use: "add NAME", Short: "Make a VM highly available", Args: cobra.ExactArgs(1),
+		Long: `Adds a VM on a shared volume to the cluster. The VM must be off, and stays off until you start it.
+Two VMs cannot have the same UUID, MAC address or disk: use --new-identity to add a copy of
+another VM's directory.`,
 		Example:           "  clusterctl vm add vWS08-SQL01\n  clusterctl vm add web1-copy --new-identity",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              c.app.once(c.run),
 	}
-	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "`volume` on which it is stored (default: search all)")
-	cmd.Flags().BoolVar(&c.req.NewIdentity, "new-identity", false, "for a copy of a machine: create a new UUID and new MAC addresses first")
+	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "`volume` on which the VM is stored (default: search all)")
+	cmd.Flags().BoolVar(&c.req.NewIdentity, "new-identity", false, "for a copy of a VM: create a new UUID and new MAC addresses first")
 	complete(cmd, "volume", c.app.names(volumeNames))
 	return cmd
 }
@@ -132,7 +135,7 @@ func (c *cmdVMAdd) run(ctx context.Context, cl *client.Client, args []string) er
 	if err != nil {
 		return err
 	}
-	return c.app.machine(res.Msg.Group, "%s is highly available; its owner is %s.")
+	return c.app.printVM(res.Msg.Group, "%s is highly available; its owner is %s.")
 }
 
 type cmdVMRemove struct {
@@ -142,13 +145,14 @@ type cmdVMRemove struct {
 
 func (c *cmdVMRemove) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove NAME", Short: "Remove a machine from the cluster", Args: cobra.ExactArgs(1),
-		Long:              "Removes a machine from the cluster, so that it is no longer highly available. It must be off. Its\nfolder with its disk stays on the volume; its saved state is deleted.",
+		Use: "remove NAME", Short: "Remove a VM from the cluster", Args: cobra.ExactArgs(1),
+		Long: `Removes a VM from the cluster, so that it is no longer highly available. The VM must be off. Its
+directory and disks stay on the volume; its saved state is deleted.`,
 		Example:           "  clusterctl vm remove vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
-	cmd.Flags().BoolVar(&c.discard, "discard-state", false, "remove it even if it has a saved state, which is lost")
+	cmd.Flags().BoolVar(&c.discard, "discard-state", false, "remove the VM even if it has a saved state, which is lost")
 	return cmd
 }
 
@@ -159,6 +163,6 @@ func (c *cmdVMRemove) run(ctx context.Context, cl *client.Client, args []string)
 	if c.app.asJSON() {
 		return c.app.printJSON(map[string]string{"removed": args[0]})
 	}
-	c.app.printf("%s is no longer highly available; its folder stays on its volume.\n", args[0])
+	c.app.printf("%s is no longer highly available; its directory stays on its volume.\n", args[0])
 	return nil
 }

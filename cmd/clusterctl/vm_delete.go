@@ -13,7 +13,7 @@ import (
 	"quorate/cluster/client"
 )
 
-// foreignShown is how many files are named that do not belong to the machine.
+// foreignShown limits how many unrelated files in the VM's directory are listed.
 const foreignShown = 20
 
 type cmdVMDelete struct {
@@ -24,17 +24,18 @@ type cmdVMDelete struct {
 
 func (c *cmdVMDelete) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a machine with its disks", Args: cobra.ExactArgs(1),
-		Long: `Removes a machine from the cluster and deletes its folder with its disks and all other files there.
-It must be off. The command shows what is deleted and asks you to type the machine's name. Disks
-outside the folder are not deleted. The folder goes to the volume's trash: see ` + "`clusterctl trash --help`" + `.
+		Use: "delete NAME", Short: "Delete a VM with its disks", Args: cobra.ExactArgs(1),
+		Long: `Removes a VM from the cluster and deletes its directory, with its disks and all other files there.
+The VM must be off. The command shows what will be deleted and asks you to type the VM's name.
+Disks outside the directory are not deleted. The directory goes to the volume's trash: see
+` + "`clusterctl trash --help`" + `.
 
-To keep the folder, use ` + "`clusterctl vm remove`" + `.`,
+To keep the directory, use ` + "`clusterctl vm remove`" + `.`,
 		Example:           "  clusterctl vm delete vWS08-SQL01\n  clusterctl vm delete vWS08-SQL01 --yes",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.long(c.run),
 	}
-	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "`volume` on which it is stored (default: search all)")
+	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "`volume` on which the VM is stored (default: search all)")
 	cmd.Flags().BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
 	complete(cmd, "volume", c.app.names(volumeNames))
 	return cmd
@@ -52,7 +53,7 @@ func (c *cmdVMDelete) run(ctx context.Context, cl *client.Client, args []string)
 			return err
 		}
 		c.req.Check = false
-		c.app.printf("%sType the machine's name to continue: ", deletionText(res.Msg))
+		c.app.printf("%sType the VM's name to continue: ", deletionText(res.Msg))
 		line, err := bufio.NewReader(c.app.in).ReadString('\n')
 		if name := strings.TrimSpace(line); !strings.EqualFold(name, args[0]) || err != nil && name == "" {
 			return usage("the name does not match, so nothing was deleted: in scripts, use --yes")
@@ -69,23 +70,23 @@ func (c *cmdVMDelete) run(ctx context.Context, cl *client.Client, args []string)
 	c.app.printf("%s was deleted.\n", clean(args[0]))
 	c.app.printUndo(m.Trash)
 	if m.Trash == "" && m.TrashKeepMs > 0 {
-		c.app.printf("Its volume is short of space, so the trash has not kept it.\n")
+		c.app.printf("The volume is short of space, so the VM was not kept in the trash.\n")
 	}
 	if len(m.Stays) > 0 {
-		c.app.printf("Its disks outside its folder were not deleted: %s.\n", clean(strings.Join(m.Stays, ", ")))
+		c.app.printf("Disks outside the VM's directory were not deleted: %s.\n", clean(strings.Join(m.Stays, ", ")))
 	}
 	return nil
 }
 
-// deletionText says what is about to be deleted.
+// deletionText describes the files that are about to be deleted.
 func deletionText(m *apipb.VmDeleteResponse) string {
-	text := fmt.Sprintf("The folder %s will be deleted with all disks in it", clean(m.Folder))
+	text := fmt.Sprintf("The directory %s will be deleted with all disks in it", clean(m.Folder))
 	if m.Saved {
-		text += ", and with the machine's saved memory"
+		text += ", and with the VM's saved memory"
 	}
 	text += ".\n"
 	if n := len(m.Foreign); n > 0 {
-		text += "It also contains files that do not belong to the machine:\n"
+		text += "It also contains files that do not belong to the VM:\n"
 		for _, name := range m.Foreign[:min(n, foreignShown)] {
 			text += "  " + clean(name) + "\n"
 		}
@@ -96,7 +97,7 @@ func deletionText(m *apipb.VmDeleteResponse) string {
 	if m.TrashKeepMs > 0 {
 		text += trashPromise(m.TrashKeepMs)
 		if m.Saved {
-			text += "It does not keep the saved memory.\n"
+			text += "The trash does not keep the saved memory.\n"
 		}
 	}
 	return text

@@ -12,16 +12,16 @@ import (
 	"quorate/cluster/client"
 )
 
-const busHelp = "how the guest sees it: `virtio`, scsi or sata"
+const busHelp = "bus of the disk: `virtio`, scsi or sata"
 
-// nounVMDisk is the disks of a machine.
+// nounVMDisk groups the commands for a VM's disks.
 type nounVMDisk struct{ app *app }
 
 func (n nounVMDisk) command() *cobra.Command {
-	return noun("disk", "Add, enlarge and remove a machine's disks",
-		`Changes the disks of a machine. A running machine gets and loses virtio and scsi disks immediately.
-Everything else applies when it is stopped and started the next time, and so does the first disk
-that is added to a machine of an earlier version: the command says so.`,
+	return noun("disk", "Add, enlarge and remove a VM's disks",
+		`Changes the disks of a VM. virtio and scsi disks are hot-plugged into and out of a running VM. All
+other changes apply the next time the VM is stopped and started, and so does the first disk that
+is added to a VM from an earlier version: the command reports this.`,
 		`  clusterctl vm disk list web1
   clusterctl vm disk add web1 --size 20GiB
   clusterctl vm disk grow web1 disk1.raw --size 40GiB`,
@@ -32,10 +32,10 @@ type cmdVMDiskList struct{ app *app }
 
 func (c *cmdVMDiskList) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "list NAME", Short: "List a machine's disks", Args: cobra.ExactArgs(1),
-		Long:              "Lists the disks of a machine. The guest boots from the first one.",
+		Use: "list NAME", Short: "List a VM's disks", Args: cobra.ExactArgs(1),
+		Long:              "Lists the disks of a VM. The guest boots from the first one.",
 		Example:           "  clusterctl vm disk list web1",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -57,7 +57,7 @@ func (c *cmdVMDiskList) run(ctx context.Context, cl *client.Client, args []strin
 	return nil
 }
 
-// waitOf describes what a device gets at the machine's next start.
+// waitOf describes the change to a device that takes effect at the VM's next start.
 func waitOf(m *apipb.VmShowResponse, device string) string {
 	for _, d := range m.Waits {
 		if d.Setting == device && d.Now == "" {
@@ -69,15 +69,15 @@ func waitOf(m *apipb.VmShowResponse, device string) string {
 	return ""
 }
 
-// printLeaving names the devices that a running machine has until its next start.
+// printLeaving lists removed devices that a running VM keeps until its next start.
 func (a *app) printLeaving(m *apipb.VmShowResponse, kind string) {
 	for _, d := range m.Waits {
 		if device, is := strings.CutPrefix(d.Setting, kind); is && d.Next == "" {
-			a.printf("The running machine still has %s (%s) until it is stopped and started.\n", clean(device), clean(d.Now))
+			a.printf("The running VM still has %s (%s) until it is stopped and started.\n", clean(device), clean(d.Now))
 		}
 	}
 	if m.WaitsUnknown != "" {
-		a.printf("What the running machine has is not known: %s\n", clean(m.WaitsUnknown))
+		a.printf("The devices of the running VM are unknown: %s\n", clean(m.WaitsUnknown))
 	}
 }
 
@@ -89,19 +89,19 @@ type cmdVMDiskAdd struct {
 
 func (c *cmdVMDiskAdd) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add NAME", Short: "Add a disk to a machine", Args: cobra.ExactArgs(1),
-		Long: `Adds an empty disk of a size, or a file that is already in the machine's folder. The command prints
-the disk's name, and whether a running machine has it immediately.`,
+		Use: "add NAME", Short: "Add a disk to a VM", Args: cobra.ExactArgs(1),
+		Long: `Adds an empty disk of the given size, or a file that is already in the VM's directory. The command
+prints the disk's name, and whether a running VM gets the disk immediately.`,
 		Example: `  clusterctl vm disk add web1 --size 20GiB
   clusterctl vm disk add web1 --file data.qcow2 --bus scsi`,
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 	f := cmd.Flags()
 	f.Var(&c.size, "size", "size of a new disk, as in 20GiB")
-	f.StringVar(&c.disk.Path, "file", "", "`file` in the machine's folder to use as it is")
-	f.StringVar(&c.disk.Format, "format", "", "with --file: `raw` or qcow2 (default: as its name says)")
-	f.StringVar(&c.disk.Bus, "bus", "", busHelp+" (default: as the first disk)")
+	f.StringVar(&c.disk.Path, "file", "", "existing `file` in the VM's directory to use unchanged")
+	f.StringVar(&c.disk.Format, "format", "", "with --file: `raw` or qcow2 (default: by file name)")
+	f.StringVar(&c.disk.Bus, "bus", "", busHelp+" (default: same as the first disk)")
 	cmd.MarkFlagsOneRequired("size", "file")
 	cmd.MarkFlagsMutuallyExclusive("size", "file")
 	complete(cmd, "bus", busWords)
@@ -126,7 +126,7 @@ type cmdVMDiskGrow struct {
 
 func (c *cmdVMDiskGrow) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "grow NAME DISK", Short: "Enlarge a machine's disk", Args: cobra.ExactArgs(2),
+		Use: "grow NAME DISK", Short: "Enlarge a VM's disk", Args: cobra.ExactArgs(2),
 		Long: `Enlarges a disk. A disk never shrinks: a smaller size is refused. Afterwards, extend the partition
 and the file system in the guest.`,
 		Example:           "  clusterctl vm disk grow web1 disk0.raw --size 80GiB",
@@ -136,8 +136,8 @@ and the file system in the guest.`,
 			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_GrowDisk{GrowDisk: grow}}, "The disk of %s was enlarged.")
 		}),
 	}
-	cmd.Flags().Var(&c.size, "size", "its new size, as in 80GiB")
-	_ = cmd.MarkFlagRequired("size") // it exists
+	cmd.Flags().Var(&c.size, "size", "new size of the disk, as in 80GiB")
+	_ = cmd.MarkFlagRequired("size") // the flag exists
 	return cmd
 }
 
@@ -148,10 +148,10 @@ type cmdVMDiskSet struct {
 
 func (c *cmdVMDiskSet) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set NAME DISK", Short: "Change how the guest sees a disk", Args: cobra.ExactArgs(2),
-		Long: `Gives a disk another bus, from the next start of the machine. A guest needs the driver for it. For
-Windows on a sata disk: add a small virtio disk, install its driver from the virtio-win medium, and
-change the bus of the other disks then.`,
+		Use: "set NAME DISK", Short: "Change the bus of a disk", Args: cobra.ExactArgs(2),
+		Long: `Changes the bus of a disk, from the VM's next start. The guest needs a driver for the bus. For
+Windows on a sata disk: add a small virtio disk, install its driver from the virtio-win ISO image,
+and then change the bus of the other disks.`,
 		Example:           "  clusterctl vm disk set win1 disk0.raw --bus virtio",
 		ValidArgsFunction: c.app.devicesOf(diskPaths),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
@@ -160,7 +160,7 @@ change the bus of the other disks then.`,
 		}),
 	}
 	cmd.Flags().StringVar(&c.bus, "bus", "", busHelp)
-	_ = cmd.MarkFlagRequired("bus") // it exists
+	_ = cmd.MarkFlagRequired("bus") // the flag exists
 	complete(cmd, "bus", busWords)
 	return cmd
 }
@@ -172,16 +172,16 @@ type cmdVMDiskRemove struct {
 
 func (c *cmdVMDiskRemove) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove NAME DISK", Short: "Remove a disk from a machine", Args: cobra.ExactArgs(2),
-		Long: `Removes a disk from a machine. Its file stays in the machine's folder, unless you use --delete.
-Unmount the disk in the guest first: many guests release a disk that they still use.`,
+		Use: "remove NAME DISK", Short: "Remove a disk from a VM", Args: cobra.ExactArgs(2),
+		Long: `Removes a disk from a VM. Its file stays in the VM's directory, unless you use --delete. Unmount
+the disk in the guest first: many guests release a disk even while they still use it.`,
 		Example: `  clusterctl vm disk remove web1 disk1.raw
   clusterctl vm disk remove web1 disk1.raw --delete`,
 		ValidArgsFunction: c.app.devicesOf(diskPaths),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			remove, done := &apipb.VmDiskRemove{Disk: args[1], Delete: c.delete}, "The disk was removed from %s."
 			if !c.delete {
-				done = "The disk was removed from %s; its file stays in the machine's folder."
+				done = "The disk was removed from %s; its file stays in the VM's directory."
 			}
 			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_RemoveDisk{RemoveDisk: remove}}, done)
 		}),
@@ -194,14 +194,14 @@ func diskPaths(m *apipb.VmShowResponse) []string {
 	return each(m.Disks, (*apipb.VmDiskInfo).GetPath)
 }
 
-// devicesOf completes a machine's name, and then one of its devices.
+// devicesOf completes a VM's name, and then one of its devices.
 func (a *app) devicesOf(list func(*apipb.VmShowResponse) []string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		const only = cobra.ShellCompDirectiveNoFileComp
 		if len(args) != 1 {
-			return first(a.names(machineNames))(cmd, args, word)
+			return firstArgOnly(a.names(machineNames))(cmd, args, word)
 		}
-		return a.asked(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, cl *client.Client) ([]string, error) {
+		return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, cl *client.Client) ([]string, error) {
 			res, err := cl.Cluster.VmShow(ctx, connect.NewRequest(&apipb.VmShowRequest{Name: args[0]}))
 			if err != nil {
 				return nil, err

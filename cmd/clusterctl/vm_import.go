@@ -22,24 +22,25 @@ type cmdVMImport struct {
 	memory   size
 	networks []string
 	from     string
-	// shown is a file as the user knows it.
+	// shown maps a path to the name that the user gave.
 	shown func(path string) string
 }
 
 func (c *cmdVMImport) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "import FILE...", Short: "Import a machine from VMware, Hyper-V, VirtualBox or libvirt", Args: cobra.MinimumNArgs(1),
-		Long: `Creates a machine on a shared volume from the files of another program: an appliance (OVA or OVF),
-a VMX file, the XML of libvirt, or disks alone in any format that QEMU reads. The other files of a
-machine must be in the folder of its description, or be named too. They are copied and not changed.
+		Use: "import FILE...", Short: "Import a VM from VMware, Hyper-V, VirtualBox or libvirt", Args: cobra.MinimumNArgs(1),
+		Long: `Creates a VM on a shared volume from the files of another hypervisor: an appliance (OVA or OVF), a
+VMX file, libvirt XML, or bare disks in any format that QEMU reads. The VM's other files must be
+in the same directory as its description, or be named too. They are copied and not changed.
 
-The machine gets the memory, processors, firmware, disks, network cards and MAC addresses that it
-had, and virtio devices only where it had them, so that it boots as it is. Use --check to see what
-would be created, and what cannot be taken over. Switch the machine off before you import it.
+The VM keeps its memory, vCPUs, firmware, disks, NICs and MAC addresses, and gets virtio devices
+only where it had them, so that it boots unmodified. Use --check to see what would be created, and
+what cannot be imported. Power the VM off before you import it.
 
-For each file, give the name of a medium (see media list) or its path. Root on a node can name any
-file of that node; from other computers only files below /ClusterStorage are allowed. With --from,
-root on a node can import files from another computer over ssh. The disks are copied only once.`,
+For each file, give the name of an uploaded image (see media list) or a path. Root on a node can
+name any file on that node; from other computers only files below /ClusterStorage are allowed.
+With --from, root on a node can import files from another computer over ssh. The disks are copied
+only once.`,
 		Example: `  clusterctl vm import web1.ova --check
   clusterctl vm import /srv/sql/sql.vmx --network "VM Network=br0"
   clusterctl vm import --from ssh://root@esxi1/vmfs/volumes/datastore1/sql sql.vmx
@@ -49,15 +50,15 @@ root on a node can import files from another computer over ssh. The disks are co
 	}
 	c.shown = func(path string) string { return path }
 	f := cmd.Flags()
-	f.BoolVar(&c.req.Check, "check", false, "only show what would be created, and what cannot be taken over")
-	f.StringVar(&c.req.Name, "name", "", "`name` of the machine (default: the one that it had)")
-	f.StringVar(&c.req.Volume, "volume", "", "shared `volume` for the machine (default: the only one)")
-	f.StringArrayVar(&c.networks, "network", nil, "virtual `network` or bridge for its network cards; \"VM Network=br0\" for those that were on \"VM Network\"; can be repeated")
-	f.StringVar(&c.from, "from", "", "`folder` on another computer in which the files are, as in ssh://root@esxi1/vmfs/volumes/datastore1/sql")
-	f.Var(memorySize{&c.memory}, "memory", "memory, as in 4GiB (default: as it had)")
-	f.Int32Var(&c.req.Cpus, "cpus", 0, "`number` of virtual processors (default: as it had)")
-	f.StringVar(&c.req.Firmware, "firmware", "", "`firmware`: bios or uefi (default: as it had)")
-	f.StringVar(&c.req.Os, "os", "", "`system` of the guest: linux, windows or other (default: as it had)")
+	f.BoolVar(&c.req.Check, "check", false, "only show what would be created, and what cannot be imported")
+	f.StringVar(&c.req.Name, "name", "", "`name` of the VM (default: the original name)")
+	f.StringVar(&c.req.Volume, "volume", "", "shared `volume` for the VM (default: the only one)")
+	f.StringArrayVar(&c.networks, "network", nil, "virtual `network` or bridge for the NICs; \"VM Network=br0\" for those that were on \"VM Network\"; can be repeated")
+	f.StringVar(&c.from, "from", "", "`directory` on another computer that contains the files, as in ssh://root@esxi1/vmfs/volumes/datastore1/sql")
+	f.Var(memorySize{&c.memory}, "memory", "memory, as in 4GiB (default: unchanged)")
+	f.Int32Var(&c.req.Cpus, "cpus", 0, "`number` of vCPUs (default: unchanged)")
+	f.StringVar(&c.req.Firmware, "firmware", "", "`firmware`: bios or uefi (default: unchanged)")
+	f.StringVar(&c.req.Os, "os", "", "operating `system` of the guest: linux, windows or other (default: unchanged)")
 	complete(cmd, "name", cobra.NoFileCompletions)
 	complete(cmd, "from", cobra.NoFileCompletions)
 	complete(cmd, "volume", c.app.names(volumeNames))
@@ -72,7 +73,7 @@ func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string)
 		return usage("--memory %s is less than 1 MiB: add a unit, as in 2GiB", c.memory.String())
 	}
 	if c.req.Cpus < 0 {
-		return usage("--cpus %d: a machine needs at least 1", c.req.Cpus)
+		return usage("--cpus %d: a VM needs at least 1", c.req.Cpus)
 	}
 	c.req.MemoryMib = int64(c.memory) >> 20
 	if err := c.chooseNetworks(); err != nil {
@@ -89,11 +90,11 @@ func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string)
 		return err
 	}
 	defer remote.close()
-	c.shown = remote.named
+	c.shown = remote.restoreURL
 	for i, file := range args {
 		if !filepath.IsAbs(file) {
 			if !filepath.IsLocal(file) {
-				return usage("%s is not in the folder that --from names", file)
+				return usage("%s is not in the directory that --from names", file)
 			}
 			args[i] = filepath.Join(remote.dir, file)
 		}
@@ -101,7 +102,7 @@ func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string)
 	if err := c.request(ctx, cl, args); err != nil {
 		var answer *connect.Error
 		if errors.As(err, &answer) {
-			return connect.NewError(answer.Code(), errors.New(remote.named(answer.Message())))
+			return connect.NewError(answer.Code(), errors.New(remote.restoreURL(answer.Message())))
 		}
 		return err
 	}
@@ -123,7 +124,7 @@ func (c *cmdVMImport) chooseNetworks() error {
 	return nil
 }
 
-// request finds out what would be created, and creates it.
+// request asks the cluster for the import plan, and then performs the import.
 func (c *cmdVMImport) request(ctx context.Context, cl *client.Client, files []string) error {
 	for _, file := range files {
 		path, err := c.app.fileOrMedium(file)
@@ -139,13 +140,13 @@ func (c *cmdVMImport) request(ctx context.Context, cl *client.Client, files []st
 		return err
 	}
 	if only || len(plan.Msg.Needs) > 0 {
-		return c.checked(plan.Msg)
+		return c.finishCheck(plan.Msg)
 	}
 	if !c.app.asJSON() {
 		c.show(plan.Msg)
 	}
 	c.req.Check, c.req.Name = false, plan.Msg.Name
-	end := c.app.copies(ctx, cl, plan.Msg.Name, c.shown(files[0]))
+	end := c.app.showCopyProgress(ctx, cl, plan.Msg.Name, c.shown(files[0]))
 	res, err := cl.Cluster.VmImport(ctx, connect.NewRequest(&c.req))
 	end()
 	if err != nil {
@@ -158,8 +159,8 @@ func (c *cmdVMImport) request(ctx context.Context, cl *client.Client, files []st
 	return nil
 }
 
-// checked prints what would be created. It fails if something has to be given first.
-func (c *cmdVMImport) checked(plan *apipb.VmImportResponse) error {
+// finishCheck prints the import plan. It returns an error if the plan needs more input from the user.
+func (c *cmdVMImport) finishCheck(plan *apipb.VmImportResponse) error {
 	if c.app.asJSON() {
 		if err := c.app.printJSON(c.json(plan)); err != nil {
 			return err
@@ -173,7 +174,7 @@ func (c *cmdVMImport) checked(plan *apipb.VmImportResponse) error {
 	return nil
 }
 
-// show prints an imported machine, and what could not be taken over.
+// show prints an imported VM and the parts that could not be imported.
 func (c *cmdVMImport) show(m *apipb.VmImportResponse) {
 	firmware := m.Firmware
 	if m.SecureBoot {
@@ -200,18 +201,18 @@ func (c *cmdVMImport) show(m *apipb.VmImportResponse) {
 		if n.From != "" && n.From != n.Network {
 			text += " (was on " + n.From + ")"
 		}
-		rows = append(rows, row("Network card", text))
+		rows = append(rows, row("NIC", text))
 	}
 	printPairs(c.app.out, rows...)
 	if len(m.Left) > 0 {
-		c.app.printf("\nNot taken over:\n")
+		c.app.printf("\nNot imported:\n")
 		for _, text := range m.Left {
 			c.app.printf("- %s\n", clean(text))
 		}
 	}
 }
 
-// json is an imported machine with the names of the files as they were given.
+// json renders an imported VM, with the file names as the user gave them.
 func (c *cmdVMImport) json(m *apipb.VmImportResponse) messageJSON {
 	for _, d := range m.Disks {
 		d.File = c.shown(d.File)

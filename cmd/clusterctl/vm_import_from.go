@@ -14,36 +14,37 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// remoteFolder is a folder on another computer, which is mounted on this node for as long as files
-// in it are imported. So each disk is copied once, to where it belongs. sshfs uses the system's ssh
-// with its settings and keys, and ssh may ask for a password.
-type remoteFolder struct {
-	url   string // as it was typed
-	dir   string // where it is mounted
+// remoteDir is a directory on another computer that is mounted on this node during an import, so that each
+// disk is copied only once, directly to its destination. sshfs uses the system's ssh with its settings and
+// keys, and ssh may prompt for a password.
+type remoteDir struct {
+	url   string // URL as the user typed it
+	dir   string // local mount point
 	sshfs *exec.Cmd
 	ended chan struct{}
-	why   error // why sshfs has ended
+	why   error // exit error of sshfs
 }
 
-// remoteAsked is how often it is checked whether the folder is mounted. ssh may wait for a password.
-const remoteAsked = 50 * time.Millisecond
+// mountPollInterval is the interval between checks whether the directory is mounted. ssh may be waiting for a
+// password.
+const mountPollInterval = 50 * time.Millisecond
 
-// sshTarget reads ssh://[USER@]HOST[:PORT]/FOLDER, and returns what sshfs expects.
+// sshTarget parses ssh://[USER@]HOST[:PORT]/DIRECTORY into the target and port for sshfs.
 func sshTarget(text string) (target, port string, err error) {
 	u, err := url.Parse(text)
 	bad := func(why string) (string, string, error) {
 		return "", "", usage("--from %s: %s: write it as in ssh://root@esxi1/vmfs/volumes/datastore1/sql", text, why)
 	}
 	if err != nil || !strings.EqualFold(u.Scheme, "ssh") || u.Hostname() == "" || u.Path == "" || u.RawQuery != "" || u.Fragment != "" {
-		return bad("it is no folder on another computer")
+		return bad("this is not a directory on another computer")
 	}
 	if _, has := u.User.Password(); has {
-		return bad("it has a password, which others could see; ssh asks for it")
+		return bad("the URL contains a password, which others could see; ssh prompts for it")
 	}
-	// ssh would take a name that begins with a dash for an option, and sshfs reads what is before a colon.
+	// ssh would treat a name with a leading dash as an option, and sshfs splits its target at the colon.
 	host, user := u.Hostname(), u.User.Username()
 	if strings.HasPrefix(host, "-") || strings.HasPrefix(user, "-") || strings.ContainsAny(user, ":/ ") || strings.ContainsAny(host, "/ ") {
-		return bad("the name of the user or the computer is not possible")
+		return bad("the user name or host name is invalid")
 	}
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]"
@@ -54,8 +55,8 @@ func sshTarget(text string) (target, port string, err error) {
 	return host + ":" + u.Path, u.Port(), nil
 }
 
-// mountRemote mounts a folder of another computer, read-only.
-func mountRemote(ctx context.Context, from string) (*remoteFolder, error) {
+// mountRemote mounts a directory of another computer read-only.
+func mountRemote(ctx context.Context, from string) (*remoteDir, error) {
 	target, port, err := sshTarget(from)
 	if err != nil {
 		return nil, err
@@ -67,18 +68,18 @@ func mountRemote(ctx context.Context, from string) (*remoteFolder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--from needs Debian's package sshfs: %w", err)
 	}
-	r := &remoteFolder{url: strings.TrimSuffix(from, "/"), ended: make(chan struct{})}
+	r := &remoteDir{url: strings.TrimSuffix(from, "/"), ended: make(chan struct{})}
 	if r.dir, err = os.MkdirTemp("/run", "quorate-import-"); err != nil {
 		return nil, err
 	}
-	// Links are followed there: here, one could lead to any file of this node.
+	// Resolve symlinks on the remote side: resolved locally, a link could point to any file on this node.
 	args := []string{"-f", "-o", "ro,follow_symlinks,ServerAliveInterval=10,ServerAliveCountMax=3", target, r.dir}
 	if port != "" {
 		args = append([]string{"-p", port}, args...)
 	}
 	r.sshfs = exec.Command(program, args...)
 	r.sshfs.Stderr = os.Stderr
-	r.sshfs.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // it unmounts the folder then
+	r.sshfs.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // sshfs unmounts the directory on SIGTERM
 	if err := r.sshfs.Start(); err != nil {
 		return nil, errors.Join(err, os.Remove(r.dir))
 	}
@@ -90,9 +91,9 @@ func mountRemote(ctx context.Context, from string) (*remoteFolder, error) {
 	return r, nil
 }
 
-// await waits until the folder is mounted.
-func (r *remoteFolder) await(ctx context.Context) error {
-	for tick := time.NewTicker(remoteAsked); ; {
+// await waits until the directory is mounted.
+func (r *remoteDir) await(ctx context.Context) error {
+	for tick := time.NewTicker(mountPollInterval); ; {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -102,14 +103,14 @@ func (r *remoteFolder) await(ctx context.Context) error {
 		}
 		var s unix.Statfs_t
 		if err := unix.Statfs(r.dir, &s); err == nil && s.Type == unix.FUSE_SUPER_MAGIC {
-			// The other computer could answer with a link all the same.
+			// The remote computer could return a symlink anyway, so forbid following symlinks.
 			return unix.Mount("", r.dir, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|unix.MS_NOSYMFOLLOW|unix.MS_NODEV|unix.MS_NOSUID, "")
 		}
 	}
 }
 
-// close ends sshfs, which unmounts the folder. What still reads from it fails.
-func (r *remoteFolder) close() {
+// close stops sshfs, which unmounts the directory. Reads that are still in progress fail.
+func (r *remoteDir) close() {
 	const longest = 5 * time.Second
 	_ = r.sshfs.Process.Signal(syscall.SIGTERM)
 	select {
@@ -117,9 +118,9 @@ func (r *remoteFolder) close() {
 	case <-time.After(longest):
 		_ = r.sshfs.Process.Kill()
 	}
-	_ = unix.Unmount(r.dir, unix.MNT_DETACH) // if sshfs has not
+	_ = unix.Unmount(r.dir, unix.MNT_DETACH) // in case sshfs did not unmount
 	_ = os.Remove(r.dir)
 }
 
-// named replaces the place where the folder is mounted by what the user has typed.
-func (r *remoteFolder) named(text string) string { return strings.ReplaceAll(text, r.dir, r.url) }
+// restoreURL replaces the local mount point in text with the URL that the user typed.
+func (r *remoteDir) restoreURL(text string) string { return strings.ReplaceAll(text, r.dir, r.url) }

@@ -22,9 +22,9 @@ func TestFolderOnAnotherComputer(t *testing.T) {
 	}
 }
 
-// TestFolderIsMountedOverSSH read-only, and for as long as it is needed. The server is a process that ssh
-// starts for itself, without a port.
-func TestFolderIsMountedOverSSH(t *testing.T) {
+// TestDirectoryIsMountedOverSSH checks that the remote directory is mounted read-only and unmounted
+// afterwards. ssh starts the server as a child process, without a port.
+func TestDirectoryIsMountedOverSSH(t *testing.T) {
 	server, err := exec.LookPath("sshd")
 	if err != nil {
 		t.Skip("sshd is not here; install Debian's openssh-server")
@@ -33,7 +33,7 @@ func TestFolderIsMountedOverSSH(t *testing.T) {
 	at := func(name string) string { return filepath.Join(dir, name) }
 	for _, key := range []string{"host", "user"} {
 		if out, err := exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", at(key)).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("ssh-keygen failed: %v: %s", err, out)
 		}
 	}
 	ssh, err := exec.LookPath("ssh")
@@ -64,7 +64,7 @@ func TestFolderIsMountedOverSSH(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o600); err == nil {
 		t.Error("it can be written to")
 	}
-	if got, want := r.named("no "+path), "no ssh://root@elsewhere"+folder+"/web 1.vmx"; got != want {
+	if got, want := r.restoreURL("no "+path), "no ssh://root@elsewhere"+folder+"/web 1.vmx"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	r.close()

@@ -15,7 +15,7 @@ import (
 	"quorate/internal/shell"
 )
 
-const forceMedium = "remove the present medium even if the guest has locked it"
+const forceMedium = "eject the current ISO image even if the guest has locked the drive"
 
 type cmdVMInsert struct {
 	app *app
@@ -24,18 +24,18 @@ type cmdVMInsert struct {
 
 func (c *cmdVMInsert) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "insert NAME FILE", Short: "Insert a medium into a machine's CD drive", Args: cobra.ExactArgs(2),
-		Long: `Inserts an ISO file into a machine's CD drive and removes the present medium: immediately if the
-machine runs, and for its next starts. Give the name of a medium (see media list) or the path of
-a file on the machine's node. Root on a node can name any file, but the machine can then migrate
-only to nodes that have it too. From other computers only files below /ClusterStorage are allowed.`,
+		Use: "insert NAME FILE", Short: "Insert an ISO image into a VM's CD drive", Args: cobra.ExactArgs(2),
+		Long: `Inserts an ISO image into a VM's CD drive, replacing the current one: immediately if the VM is
+running, and for its next starts. Give the name of an uploaded image (see media list) or the path
+of a file on the VM's node. Root on a node can name any file, but the VM can then migrate only to
+nodes that have the file too. From other computers only files below /ClusterStorage are allowed.`,
 		Example: `  clusterctl vm insert vWS08-SQL01 drivers.iso
   clusterctl vm insert vWS08-SQL01 /ClusterStorage/Volume1/drivers.iso`,
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {
 				return c.app.mediaNames(cobra.ShellCompDirectiveDefault)(cmd, args, word)
 			}
-			return first(c.app.names(machineNames))(cmd, args, word)
+			return firstArgOnly(c.app.names(machineNames))(cmd, args, word)
 		},
 		RunE: c.app.once(c.run),
 	}
@@ -52,8 +52,8 @@ func (c *cmdVMInsert) run(ctx context.Context, cl *client.Client, args []string)
 	return c.app.changeMedium(ctx, cl, &c.req)
 }
 
-// fileOrMedium returns the argument as clusterd expects it. A name without a slash is a medium,
-// unless root on a node has a file with this name in the current directory.
+// fileOrMedium returns the argument in the form that clusterd expects. A name without a slash refers to an
+// uploaded image, unless the command runs on a node and the current directory has a file with this name.
 func (a *app) fileOrMedium(named string) (string, error) {
 	if named == "" || filepath.IsAbs(named) {
 		return named, nil
@@ -77,11 +77,11 @@ type cmdVMEject struct {
 
 func (c *cmdVMEject) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "eject NAME", Short: "Remove the medium from a machine's CD drive", Args: cobra.ExactArgs(1),
-		Long: `Removes the medium from a machine's CD drive: immediately if the machine runs, and for its next
+		Use: "eject NAME", Short: "Eject the ISO image from a VM's CD drive", Args: cobra.ExactArgs(1),
+		Long: `Ejects the ISO image from a VM's CD drive: immediately if the VM is running, and for its next
 starts. If the guest has locked the drive, it is asked to release it and has ten seconds to do so.`,
 		Example:           "  clusterctl vm eject vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().BoolVar(&c.req.Force, "force", false, forceMedium)
@@ -98,11 +98,11 @@ func (a *app) changeMedium(ctx context.Context, cl *client.Client, r *apipb.VmMe
 	if err != nil {
 		return err
 	}
-	iso := cmp.Or(res.Msg.Iso, r.Iso) // an older clusterd does not return it
+	iso := cmp.Or(res.Msg.Iso, r.Iso) // an older clusterd does not return the path
 	if a.asJSON() {
 		return a.printJSON(mediumJSON{r.Name, iso, res.Msg.Running})
 	}
-	what := "No medium is"
+	what := "No ISO image is"
 	if iso != "" {
 		what = clean(iso) + " is"
 	}
@@ -114,7 +114,8 @@ func (a *app) changeMedium(ctx context.Context, cl *client.Client, r *apipb.VmMe
 	return nil
 }
 
-// mediumJSON has the medium as it was named, or its file.
+// mediumJSON is the JSON output of `vm insert` and `vm eject`. Medium is the image's path, or its name as
+// given.
 type mediumJSON struct {
 	Name    string `json:"name"`
 	Medium  string `json:"medium"` // empty: none

@@ -13,13 +13,13 @@ import (
 	"quorate/cluster/client"
 )
 
-// nounVMNic is the network cards of a machine.
+// nounVMNic groups the commands for a VM's NICs.
 type nounVMNic struct{ app *app }
 
 func (n nounVMNic) command() *cobra.Command {
-	return noun("nic", "Add, change and remove a machine's network cards",
-		`Changes the network cards of a machine. A card is named by its MAC address, or by its network if no
-other card of the machine is connected to that.`,
+	return noun("nic", "Add, change and remove a VM's NICs",
+		`Changes the network interfaces (NICs) of a VM. A NIC is named by its MAC address, or by its
+network if it is the VM's only NIC on that network.`,
 		`  clusterctl vm nic list web1
   clusterctl vm nic add web1 --network "External Virtual Network"
   clusterctl vm nic set web1 52:54:00:8f:89:c1 --network Backup`,
@@ -30,10 +30,10 @@ type cmdVMNicList struct{ app *app }
 
 func (c *cmdVMNicList) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "list NAME", Short: "List a machine's network cards", Args: cobra.ExactArgs(1),
-		Long:              "Lists the network cards of a machine.",
+		Use: "list NAME", Short: "List a VM's NICs", Args: cobra.ExactArgs(1),
+		Long:              "Lists the NICs of a VM.",
 		Example:           "  clusterctl vm nic list web1",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -60,7 +60,7 @@ func vlanText(tag uint32) string { return strings.TrimPrefix(strconv.Itoa(int(ta
 const (
 	nicNetworkHelp = "virtual `network`, or a bridge that all nodes have"
 	nicModelHelp   = "`virtio`, or e1000e for guests without drivers"
-	nicVLANHelp    = "`tag` of its frames on the bridge; 0: none"
+	nicVLANHelp    = "VLAN `tag` of the NIC's frames on the bridge; 0: none"
 )
 
 var modelWords = cobra.FixedCompletions([]string{"virtio", "e1000e"}, cobra.ShellCompDirectiveNoFileComp)
@@ -72,20 +72,20 @@ type cmdVMNicAdd struct {
 
 func (c *cmdVMNicAdd) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add NAME", Short: "Add a network card to a machine", Args: cobra.ExactArgs(1),
-		Long:              "Adds a network card. The command prints its MAC address, and whether a running machine has it\nimmediately.",
+		Use: "add NAME", Short: "Add a NIC to a VM", Args: cobra.ExactArgs(1),
+		Long:              "Adds a NIC. The command prints its MAC address, and whether a running VM gets the NIC immediately.",
 		Example:           "  clusterctl vm nic add web1 --network \"External Virtual Network\"",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_AddCard{AddCard: &c.card}}, "%[2]s was added to %[1]s.")
 		}),
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.card.Network, "network", "", nicNetworkHelp)
-	f.StringVar(&c.card.Mac, "mac", "", "its MAC `address` (default: a new one)")
-	f.StringVar(&c.card.Model, "model", "", nicModelHelp+" (default: as the first card)")
+	f.StringVar(&c.card.Mac, "mac", "", "MAC `address` of the NIC (default: a new one)")
+	f.StringVar(&c.card.Model, "model", "", nicModelHelp+" (default: same as the first NIC)")
 	f.Uint32Var(&c.card.Vlan, "vlan", 0, nicVLANHelp)
-	_ = cmd.MarkFlagRequired("network") // it exists
+	_ = cmd.MarkFlagRequired("network") // the flag exists
 	complete(cmd, "network", c.app.names(vnetNames))
 	complete(cmd, "model", modelWords)
 	return cmd
@@ -99,9 +99,9 @@ type cmdVMNicSet struct {
 
 func (c *cmdVMNicSet) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set NAME CARD", Short: "Change a network card", Args: cobra.ExactArgs(2),
-		Long: `Changes the settings of a network card that you name. A running machine is connected to another
-network immediately, and gets another model when it is stopped and started.`,
+		Use: "set NAME CARD", Short: "Change a NIC", Args: cobra.ExactArgs(2),
+		Long: `Changes the given settings of a NIC. A running VM is connected to another network immediately, but
+gets another model only when it is stopped and started.`,
 		Example:           "  clusterctl vm nic set web1 52:54:00:8f:89:c1 --network Backup",
 		ValidArgsFunction: c.app.devicesOf(cardAddresses),
 	}
@@ -123,7 +123,7 @@ network immediately, and gets another model when it is stopped and started.`,
 		if set("vlan") {
 			r.Vlan = &c.vlan
 		}
-		return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_SetCard{SetCard: r}}, "The network card of %s was changed.")
+		return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_SetCard{SetCard: r}}, "The NIC of %s was changed.")
 	})
 	return cmd
 }
@@ -132,13 +132,13 @@ type cmdVMNicRemove struct{ app *app }
 
 func (c *cmdVMNicRemove) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "remove NAME CARD", Short: "Remove a network card from a machine", Args: cobra.ExactArgs(2),
-		Long:              "Removes a network card from a machine.",
+		Use: "remove NAME CARD", Short: "Remove a NIC from a VM", Args: cobra.ExactArgs(2),
+		Long:              "Removes a NIC from a VM.",
 		Example:           "  clusterctl vm nic remove web1 52:54:00:8f:89:c1",
 		ValidArgsFunction: c.app.devicesOf(cardAddresses),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			remove := &apipb.VmCardRemove{Card: args[1]}
-			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_RemoveCard{RemoveCard: remove}}, "The network card was removed from %s.")
+			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_RemoveCard{RemoveCard: remove}}, "The NIC was removed from %s.")
 		}),
 	}
 }

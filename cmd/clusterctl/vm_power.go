@@ -17,10 +17,11 @@ type cmdVMStart struct {
 
 func (c *cmdVMStart) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "start NAME", Short: "Start a machine", Args: cobra.ExactArgs(1),
-		Long:              "Starts a highly available machine on its owner and waits until it runs. From then on the cluster\nkeeps it running.",
+		Use: "start NAME", Short: "Start a VM", Args: cobra.ExactArgs(1),
+		Long: `Starts a highly available VM on its owner and waits until it is running. From then on the cluster
+keeps it running.`,
 		Example:           "  clusterctl vm start vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "do not wait until it runs")
@@ -31,20 +32,20 @@ func (c *cmdVMStart) run(ctx context.Context, cl *client.Client, args []string) 
 	return c.app.start(ctx, cl, args[0], !c.noWait)
 }
 
-// start starts a machine or a group of resources.
+// start starts a VM or a resource group.
 func (a *app) start(ctx context.Context, cl *client.Client, name string, wait bool) error {
 	res, err := cl.Cluster.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: wait}))
 	if err != nil {
 		return err
 	}
 	if !wait {
-		return a.machine(res.Msg.Group, "%s is starting on %s.")
+		return a.printVM(res.Msg.Group, "%s is starting on %s.")
 	}
-	return a.machine(res.Msg.Group, "%s runs on %s.")
+	return a.printVM(res.Msg.Group, "%s runs on %s.")
 }
 
-// machine prints the new state of a machine. The text has its name and owner.
-func (a *app) machine(g *apipb.GroupInfo, text string) error {
+// printVM prints the new state of a VM. text is a format for the VM's name and owner.
+func (a *app) printVM(g *apipb.GroupInfo, text string) error {
 	if a.asJSON() {
 		return a.printJSON(machine(g))
 	}

@@ -19,15 +19,15 @@ type cmdVMSave struct {
 
 func (c *cmdVMSave) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "save NAME", Short: "Save a running machine's memory and switch it off", Args: cobra.ExactArgs(1),
-		Long: `Pauses a machine, saves its memory and device state to a file in its folder, and stops it. ` + "`vm start`" + `
-resumes it from there, on any node that is suitable for a live migration. A saved state is used
-only once.
+		Use: "save NAME", Short: "Save a running VM's memory and power it off", Args: cobra.ExactArgs(1),
+		Long: `Pauses a VM, saves its memory and device state to a file in its directory, and stops it.
+` + "`vm start`" + ` resumes it from there, on any node that is suitable for a live migration. A saved state
+is used only once.
 
-The volume needs as much free space as the machine has memory. If saving fails, the machine keeps
-running. ` + "`vm start`" + ` cancels a save that is still running; interrupting this command does not.`,
+The volume needs as much free space as the VM has memory. If saving fails, the VM keeps running.
+` + "`vm start`" + ` cancels a save that is in progress; interrupting this command does not.`,
 		Example:           "  clusterctl vm save vWS08-SQL01\n  clusterctl vm start vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.long(c.run),
 	}
 	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "do not wait until it is saved")
@@ -42,9 +42,9 @@ func (c *cmdVMSave) run(ctx context.Context, cl *client.Client, args []string) e
 	g := res.Msg.Group
 	switch {
 	case c.noWait:
-		return c.app.machine(g, "%s is being saved; its owner is %s.")
+		return c.app.printVM(g, "%s is being saved; its owner is %s.")
 	case c.app.asJSON():
-		return c.app.machine(g, "")
+		return c.app.printVM(g, "")
 	}
 	c.app.printf("%s is saved (%s on %s); its owner is %s.\n", clean(g.GetName()), formatSize(g.GetSavedBytes()), clean(g.GetVolume()), clean(g.GetOwner()))
 	return nil
@@ -57,11 +57,11 @@ type cmdVMDiscardState struct {
 
 func (c *cmdVMDiscardState) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "discard-state NAME", Short: "Delete a machine's saved state", Args: cobra.ExactArgs(1),
-		Long: `Deletes a machine's saved state. The machine then boots from its disk, as after a power failure, and
-the contents of its memory are lost. The command asks you to type the machine's name.`,
+		Use: "discard-state NAME", Short: "Delete a VM's saved state", Args: cobra.ExactArgs(1),
+		Long: `Deletes a VM's saved state. The VM then boots from its disk, as after a power failure, and the
+contents of its memory are lost. The command asks you to type the VM's name.`,
 		Example:           "  clusterctl vm discard-state vWS08-SQL01",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
@@ -78,15 +78,15 @@ func (c *cmdVMDiscardState) run(ctx context.Context, cl *client.Client, args []s
 	if err != nil {
 		return err
 	}
-	return c.app.machine(res.Msg.Group, "The saved state of %s was deleted; its owner is %s.")
+	return c.app.printVM(res.Msg.Group, "The saved state of %s was deleted; its owner is %s.")
 }
 
-// confirmMachine prints a warning, and has the user type the name of a machine.
+// confirmMachine prints a warning and requires the user to type the VM's name.
 func (a *app) confirmMachine(machine, warning string) error {
 	if a.asJSON() {
 		return usage("nothing was typed, so nothing was done: in scripts, use --yes")
 	}
-	a.printf("%sType the machine's name to continue: ", warning)
+	a.printf("%sType the VM's name to continue: ", warning)
 	line, err := bufio.NewReader(a.in).ReadString('\n')
 	if name := strings.TrimSpace(line); !strings.EqualFold(name, machine) || err != nil && name == "" {
 		return usage("the name does not match, so nothing was done: in scripts, use --yes")
@@ -101,12 +101,12 @@ type cmdVMMove struct {
 
 func (c *cmdVMMove) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "move NAME", Short: "Move a machine that is off or saved to another owner", Args: cobra.ExactArgs(1),
-		Long: `Changes the owner of a machine that is off or saved: the node on which it starts. Nothing is copied.
-The node must be able to run the machine; for a saved machine the requirements are those of a live
-migration. To move a running machine, use live-migrate or quick-migrate.`,
+		Use: "move NAME", Short: "Move a VM that is off or saved to another owner", Args: cobra.ExactArgs(1),
+		Long: `Changes the owner of a VM that is off or saved, which is the node on which it starts. Nothing is
+copied. The node must be able to run the VM; for a saved VM the requirements are those of a live
+migration. For a running VM, use live-migrate or quick-migrate.`,
 		Example:           "  clusterctl vm move vWS08-SQL01 --to s2",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().StringVar(&c.to, "to", "", "new owner `node` (default: the best one)")
@@ -119,5 +119,5 @@ func (c *cmdVMMove) run(ctx context.Context, cl *client.Client, args []string) e
 	if err != nil {
 		return err
 	}
-	return c.app.machine(res.Msg.Group, "The owner of %s is now %s.")
+	return c.app.printVM(res.Msg.Group, "The owner of %s is now %s.")
 }

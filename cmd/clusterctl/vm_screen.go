@@ -17,14 +17,14 @@ type cmdVMScreenshot struct{ app *app }
 
 func (c *cmdVMScreenshot) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "screenshot NAME FILE", Short: "Save a picture of a machine's screen", Args: cobra.ExactArgs(2),
-		Long:    "Saves what a machine's screen shows to a PNG file on this computer, on whichever node the machine runs.",
+		Use: "screenshot NAME FILE", Short: "Save a screenshot of a VM", Args: cobra.ExactArgs(2),
+		Long:    "Saves a VM's screen to a PNG file on this computer, on whichever node the VM runs.",
 		Example: "  clusterctl vm screenshot vWS08-SQL01 screen.png",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {
 				return []string{"png"}, cobra.ShellCompDirectiveFilterFileExt
 			}
-			return first(c.app.names(machineNames))(cmd, args, word)
+			return firstArgOnly(c.app.names(machineNames))(cmd, args, word)
 		},
 		RunE: c.app.once(c.run),
 	}
@@ -35,7 +35,7 @@ func (c *cmdVMScreenshot) run(ctx context.Context, cl *client.Client, args []str
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(args[1], res.Msg.Png, 0o600); err != nil { // it may show a secret
+	if err := os.WriteFile(args[1], res.Msg.Png, 0o600); err != nil { // the screenshot may show a secret
 		return fmt.Errorf("save the screenshot: %w", err)
 	}
 	if c.app.asJSON() {
@@ -49,12 +49,12 @@ type cmdVMSendKeys struct{ app *app }
 
 func (c *cmdVMSendKeys) command() *cobra.Command {
 	return &cobra.Command{
-		Use: "send-keys NAME KEYS...", Short: "Press keys on a machine's keyboard", Args: cobra.MinimumNArgs(2),
-		Long: `Presses keys on a machine's keyboard, on whichever node it runs. Keys joined by a hyphen are pressed
-together. Several arguments are pressed one after the other. Keys are letters, digits, f1 to f12, and
-names such as enter, tab, esc, space, up, delete, ctrl, alt, shift and win.`,
+		Use: "send-keys NAME KEYS...", Short: "Press keys on a VM's keyboard", Args: cobra.MinimumNArgs(2),
+		Long: `Presses keys on a VM's keyboard, on whichever node it runs. Keys joined by a hyphen are pressed
+together. Several arguments are pressed one after the other. Keys are letters, digits, f1 to f12,
+and names such as enter, tab, esc, space, up, delete, ctrl, alt, shift and win.`,
 		Example:           "  clusterctl vm send-keys vWS08-SQL01 ctrl-alt-delete\n  clusterctl vm send-keys web1 r o o t enter",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
 	}
 }

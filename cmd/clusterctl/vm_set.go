@@ -25,28 +25,28 @@ type cmdVMSet struct {
 
 func (c *cmdVMSet) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set NAME", Short: "Change a machine's settings", Args: cobra.ExactArgs(1),
-		Long: `Changes the settings that you name and keeps the others. Memory and processors of a running
-machine change when it is stopped and started the next time; vm show lists what waits for that.
-The others apply immediately. A machine can get another name only while it is off.
+		Use: "set NAME", Short: "Change a VM's settings", Args: cobra.ExactArgs(1),
+		Long: `Changes the settings that you name and keeps the others. The memory and vCPUs of a running VM
+change the next time it is stopped and started; vm show lists such pending changes. Other settings
+apply immediately. A VM can be renamed only while it is off.
 
-Its disks and network cards have their own commands: vm disk and vm nic.`,
+Disks and NICs have their own commands: vm disk and vm nic.`,
 		Example: `  clusterctl vm set vWS08-SQL01 --memory 8GiB --cpus 4
   clusterctl vm set web1 --stop-timeout 20m --on-shutdown stay-off
   clusterctl vm set web1 --description "Web shop" --tag shop --tag production`,
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.name, "name", "", "new `name`")
 	f.Var(memorySize{&c.memory}, "memory", "memory, as in 2GiB")
-	f.Int32Var(&c.cpus, "cpus", 0, "`number` of virtual processors")
-	f.Int32Var(&c.sockets, "sockets", 0, "`number` of sockets for them; 0: each has its own")
-	f.StringVar(&c.model, "cpu-model", "", "processor `model`: cluster, host, or one of QEMU's")
+	f.Int32Var(&c.cpus, "cpus", 0, "`number` of vCPUs")
+	f.Int32Var(&c.sockets, "sockets", 0, "`number` of sockets that the vCPUs are divided among; 0: the default, one socket")
+	f.StringVar(&c.model, "cpu-model", "", "CPU `model`: cluster, host, or a QEMU model")
 	f.DurationVar(&c.stopTimeout, "stop-timeout", 0, "`time` that the guest has to shut down; 0: the default, 1m")
-	f.StringVar(&c.boot, "boot", "", "what it boots from first: `disk`, cd or network")
+	f.StringVar(&c.boot, "boot", "", "first boot device: `disk`, cd or network")
 	f.StringVar(&c.onShutdown, "on-shutdown", "", "what happens when the guest shuts itself down: `restart` or stay-off")
-	f.StringVar(&c.description, "description", "", "`text` that describes it")
-	f.StringArrayVar(&c.tags, "tag", nil, "`tag` that replaces its present ones; can be repeated, and empty for none")
+	f.StringVar(&c.description, "description", "", "`text` that describes the VM")
+	f.StringArrayVar(&c.tags, "tag", nil, "`tag` that replaces the current tags; can be repeated, and empty for none")
 	complete(cmd, "cpu-model", cobra.FixedCompletions([]string{"cluster", "host", "x86-64-v2"}, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "boot", cobra.FixedCompletions(wordLists["boot"].words, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "on-shutdown", cobra.FixedCompletions(wordLists["on-shutdown"].words, cobra.ShellCompDirectiveNoFileComp))
@@ -56,7 +56,7 @@ Its disks and network cards have their own commands: vm disk and vm nic.`,
 			return err
 		}
 		name := args[0]
-		if cmd.Flags().Changed("name") { // first, because it is the one that a running machine refuses
+		if cmd.Flags().Changed("name") { // rename first, because it is the only change that is refused for a running VM
 			res, err := cl.Cluster.VmRename(ctx, connect.NewRequest(&apipb.VmRenameRequest{Name: name, NewName: c.name}))
 			if err != nil {
 				return err
@@ -65,7 +65,7 @@ Its disks and network cards have their own commands: vm disk and vm nic.`,
 				return c.app.printJSON(joined{map[string]string{"name": name}, message(&apipb.VmChangeResponse{})})
 			}
 			if !c.app.asJSON() {
-				c.app.printf("%s is now named %s, and its folder is %s.\n", clean(args[0]), clean(name), clean(res.Msg.Folder))
+				c.app.printf("%s is now named %s, and its directory is %s.\n", clean(args[0]), clean(name), clean(res.Msg.Folder))
 			}
 		}
 		if proto.Size(set) == 0 {
@@ -115,8 +115,8 @@ func (c *cmdVMSet) request(cmd *cobra.Command) (*apipb.VmSet, error) {
 	return r, nil
 }
 
-// change changes a machine and prints what came of it. done is a sentence with the names of the
-// machine and of the device that was added, if any.
+// change changes a VM and prints the result. done is a format for the names of the VM and of the added
+// device, if any.
 func (a *app) change(ctx context.Context, cl *client.Client, r *apipb.VmChangeRequest, done string) error {
 	res, err := cl.Cluster.VmChange(ctx, connect.NewRequest(r))
 	if err != nil {
@@ -133,13 +133,13 @@ func (a *app) change(ctx context.Context, cl *client.Client, r *apipb.VmChangeRe
 	a.printf(done+"\n", names...)
 	switch {
 	case m.Saved && len(m.Waits) > 0:
-		a.printf("The machine is saved, and continues without the change. Afterwards, stop and start it to apply: %s.\n", strings.Join(each(m.Waits, waitText), "; "))
+		a.printf("The VM is saved, and will resume without the change. Afterwards, stop and start it to apply: %s.\n", strings.Join(each(m.Waits, waitText), "; "))
 	case len(m.Waits) > 0:
 		why := ""
 		if m.Why != "" {
 			why = ", and " + clean(m.Why)
 		}
-		a.printf("The machine runs%s. Stop and start it to apply: %s.\n", why, strings.Join(each(m.Waits, waitText), "; "))
+		a.printf("The VM is running%s. Stop and start it to apply: %s.\n", why, strings.Join(each(m.Waits, waitText), "; "))
 	case m.Running:
 		a.printf("The change applies immediately.\n")
 	}
@@ -147,7 +147,7 @@ func (a *app) change(ctx context.Context, cl *client.Client, r *apipb.VmChangeRe
 	return nil
 }
 
-// waitText describes what a machine gets at its next start.
+// waitText describes a change that takes effect at the VM's next start.
 func waitText(d *apipb.VmDifference) string {
 	setting := strings.ReplaceAll(strings.TrimSuffix(d.Setting, "_mib"), "_", " ")
 	switch {

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// askTime is how long the user is asked before a machine's power is cut.
+	// askTime is how long the prompt waits for the user before the VM's power is cut.
 	askTime = 5 * time.Minute
 	// cutTime is the part of --timeout that is reserved for cutting the power.
 	cutTime = 15 * time.Second
-	// offLook is how often the command checks whether the machine is off while it asks.
-	offLook = time.Second
+	// offPollInterval is the interval between checks whether the VM is off while the prompt is open.
+	offPollInterval = time.Second
 )
 
 type cmdVMStop struct {
@@ -33,20 +33,20 @@ type cmdVMStop struct {
 
 func (c *cmdVMStop) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "stop NAME", Short: "Shut down a machine", Args: cobra.ExactArgs(1),
-		Long: `Asks the operating system of a machine to shut down (ACPI power button), waits until the machine is
-off, and says whether it shut down or its power was cut.
+		Use: "stop NAME", Short: "Shut down a VM", Args: cobra.ExactArgs(1),
+		Long: `Asks the VM's operating system to shut down (ACPI power button), waits until the VM is off, and
+reports whether it shut down or its power was cut.
 
-The operating system has one minute, or the stop_timeout of the machine's settings file, as in
+The operating system has one minute, or the stop_timeout of the VM's settings file, as in
 "stop_timeout: 20m". Then the power is cut; on a terminal you are asked first. --timeout limits
-the whole command. If it is longer than the stop timeout, the operating system has the longer
-time. If it is shorter, the command ends before the machine is off.
+the whole command. If it is longer than the stop timeout, the operating system gets the longer
+time. If it is shorter, the command exits before the VM is off.
 
-With --hard the power is cut immediately: data that the machine has not written is lost.`,
+With --hard the power is cut immediately: data that the VM has not written is lost.`,
 		Example: `  clusterctl vm stop vWS08-SQL01
   clusterctl vm stop vWS08-SQL01 --timeout 30m
   clusterctl vm stop vWS08-SQL01 --hard`,
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.long(c.run),
 	}
 	cmd.Flags().BoolVar(&c.hard, "hard", false, "cut the power immediately")
@@ -76,9 +76,9 @@ func (c *cmdVMStop) run(ctx context.Context, cl *client.Client, args []string) e
 		}
 	}
 	if c.noWait {
-		return c.app.machine(g, "%s is stopping; its owner is %s.")
+		return c.app.printVM(g, "%s is stopping; its owner is %s.")
 	}
-	return c.app.machine(g, "%s is off"+strings.ReplaceAll(endedText(g), "%", "%%")+"; its owner is %s.")
+	return c.app.printVM(g, "%s is off"+strings.ReplaceAll(endedText(g), "%", "%%")+"; its owner is %s.")
 }
 
 // stop sends the request. On a terminal it shows how long the shutdown has taken.
@@ -96,7 +96,7 @@ func (c *cmdVMStop) stop(ctx context.Context, cl *client.Client, q *apipb.VmStop
 				case <-done:
 					return
 				case <-tick.C:
-					line.say("", fmt.Sprintf("%s has been shutting down for %v", q.Name, c.app.now().Sub(began).Round(time.Second)))
+					line.update("", fmt.Sprintf("%s has been shutting down for %v", q.Name, c.app.now().Sub(began).Round(time.Second)))
 				}
 			}
 		})
@@ -106,7 +106,7 @@ func (c *cmdVMStop) stop(ctx context.Context, cl *client.Client, q *apipb.VmStop
 	return cl.Cluster.VmStop(ctx, connect.NewRequest(q))
 }
 
-// endedText says why a machine is off, if that is known.
+// endedText describes why a VM is off, if the reason is known.
 func endedText(g *apipb.GroupInfo) string {
 	switch g.GetEnded() {
 	case "guest":
@@ -117,8 +117,8 @@ func endedText(g *apipb.GroupInfo) string {
 	return ", " + clean(g.GetDetail())
 }
 
-// ask asks the user what to do with a machine that has not shut down in its time (in ms), and
-// repeats the question until the machine is off. began is when the shutdown was requested.
+// ask prompts the user about a VM that has not shut down within its timeout (first, in ms), and repeats the
+// prompt until the VM is off. began is when the shutdown was requested.
 func (c *cmdVMStop) ask(ctx context.Context, cl *client.Client, q *apipb.VmStopRequest, first int64, began time.Time, typed <-chan string) (*apipb.GroupInfo, error) {
 	for q.TimeoutMs = first; ; {
 		word := func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) }
@@ -135,7 +135,7 @@ func (c *cmdVMStop) ask(ctx context.Context, cl *client.Client, q *apipb.VmStopR
 			q.TimeoutMs, q.WaitMs = max(q.TimeoutMs, c.app.now().Sub(began).Milliseconds())+first, first
 		case "cut":
 			q.Hard, q.AskMs, q.TimeoutMs = true, 0, 0
-		default: // the time is over
+		default: // the prompt timed out
 			q.AskMs = 0
 		}
 		res, err := c.stop(ctx, cl, q)
@@ -148,11 +148,11 @@ func (c *cmdVMStop) ask(ctx context.Context, cl *client.Client, q *apipb.VmStopR
 	}
 }
 
-// answer returns what the user types, or nothing if the time to answer is over. It also returns
-// the machine if that is off by then.
+// answer returns the user's answer, or "" if the prompt times out. It returns the VM's group instead if the
+// VM stops first.
 func (c *cmdVMStop) answer(ctx context.Context, cl *client.Client, name string, typed <-chan string) (string, *apipb.GroupInfo, error) {
 	late := time.After(askTime)
-	tick := time.NewTicker(offLook)
+	tick := time.NewTicker(offPollInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -183,7 +183,8 @@ func (c *cmdVMStop) answer(ctx context.Context, cl *client.Client, name string, 
 	}
 }
 
-// typedLines returns typed lines. It may block for ever in a read; the process exits before that matters.
+// typedLines sends each input line to typed. It may block forever in a read; the process exits before that
+// matters.
 func typedLines(ctx context.Context, in io.Reader, typed chan<- string) {
 	defer close(typed)
 	for sc := bufio.NewScanner(in); sc.Scan(); {

@@ -10,8 +10,9 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// TestStopSaysWhichOfTheTwoHappened: the guest shut down, or its power was cut.
-func TestStopSaysWhichOfTheTwoHappened(t *testing.T) {
+// TestStopReportsHowTheVMStopped checks that `vm stop` reports whether the guest shut down or its power was
+// cut.
+func TestStopReportsHowTheVMStopped(t *testing.T) {
 	f := newFake(t)
 	for want, g := range map[string]*apipb.GroupInfo{
 		"web is off, its operating system has shut down; its owner is s1.\n":            {Ended: "guest"},
@@ -32,8 +33,8 @@ func TestStopSaysWhichOfTheTwoHappened(t *testing.T) {
 	}
 }
 
-// TestSomebodyIsAskedBeforePowerIsCut, and has the guest go on, or not.
-func TestSomebodyIsAskedBeforePowerIsCut(t *testing.T) {
+// TestUserIsAskedBeforePowerIsCut checks that the user can extend the guest's timeout or cut the power.
+func TestUserIsAskedBeforePowerIsCut(t *testing.T) {
 	f := newFake(t)
 	waits := &apipb.VmStopResponse{Group: &apipb.GroupInfo{Name: "web"}, TimeoutMs: 60_000}
 	f.stopped = []*apipb.VmStopResponse{waits, {Group: waits.Group, TimeoutMs: 120_000}, {Group: &apipb.GroupInfo{Name: "web", Owner: "s1", Ended: "asked", Detail: "its power was cut"}}}
@@ -56,7 +57,7 @@ func TestSomebodyIsAskedBeforePowerIsCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(out.String(), "web is off, its power was cut") || !strings.Contains(errs.String(), "has not shut down after 1m0s") || !strings.Contains(errs.String(), "after 2m0s") || !strings.Contains(errs.String(), "Type cut or wait") {
-		t.Errorf("%s\n%s", out.String(), errs.String())
+		t.Errorf("vm stop printed\n%s\n%s\nwant two prompts and then a power cut", out.String(), errs.String())
 	}
 	var all []string
 	for _, q := range f.asked {
@@ -72,8 +73,9 @@ func TestSomebodyIsAskedBeforePowerIsCut(t *testing.T) {
 	}
 }
 
-// TestGuestHasTheTimeThatItIsGiven, also by somebody who has thought about it for long.
-func TestGuestHasTheTimeThatItIsGiven(t *testing.T) {
+// TestGuestGetsFullExtraTime checks that the guest gets the whole extension even if the user took long to
+// answer.
+func TestGuestGetsFullExtraTime(t *testing.T) {
 	f := newFake(t)
 	f.stopped = []*apipb.VmStopResponse{{Group: &apipb.GroupInfo{Name: "web"}, TimeoutMs: 60_000}, {Group: &apipb.GroupInfo{Name: "web", Owner: "s1", Ended: "guest"}}}
 	a := newApp(strings.NewReader("wait\n"), io.Discard, io.Discard)
@@ -92,8 +94,8 @@ func TestGuestHasTheTimeThatItIsGiven(t *testing.T) {
 	}
 }
 
-// TestMachineThatShutsDownWhileSomebodyIsAsked is off, and nobody has to answer.
-func TestMachineThatShutsDownWhileSomebodyIsAsked(t *testing.T) {
+// TestVMShutsDownDuringPrompt checks that the prompt ends without an answer when the VM stops.
+func TestVMShutsDownDuringPrompt(t *testing.T) {
 	f := newFake(t)
 	f.stopped = []*apipb.VmStopResponse{{Group: sleeper, TimeoutMs: 60_000}}
 	f.off = &apipb.GroupInfo{Name: "files1", State: "offline", Owner: "s2", Ended: "guest"}
@@ -111,6 +113,6 @@ func TestMachineThatShutsDownWhileSomebodyIsAsked(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(out.String(), "files1 is off, its operating system has shut down") {
-		t.Errorf("%s\n%s", out.String(), errs.String())
+		t.Errorf("vm stop printed\n%s\n%s\nwant a clean shutdown", out.String(), errs.String())
 	}
 }

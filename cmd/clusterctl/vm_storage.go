@@ -11,7 +11,7 @@ import (
 	"quorate/cluster/client"
 )
 
-// cmdVMMoveStorage moves a machine's folder to another volume.
+// cmdVMMoveStorage moves a VM's directory to another volume.
 type cmdVMMoveStorage struct {
 	app       *app
 	req       apipb.VmMoveStorageRequest
@@ -20,23 +20,23 @@ type cmdVMMoveStorage struct {
 
 func (c *cmdVMMoveStorage) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "move-storage NAME", Short: "Move a machine to another shared volume", Args: cobra.ExactArgs(1),
-		Long: `Moves a machine's folder with its disks to another shared volume, and shows the progress. The machine
-can keep running. Meanwhile its writes go to both volumes. When the copy is complete, it uses the
-new volume and the old folder is deleted. If the move fails, the machine stays on the old volume.
+		Use: "move-storage NAME", Short: "Move a VM to another shared volume", Args: cobra.ExactArgs(1),
+		Long: `Moves a VM's directory with its disks to another shared volume, and shows the progress. The VM can
+keep running; meanwhile its writes go to both volumes. When the copy is complete, the VM uses the
+new volume and the old directory is deleted. If the move fails, the VM stays on the old volume.
 Interrupting this command does not stop the move; use --cancel.
 
-Files outside the machine's folder are not moved. If a machine that is off is started while it is
-copied, it starts on the old volume and the move is cancelled.`,
+Files outside the VM's directory are not moved. If a VM that is off is started during the copy, it
+starts on the old volume and the move is cancelled.`,
 		Example: `  clusterctl vm move-storage vWS08-SQL01 --to Volume2
   clusterctl vm move-storage vWS08-SQL01 --to Volume2 --bandwidth 100MiB
   clusterctl vm move-storage vWS08-SQL01 --cancel`,
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.req.To, "to", "", "target `volume`")
 	f.Var(rate{&c.bandwidth}, "bandwidth", "bandwidth limit in `bytes` per second, as in 100MiB")
-	f.BoolVar(&c.req.Cancel, "cancel", false, "cancel the machine's storage move")
+	f.BoolVar(&c.req.Cancel, "cancel", false, "cancel the VM's storage move")
 	complete(cmd, "to", c.app.names(volumeNames))
 	complete(cmd, "bandwidth", cobra.NoFileCompletions)
 	cmd.RunE = c.app.long(c.run)
@@ -63,7 +63,7 @@ func (c *cmdVMMoveStorage) run(ctx context.Context, cl *client.Client, args []st
 				return err
 			}
 		case !u.Done:
-			line.say(u.Phase, storageText(u))
+			line.update(u.Phase, storageText(u))
 		}
 		if u.Done {
 			line.clear()
@@ -74,7 +74,7 @@ func (c *cmdVMMoveStorage) run(ctx context.Context, cl *client.Client, args []st
 	if err := stream.Err(); err != nil {
 		return err
 	}
-	return whole(false)
+	return checkComplete(false)
 }
 
 func (c *cmdVMMoveStorage) ended(u *apipb.StorageUpdate) error {

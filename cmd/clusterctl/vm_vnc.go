@@ -21,12 +21,12 @@ type cmdVMVnc struct {
 
 func (c *cmdVMVnc) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "vnc NAME", Short: "Connect to a machine's screen with a VNC viewer", Args: cobra.ExactArgs(1),
-		Long: `Listens on a local port and forwards VNC connections to a machine's screen, on whichever node it runs,
-until you interrupt it. The connection has no password, so the port is available only on this
-computer. From elsewhere use a tunnel, such as ssh -L.`,
+		Use: "vnc NAME", Short: "Connect to a VM's screen with a VNC viewer", Args: cobra.ExactArgs(1),
+		Long: `Listens on a local port and forwards VNC connections to a VM's screen, on whichever node the VM
+runs, until you interrupt the command. The connection has no password, so the port is available
+only on this computer. From elsewhere use a tunnel, such as ssh -L.`,
 		Example:           "  clusterctl vm vnc vWS08-SQL01 --listen 127.0.0.1:5901",
-		ValidArgsFunction: first(c.app.names(machineNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.long(c.run),
 	}
 	cmd.Flags().StringVar(&c.listen, "listen", "127.0.0.1:0", "`address:port` to listen on; port 0 chooses a free one")
@@ -65,21 +65,21 @@ func (c *cmdVMVnc) run(ctx context.Context, cl *client.Client, args []string) er
 			return fmt.Errorf("accept a VNC viewer: %w", err)
 		}
 		viewers.Go(func() {
-			if err := c.carry(ctx, cl, args[0], conn); err != nil && ctx.Err() == nil {
+			if err := c.forward(ctx, cl, args[0], conn); err != nil && ctx.Err() == nil {
 				_, text := client.Explain(err)
-				c.app.complain(text)
+				c.app.printError(text)
 			}
 		})
 	}
 }
 
-// carry forwards data between a viewer and the machine's screen until one of them closes.
-func (c *cmdVMVnc) carry(ctx context.Context, cl *client.Client, name string, conn net.Conn) error {
+// forward relays data between a viewer and the VM's screen until either side closes.
+func (c *cmdVMVnc) forward(ctx context.Context, cl *client.Client, name string, conn net.Conn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer conn.Close()
 	stream := cl.Cluster.VmVnc(ctx)
-	defer endsWith(ctx, stream)()
+	defer closeOnCancel(ctx, stream)()
 	if err := send(stream, &apipb.Chunk{Name: name}); err != nil {
 		return err
 	}

@@ -21,12 +21,12 @@ func init() { commands = append(commands, func(a *app) maker { return nounVnet{a
 type nounVnet struct{ app *app }
 
 func (n nounVnet) command() *cobra.Command {
-	return noun("vnet", "Manage the virtual networks of machines",
-		`A virtual network is a name for a bridge on each node. The settings of machines use this name, and the
-bridge can have the same name on all nodes or different ones. A machine's network card is connected
-to the bridge of the node on which the machine runs. Quorate does not create bridges: each must
-exist and be up on its node. Nodes with a missing bridge are reported. A virtual network can also
-be a VLAN of its bridge, or a trunk of several.`,
+	return noun("vnet", "Manage the virtual networks of VMs",
+		`A virtual network is a name for a bridge on each node. VM settings use this name, and the bridge
+can have the same name on all nodes or different names. A VM's NIC is connected to the bridge of
+the node on which the VM runs. Quorate does not create bridges: each must exist and be up on its
+node. Nodes with a missing bridge are reported. A virtual network can also be a VLAN of its
+bridge, or a trunk of several VLANs.`,
 		`  clusterctl vnet add "External Virtual Network" --bridge br0 --bridge s2=br1
   clusterctl vm create web1 --network "External Virtual Network"
   clusterctl vnet list`,
@@ -113,14 +113,14 @@ type cmdVnetAdd struct{ vnetChange }
 func (c *cmdVnetAdd) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add NAME --bridge BRIDGE", Short: "Create a virtual network", Args: cobra.ExactArgs(1),
-		Long: `Creates a virtual network from a name and the bridge on each node. The command reports nodes on which
-the bridge is missing or down, and so do validate and, for a machine in this network, live-migrate
---check.
+		Long: `Creates a virtual network from a name and the bridge on each node. The command reports nodes on
+which the bridge is missing or down, and so do validate and, for a VM in this network,
+live-migrate --check.
 
 With --vlan, guests are in that VLAN and see no tags. With --trunk, guests send and receive tagged
 frames of those VLANs; their untagged frames go to the VLAN of --vlan, and are dropped without it.
-Both need VLAN filtering on the bridge. Quorate adds the VLANs to the bridge's uplinks, and validate
-tests whether the switches carry them.`,
+Both need VLAN filtering on the bridge. Quorate adds the VLANs to the bridge's uplinks, and
+validate tests whether the switches carry them.`,
 		Example: "  clusterctl vnet add \"External Virtual Network\" --bridge br0\n" +
 			"  clusterctl vnet add Backup --bridge br1 --bridge s2=backup0\n" +
 			"  clusterctl vnet add DMZ --bridge br0 --vlan 42\n  clusterctl vnet add Routers --bridge br0 --trunk 10-30",
@@ -145,13 +145,13 @@ type cmdVnetSet struct{ vnetChange }
 func (c *cmdVnetSet) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NAME", Short: "Change the bridge or the VLANs of a virtual network", Args: cobra.ExactArgs(1),
-		Long: `Changes the bridge of a virtual network, for one node or for all nodes that have no setting of their
-own. NODE= removes the setting of a node. Running machines are connected to the new bridge within
+		Long: `Changes the bridge of a virtual network, for one node or for all nodes that have no setting of
+their own. NODE= removes the setting of a node. Running VMs are connected to the new bridge within
 seconds, without a restart, if it exists. --vlan and --trunk replace the previous value, also for
-running machines; none removes it.`,
+running VMs; none removes it.`,
 		Example: "  clusterctl vnet set Backup --bridge s2=backup0\n  clusterctl vnet set Backup --bridge s2=\n" +
 			"  clusterctl vnet set DMZ --vlan 43",
-		ValidArgsFunction: first(c.app.names(vnetNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(vnetNames)),
 	}
 	c.flags(cmd)
 	cmd.RunE = c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
@@ -172,7 +172,8 @@ type cmdVnetList struct{ app *app }
 func (c *cmdVnetList) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the virtual networks", Args: cobra.NoArgs,
-		Long:    "Lists the virtual networks with their bridges, the machines that have used them, and the nodes\non which there is a problem.",
+		Long: `Lists the virtual networks with their bridges, the VMs that have used them, and the nodes that
+have a problem.`,
 		Example: "  clusterctl vnet list",
 		RunE:    c.app.once(c.run),
 	}
@@ -215,9 +216,10 @@ type cmdVnetShow struct{ app *app }
 func (c *cmdVnetShow) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "show NAME", Short: "Show a virtual network on each node", Args: cobra.ExactArgs(1),
-		Long:              "Shows the bridge of a virtual network on each node, problems there with a solution, and the\nmachines that have used the network.",
+		Long: `Shows the bridge of a virtual network on each node, any problems with their remedies, and the VMs
+that have used the network.`,
 		Example:           "  clusterctl vnet show \"External Virtual Network\"",
-		ValidArgsFunction: first(c.app.names(vnetNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(vnetNames)),
 		RunE:              c.app.once(c.run),
 	}
 }
@@ -240,9 +242,10 @@ type cmdVnetRemove struct{ app *app }
 func (c *cmdVnetRemove) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove NAME", Short: "Remove a virtual network", Args: cobra.ExactArgs(1),
-		Long:              "Removes a virtual network. The bridges of the nodes stay. The command is refused while the settings\nof a highly available machine use the network.",
+		Long: `Removes a virtual network. The bridges on the nodes are kept. The command is refused while the
+settings of a highly available VM use the network.`,
 		Example:           "  clusterctl vnet remove Backup",
-		ValidArgsFunction: first(c.app.names(vnetNames)),
+		ValidArgsFunction: firstArgOnly(c.app.names(vnetNames)),
 		RunE:              c.app.once(c.run),
 	}
 }

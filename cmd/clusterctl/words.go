@@ -16,13 +16,13 @@ import (
 // wordList describes the words that a flag accepts.
 type wordList struct {
 	words []string
-	// many: several words, separated by commas.
+	// many allows several words, separated by commas.
 	many bool
-	// open: also other values, such as a name or a number.
+	// open allows other values too, such as a name or a number.
 	open bool
 }
 
-// wordLists has the words of all flags, by the name of the flag.
+// wordLists maps each flag name to the words that the flag accepts.
 var wordLists = map[string]wordList{
 	"bus":          {words: vm.DiskBuses},
 	"boot":         {words: vm.BootOrders},

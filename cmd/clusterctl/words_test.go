@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// TestEveryWordIsReadHoweverItIsTyped walks the whole tree: each flag that takes words of a
-// list takes them in capitals and with other separators, and names the nearest for a typing slip.
+// TestEveryWordIsReadHoweverItIsTyped checks that each flag with a word list accepts upper case and other
+// separators, and suggests the nearest word for a typo.
 func TestEveryWordIsReadHoweverItIsTyped(t *testing.T) {
 	unused := maps.Clone(wordLists)
 	eachFlag(newApp(nil, nil, nil).root(), func(cmd *cobra.Command, f *pflag.Flag) {
@@ -36,11 +36,11 @@ func TestEveryWordIsReadHoweverItIsTyped(t *testing.T) {
 	}
 }
 
-// TestFixedWordsAreInTheLists: what a shell completes with words of its own is read by them.
+// TestFixedWordsAreInTheLists checks that each flag with fixed shell completions has an entry in wordLists.
 func TestFixedWordsAreInTheLists(t *testing.T) {
 	numbers := map[string]bool{"reserve": true, "cpu-model": true, "report": true, "output": true, "kind": true}
 	root := newApp(strings.NewReader(""), nil, nil).root()
-	root.PersistentFlags().Lookup("socket").Value.Set(t.TempDir() + "/none") // nothing is asked
+	root.PersistentFlags().Lookup("socket").Value.Set(t.TempDir() + "/none") // no clusterd is contacted
 	eachFlag(root, func(cmd *cobra.Command, f *pflag.Flag) {
 		complete, has := cmd.GetFlagCompletionFunc(f.Name)
 		if !has {

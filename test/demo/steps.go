@@ -161,7 +161,7 @@ func (d *demo) ticks(ctx context.Context, node string, more uint64, limit time.D
 type moved struct{ total, pause string }
 
 // movedLine is how clusterctl says that a machine was moved.
-var movedLine = regexp.MustCompile(`moved from s1 to s2 in (\S+), paused for (\S+);`)
+var movedLine = regexp.MustCompile(`migrated from s1 to s2 in (\S+), paused for (\S+);`)
 
 func (d *demo) move(ctx context.Context) (moved, error) {
 	answer, err := d.ctl(ctx, "live-migrate", machine, "--to", second)

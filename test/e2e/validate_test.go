@@ -31,7 +31,7 @@ func TestValidate(t *testing.T) {
 		}
 	}
 	out, errs, code = s.Ctl("s1", "validate", "--probe-guest")
-	if code != 0 || !strings.Contains(out, "nor gossip over UDP") || strings.Count(out, "the probe guest moved in") != 2 {
+	if code != 0 || !strings.Contains(out, "nor gossip over UDP") || strings.Count(out, "the probe guest migrated in") != 2 {
 		t.Errorf("with a probe guest: exit %d, %s\n%s", code, errs, out)
 	}
 	if strings.Contains(out, "for machines with a TPM) does not work") {
